@@ -27,7 +27,7 @@ export interface CommandContext {
    */
   kubeconfigFiles: readonly string[];
   /** Sets how long the command may take to exit after Ctrl-C. Defaults to half a second. */
-  endsWithin(ms: number): void;
+  setExitTimeout(ms: number): void;
 }
 
 /** Runs a command; resolves with its exit code. `options` are commander's parsed flags. */

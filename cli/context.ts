@@ -24,7 +24,7 @@ export interface CliEnvironment {
   stdin: () => Promise<Buffer>;
   terminal: Terminal;
   /** Called by a command that needs extra time to exit after Ctrl-C. */
-  endsWithin: (ms: number) => void;
+  setExitTimeout: (ms: number) => void;
   /** Opens a session with the cluster. This is `openSession`, except in tests. */
   connect: (context: CommandContext, options: GlobalOptions) => Promise<Session>;
 }

@@ -45,7 +45,7 @@ const code = await runProgram(commandTable, argv.slice(2), {
   signal: interrupted.signal,
   stdin: readStdin,
   terminal: processTerminal({ stdin, stdout, stderr }),
-  endsWithin: (ms) => {
+  setExitTimeout: (ms) => {
     interruptGraceMs = ms;
   },
   connect: openSession,

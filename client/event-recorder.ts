@@ -296,10 +296,10 @@ export class EventRecorder {
     // Include the node in the key, because a node may not update another node's Events.
     const source = this.#host ? [this.#component, this.#host] : [this.#component];
     const group = [...source, ...identityOf(object), type, reason].join('\0');
-    const areMany = this.#similar.areMany(group, text);
-    const id = areMany ? group : `${group}\0${text}`;
+    const shouldAggregate = this.#similar.shouldAggregate(group, text);
+    const id = shouldAggregate ? group : `${group}\0${text}`;
     const entry = this.#entries.get(id) ?? this.#newEntry(object, { ...said, message: text }, id);
-    if (areMany) entry.happening.message = shortened(similarPrefix + message);
+    if (shouldAggregate) entry.happening.message = shortened(similarPrefix + message);
     this.#entries.set(id, entry);
     return entry;
   }

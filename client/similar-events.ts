@@ -32,7 +32,7 @@ export class SimilarEvents {
   }
 
   /** Records a message and returns whether it should be aggregated with the others in its group. */
-  areMany(group: string, message: string): boolean {
+  shouldAggregate(group: string, message: string): boolean {
     const { clock, most, windowMs } = this.#options;
     const nowMs = clock.monotonicMs();
     const known = this.#groups.get(group);

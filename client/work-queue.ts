@@ -48,7 +48,7 @@ export class WorkQueue {
   /** The keys that have been taken but not yet marked `done`. */
   readonly #inFlight = new Set<string>();
   /** The keys that were added while in flight, which `done` requeues. A subset of `#inFlight`. */
-  readonly #again = new Set<string>();
+  readonly #dirty = new Set<string>();
   /**
    * The keys that `addAfter` has scheduled. Each key has one timer. If a key is scheduled several times, the
    * timer uses the earliest time.
@@ -56,7 +56,7 @@ export class WorkQueue {
   readonly #delayed = new Map<string, Delayed>();
   /** The number of consecutive failures per key. `forget` resets it. */
   readonly #failures = new Map<string, number>();
-  readonly #takers: ((key: string | undefined) => void)[] = [];
+  readonly #waiters: ((key: string | undefined) => void)[] = [];
   readonly #drained: (() => void)[] = [];
   #taken = 0;
   #isShutDown = false;
@@ -87,14 +87,14 @@ export class WorkQueue {
   }
 
   add(key: string): void {
-    if (this.#isShutDown || this.#queued.has(key) || this.#again.has(key)) return;
+    if (this.#isShutDown || this.#queued.has(key) || this.#dirty.has(key)) return;
     this.adds++;
     if (this.#inFlight.has(key)) {
-      this.#again.add(key);
+      this.#dirty.add(key);
       return;
     }
     this.#queued.add(key);
-    const taker = this.#takers.shift();
+    const taker = this.#waiters.shift();
     taker?.(this.#next());
   }
 
@@ -141,7 +141,7 @@ export class WorkQueue {
     if (++this.#taken % takesPerYield === 0) await new Promise((resolve) => setImmediate(resolve));
     const key = this.#next();
     if (key !== undefined || this.#isShutDown) return key;
-    return new Promise((resolve) => this.#takers.push(resolve));
+    return new Promise((resolve) => this.#waiters.push(resolve));
   }
 
   /** Takes up to `limit` ready keys without waiting. The caller must call `done` for each. */
@@ -157,9 +157,9 @@ export class WorkQueue {
 
   done(key: string): void {
     this.#inFlight.delete(key);
-    if (this.#again.delete(key)) {
+    if (this.#dirty.delete(key)) {
       this.#queued.add(key);
-      this.#takers.shift()?.(this.#next());
+      this.#waiters.shift()?.(this.#next());
     }
     this.#reportDrained();
   }
@@ -169,7 +169,7 @@ export class WorkQueue {
     this.#isShutDown = true;
     for (const { timer } of this.#delayed.values()) timer.cancel();
     this.#delayed.clear();
-    for (const taker of this.#takers.splice(0)) taker(undefined);
+    for (const taker of this.#waiters.splice(0)) taker(undefined);
     return new Promise((resolve) => {
       this.#drained.push(resolve);
       this.#reportDrained();
@@ -179,7 +179,7 @@ export class WorkQueue {
   /** Discards the queued keys, so that `shutdown` waits only for the keys in flight. */
   clear(): void {
     this.#queued.clear();
-    this.#again.clear();
+    this.#dirty.clear();
     this.#reportDrained();
   }
 

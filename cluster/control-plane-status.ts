@@ -25,10 +25,10 @@ const elected = ['gantry-controllers', 'gantry-scheduler'] as const;
 
 interface Row {
   part: string;
-  isWell: boolean;
+  isHealthy: boolean;
   /** Whether the row is shown as a warning. A warning does not change the exit code. */
   isAtRisk?: boolean;
-  words: string;
+  message: string;
 }
 
 /** Prints a row for each component and each warning. Returns whether all components are healthy. */
@@ -40,7 +40,7 @@ export async function showControlPlane(client: Client, clock: Clock, output: Out
     warningsOf(client).catch(() => []),
   ]);
   const rows = [...general.slice(0, 1), ...servers, ...general.slice(1)];
-  const marked = rows.map((row) => [row.part, stateOf(row), row.words]);
+  const marked = rows.map((row) => [row.part, stateOf(row), row.message]);
   output.out(
     formatTable([
       ['CONTROL PLANE', 'STATE', ''],
@@ -48,11 +48,11 @@ export async function showControlPlane(client: Client, clock: Clock, output: Out
       ...warnings.map((text) => ['', 'warning', text]),
     ]),
   );
-  return rows.every(({ isWell }) => isWell);
+  return rows.every(({ isHealthy }) => isHealthy);
 }
 
-function stateOf({ isWell, isAtRisk }: Row): string {
-  if (!isWell) return 'NOT WORKING';
+function stateOf({ isHealthy, isAtRisk }: Row): string {
+  if (!isHealthy) return 'NOT WORKING';
   return isAtRisk ? 'warning' : 'ok';
 }
 
@@ -60,7 +60,7 @@ async function generalRows(client: Client, clock: Clock): Promise<Row[]> {
   try {
     return [await apiServer(client), ...(await leaders(client, clock.now())), await nodes(client)];
   } catch (error) {
-    return [{ part: 'API server', isWell: false, words: messageOf(error) }];
+    return [{ part: 'API server', isHealthy: false, message: messageOf(error) }];
   }
 }
 
@@ -71,8 +71,8 @@ async function serverRows(client: Client): Promise<Row[]> {
     // Omit the API server and etcd rows if their health report cannot be read. Only administrators may read
     // that report, and older API servers do not serve it.
     if (hasReason(error, 'Unauthorized', 'Forbidden', 'NotFound')) return [];
-    const words = `status is unavailable: run 'gantry server' on each server; ${recoveryAdvice}`;
-    return [{ part: 'etcd', isWell: false, words }];
+    const message = `status is unavailable: run 'gantry server' on each server; ${recoveryAdvice}`;
+    return [{ part: 'etcd', isHealthy: false, message }];
   }
 }
 
@@ -81,8 +81,8 @@ export function reportRows({ apiServers, members }: ControlPlaneReport): Row[] {
   const byPart = (left: Row, right: Row): number => left.part.localeCompare(right.part);
   const servers = apiServers.map(({ name, address, problem }) => ({
     part: `API server ${name ?? address}`,
-    isWell: problem === undefined,
-    words: [address, problem].filter(Boolean).join(': '),
+    isHealthy: problem === undefined,
+    message: [address, problem].filter(Boolean).join(': '),
   }));
   return [...servers.sort(byPart), ...members.map(memberRow).sort(byPart), quorumRow(members)];
 }
@@ -92,8 +92,8 @@ function memberRow({ name, peerUrl, isLeader, isLearner, sizeBytes, problem }: M
   const state = problem ?? `${role}, ${Math.ceil((sizeBytes ?? 0) / 2 ** 20)} MiB`;
   return {
     part: `etcd ${name || '(joining)'}`,
-    isWell: problem === undefined,
-    words: `${peerUrl}: ${state}`,
+    isHealthy: problem === undefined,
+    message: `${peerUrl}: ${state}`,
   };
 }
 
@@ -103,16 +103,25 @@ function quorumRow(members: readonly MemberReport[]): Row {
   const spare = healthy - (Math.floor(voters.length / 2) + 1);
   const [part, count] = ['etcd quorum', `${healthy} of ${voters.length} voting members healthy`];
   if (spare < 0)
-    return { part, isWell: false, words: `lost, ${count}: start the other etcd members; ${recoveryAdvice}` };
+    return {
+      part,
+      isHealthy: false,
+      message: `lost, ${count}: start the other etcd members; ${recoveryAdvice}`,
+    };
   const tolerance =
     spare === 0 ? 'cannot tolerate a failure' : `tolerates ${spare} failure${spare > 1 ? 's' : ''}`;
   // Warn if etcd cannot tolerate a member failure, except in a single-member cluster, where that is expected.
-  return { part, isWell: true, isAtRisk: spare === 0 && members.length > 1, words: `${count}; ${tolerance}` };
+  return {
+    part,
+    isHealthy: true,
+    isAtRisk: spare === 0 && members.length > 1,
+    message: `${count}; ${tolerance}`,
+  };
 }
 
 async function apiServer(client: Client): Promise<Row> {
   const { gitVersion = '' } = (await client.raw('/version')) as { gitVersion?: string };
-  return { part: 'API server', isWell: true, words: gitVersion };
+  return { part: 'API server', isHealthy: true, message: gitVersion };
 }
 
 async function leaders(client: Client, nowMs: number): Promise<Row[]> {
@@ -135,10 +144,10 @@ async function leaders(client: Client, nowMs: number): Promise<Row[]> {
       leaseDurationSeconds = 15,
     } = items.find(({ metadata }) => metadata.name === name)?.spec ?? {};
     const secondsSinceRenewal = Math.max(0, Math.round((nowMs - Date.parse(renewTime)) / 1000));
-    if (!holderIdentity) return { part, isWell: false, words: 'no leader elected' };
-    const isWell = secondsSinceRenewal <= leaseDurationSeconds;
-    const since = isWell ? '' : `, lease not renewed for ${secondsSinceRenewal} s`;
-    return { part, isWell, words: `led by ${holderIdentity}${since}` };
+    if (!holderIdentity) return { part, isHealthy: false, message: 'no leader elected' };
+    const isHealthy = secondsSinceRenewal <= leaseDurationSeconds;
+    const since = isHealthy ? '' : `, lease not renewed for ${secondsSinceRenewal} s`;
+    return { part, isHealthy, message: `led by ${holderIdentity}${since}` };
   });
 }
 
@@ -146,8 +155,8 @@ async function nodes(client: Client): Promise<Row> {
   const { items } = await client.list(Node);
   const ready = items.filter(({ status }) => isConditionTrue(status.conditions, 'Ready')).length;
   const versions = new Set(items.flatMap(({ status }) => status.nodeInfo?.kubeletVersion ?? []));
-  const words = `${ready} of ${items.length} ready${versions.size > 0 ? `, ${[...versions].join(', ')}` : ''}`;
-  return { part: 'nodes', isWell: ready === items.length, words };
+  const message = `${ready} of ${items.length} ready${versions.size > 0 ? `, ${[...versions].join(', ')}` : ''}`;
+  return { part: 'nodes', isHealthy: ready === items.length, message };
 }
 
 /** Returns the API server's warnings, which are the lines of /readyz that begin with `[!]`. */

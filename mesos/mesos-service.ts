@@ -63,14 +63,14 @@ const operatorEndpoints: Readonly<Record<string, Endpoint | undefined>> = {
 
 export class MesosService {
   readonly #options: MesosServiceOptions;
-  readonly #cell: ClusterCache;
+  readonly #cluster: ClusterCache;
   readonly #election: LeaderElection;
   #master: Master | undefined;
 
   constructor(options: MesosServiceOptions) {
     const { client, clock, random, logger, identity, address } = options;
     this.#options = options;
-    this.#cell = new ClusterCache(options);
+    this.#cluster = new ClusterCache(options);
     this.#election = new LeaderElection({
       client,
       lease: masterLease,
@@ -85,19 +85,19 @@ export class MesosService {
   }
 
   start(): void {
-    this.#cell.start();
+    this.#cluster.start();
     this.#election.start();
   }
 
   async stop(): Promise<void> {
     await this.#election.stop();
-    await this.#cell.stop();
+    await this.#cluster.stop();
   }
 
   /** Handles a request. Never rejects: errors become HTTP error responses. */
   async answer(request: MesosRequest): Promise<MesosResponse> {
     try {
-      return await this.#answer(request);
+      return await this.#handle(request);
     } catch (error) {
       if (error instanceof MesosHttpError)
         return { status: error.status, headers: error.headers, body: error.message };
@@ -106,7 +106,7 @@ export class MesosService {
     }
   }
 
-  #answer(request: MesosRequest): Promise<MesosResponse> | MesosResponse {
+  #handle(request: MesosRequest): Promise<MesosResponse> | MesosResponse {
     const path = request.path.replace(/^\/master(?=\/)/, '');
     if (path === '/redirect') return this.#redirectToLeader('');
     if (path === '/health') return { status: this.#leaderAddress ? 200 : 503 };
@@ -127,12 +127,12 @@ export class MesosService {
    * getter, so each Lease renewal writes its current value.
    */
   #leaseAnnotations(address: string): Record<string, string> {
-    const toldUntil = (): string =>
-      this.#master?.toldUntil ?? this.#election.leaderAnnotations[deliveredVersionAnnotation] ?? '';
+    const deliveredVersion = (): string =>
+      this.#master?.deliveredVersion ?? this.#election.leaderAnnotations[deliveredVersionAnnotation] ?? '';
     return {
       [masterAddressAnnotation]: address,
       get [deliveredVersionAnnotation]() {
-        return toldUntil();
+        return deliveredVersion();
       },
     };
   }
@@ -158,14 +158,22 @@ export class MesosService {
   }
 
   async #lead(signal: AbortSignal): Promise<void> {
-    await this.#cell.whenSynced();
-    const toldUntil = this.#election.leaderAnnotations[deliveredVersionAnnotation];
-    const missed = await missedDeletions({ client: this.#options.client, cell: this.#cell }, toldUntil);
+    await this.#cluster.whenSynced();
+    const deliveredVersion = this.#election.leaderAnnotations[deliveredVersionAnnotation];
+    const missed = await missedDeletions(
+      { client: this.#options.client, cell: this.#cluster },
+      deliveredVersion,
+    );
     if (signal.aborted) return;
     const { client, address, ...options } = this.#options;
     const info = addressInfo(address.hostname, address.port);
-    const master = new Master({ ...options, cell: this.#cell, client: this.#election.fence(client), info });
-    master.start({ missed, toldUntil });
+    const master = new Master({
+      ...options,
+      cell: this.#cluster,
+      client: this.#election.fence(client),
+      info,
+    });
+    master.start({ missed, deliveredVersion });
     this.#master = master;
     await new Promise<void>((resolve) => {
       if (signal.aborted) resolve();

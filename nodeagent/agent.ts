@@ -190,10 +190,10 @@ export class NodeAgent {
   }
 
   /** Whether the terminal status of every task has reached the API server. */
-  get hasReportedEnds(): boolean {
+  get hasReportedTerminalStatuses(): boolean {
     const hasEnded = ({ status }: Task): boolean => isTerminal(status.phase);
     const isReported = this.records.every(({ uid }) => this.#tasks.cache.by('uid', uid).every(hasEnded));
-    return isReported && this.#options.executors?.hasReportedEnds !== false;
+    return isReported && this.#options.executors?.hasReportedTerminalStatuses !== false;
   }
 
   /**

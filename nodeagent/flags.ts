@@ -353,7 +353,7 @@ export function agentCommand(): Command {
   return command;
 }
 
-function flagsOf(texts: Record<string, Given>) {
+function flagsOf(texts: Record<string, FlagValue>) {
   const given = Object.fromEntries(
     Object.entries(rows).map(([field, row]) => [field, row.read(texts[row.option.attributeName()])]),
   ) as { [Field in keyof typeof rows]: ReturnType<(typeof rows)[Field]['read']> };
@@ -395,11 +395,11 @@ function checkTaskCidrFamilies(addresses: readonly string[], taskCidr = ''): voi
 
 export type AgentFlags = ReturnType<typeof flagsOf>;
 
-type Given = string | boolean | undefined;
+type FlagValue = string | boolean | undefined;
 
 interface Row<T> {
   option: Option;
-  read(given: Given): T;
+  read(given: FlagValue): T;
 }
 
 function flag<T>(flags: string, read: read.Reader<T>, absent: string, description: string): Row<T> {

@@ -68,7 +68,7 @@ export class AgentServer {
       throw new ApiError('NotFound', `no such path on a node agent: ${url}`);
     });
     for (const part of [new LogRequests(options), ...parts]) part.serve(this.#server);
-    this.#serveFigures();
+    this.#serveMetrics();
     if (streams)
       onUpgrade(this.#server, (request, socket, head) => {
         const refusal = this.#refusalIfRevoked(request);
@@ -114,7 +114,7 @@ export class AgentServer {
     return revocation && new ApiError('Unauthorized', revokedMessage(revocation));
   }
 
-  #serveFigures(): void {
+  #serveMetrics(): void {
     const { nodeName, records } = this.#options;
     const text = (path: string, textOf: () => string | Promise<string>) =>
       this.#server.get(path, async (_request, reply) => {

@@ -9,8 +9,8 @@ import type { Client, ObjectKey } from '../client/client.ts';
 import { WorkQueue } from '../client/work-queue.ts';
 import { type Clock, systemClock } from '../lib/clock.ts';
 import type { Logger } from '../lib/logger.ts';
+import { reportDelegated } from './executors/delegated-report.ts';
 import type { Executors } from './executors/executors.ts';
-import { reportHanded } from './executors/handed-report.ts';
 import type { NodeFacts } from './node/node-facts.ts';
 import { shouldReportUsage } from './stats/usage-report.ts';
 import { statusPatch } from './task/status-patch.ts';
@@ -93,18 +93,18 @@ export class TaskReports {
   async #reportOrConfirm(uid: string): Promise<void> {
     const task = this.#known.object(uid);
     if (!task) return;
-    if (task.spec.executor) return this.#reportHanded(task);
+    if (task.spec.executor) return this.#reportDelegated(task);
     const record = this.#known.record(uid);
     if (task.metadata.deletionTimestamp && (!record || record.cleaned)) return this.#confirmEnd(task);
     if (record) return this.#report(task, record);
   }
 
-  async #reportHanded(task: Task): Promise<void> {
+  async #reportDelegated(task: Task): Promise<void> {
     const { client, node, executors } = this.#options;
     if (!executors) return;
     const { address, secondAddress } = node;
     const report = { client, address, secondAddress, nowMs: this.#clock.now() };
-    if (await reportHanded(executors, task, report)) await this.#confirmEnd(task);
+    if (await reportDelegated(executors, task, report)) await this.#confirmEnd(task);
   }
 
   async #report(task: Task, record: TaskRecord): Promise<void> {

@@ -56,23 +56,23 @@ export class ClusterState {
   readonly rooms: CapacityHolds;
   #attempt: Attempt | undefined;
   readonly #emit: (event: ClusterEvent) => void;
-  readonly #onRoom: (key: string) => void;
+  readonly #onHoldChange: (key: string) => void;
 
   /**
    * `onEvent` is called for every change that may let a pending task fit.
-   * `onRoom` concerns pending tasks for which capacity is held on a node. It is called with the task's key
+   * `onHoldChange` concerns pending tasks for which capacity is held on a node. It is called with the task's key
    * when that capacity becomes usable or is lost.
    */
   constructor(
     onEvent: (event: ClusterEvent) => void,
-    onRoom: (key: string) => void = () => {},
+    onHoldChange: (key: string) => void = () => {},
     order: NodeOrder = byName,
   ) {
     this.#table = new NodeTable(order);
     this.residents = this.#table.residents;
     this.rooms = new CapacityHolds({ table: this.#table, residents: this.residents, placed: this.#placed });
     this.#emit = onEvent;
-    this.#onRoom = onRoom;
+    this.#onHoldChange = onHoldChange;
     this.claims = new ClusterClaims(this.#table.claims, {
       onEvent: (event) => this.#onEvent(event),
       onFree: (node) => this.announceFree(node),
@@ -132,20 +132,20 @@ export class ClusterState {
     if (changes.size > 0) this.#onEvent({ type: 'NodeChanged', slot, changes });
     // Capacity on this node may be held for pending tasks. The node may no longer suit those tasks after the
     // change, so schedule them again.
-    for (const { key } of this.rooms.keepersOn(slot)) this.#onRoom(key);
+    for (const { key } of this.rooms.holdsOn(slot)) this.#onHoldChange(key);
   }
 
   removeNode(name: string): void {
     this.#nodes.delete(name);
     const slot = this.#table.slotOf(name);
     this.#table.removeNode(name);
-    for (const { key } of this.rooms.keepersOn(this.#table.slotOf(name))) this.#onRoom(key);
+    for (const { key } of this.rooms.holdsOn(this.#table.slotOf(name))) this.#onHoldChange(key);
     if (slot !== undefined) this.#onEvent({ type: 'NodeRemoved', slot });
   }
 
   /** Invalidates cached filter results and scores after a plugin has been disabled. */
-  voidAnswers(): void {
-    this.#table.voidAnswers();
+  invalidateResults(): void {
+    this.#table.invalidateResults();
   }
 
   /** Records a namespace's labels, which the namespace selectors of affinity terms match. */
@@ -181,7 +181,7 @@ export class ClusterState {
     const unit = this.#unitFor(task, node);
     const placed = assumedOn(node, unit === undefined ? own : { ...own, unitUse: { unit } });
     this.#place(placed);
-    this.#attempt?.undo.push(() => this.#takeOff(placed));
+    this.#attempt?.undo.push(() => this.#removeResident(placed));
   }
 
   #unitFor({ reservation, requests }: SchedulingTask, node: string): string | undefined {
@@ -209,7 +209,7 @@ export class ClusterState {
   setAside(uid: string): void {
     const placed = this.#placed.get(uid);
     if (!placed || !this.#attempt) return;
-    this.#takeOff(placed);
+    this.#removeResident(placed);
     this.#attempt.undo.push(() => this.#place(placed));
   }
 
@@ -227,7 +227,7 @@ export class ClusterState {
       return;
     }
     const placed = this.#placed.get(uid);
-    if (placed?.node === nodeName && this.#isAsBefore(placed, task)) {
+    if (placed?.node === nodeName && this.#isUnchanged(placed, task)) {
       placed.assumed = false;
       placed.task = task;
       placed.serving = isServing(task);
@@ -247,7 +247,7 @@ export class ClusterState {
     this.#countAvailable(own);
   }
 
-  #isAsBefore(placed: PlacedTask, task: Task): boolean {
+  #isUnchanged(placed: PlacedTask, task: Task): boolean {
     const version = specVersionOf(task);
     const hasLabels = isDeepStrictEqual(placed.identity.labels, task.metadata.labels ?? {});
     if (!hasLabels || (placed.specVersion !== version && !areAlike(placed.footprint, footprintOf(task))))
@@ -262,9 +262,9 @@ export class ClusterState {
   }
 
   /** Holds capacity on a node for a pending task. The capacity counts as allocated from now on. */
-  keepRoom(room: CapacityHold): void {
+  addHold(room: CapacityHold): void {
     this.#addHold(room);
-    this.#attempt?.undo.push(() => this.giveUpRoom(room.task.uid));
+    this.#attempt?.undo.push(() => this.takeHold(room.task.uid));
   }
 
   #addHold(room: CapacityHold): void {
@@ -283,8 +283,8 @@ export class ClusterState {
   }
 
   /** Releases the capacity held for a task and notifies the pending tasks that could use it. */
-  dropRoom(uid: string): void {
-    const room = this.giveUpRoom(uid);
+  releaseHold(uid: string): void {
+    const room = this.takeHold(uid);
     if (room) this.announceFree(room.node);
   }
 
@@ -298,7 +298,7 @@ export class ClusterState {
    * Releases the capacity held for a task without emitting an event. Returns the hold so that it can be
    * restored.
    */
-  giveUpRoom(uid: string): CapacityHold | undefined {
+  takeHold(uid: string): CapacityHold | undefined {
     const room = this.rooms.get(uid);
     if (!room) return undefined;
     this.#attempt?.undo.push(() => this.#addHold(room));
@@ -345,13 +345,13 @@ export class ClusterState {
   #release(uid: string): void {
     const placed = this.#placed.get(uid);
     if (!placed) return;
-    const slot = this.#takeOff(placed);
+    const slot = this.#removeResident(placed);
     const { identity, priority } = placed;
     this.#onEvent({ type: 'TaskReleased', slot, identity, priority });
   }
 
   /** Removes the task from its node. Returns the node's row (slot) in the node table. */
-  #takeOff(placed: PlacedTask): number {
+  #removeResident(placed: PlacedTask): number {
     const { uid, node, footprint, ending } = placed;
     this.#placed.delete(uid);
     this.#countOut(placed);
@@ -406,7 +406,7 @@ export class ClusterState {
   }
 
   #notifyHolders(slot: number): void {
-    for (const { key, uid } of this.rooms.keepersOn(slot))
-      if (this.rooms.isReady(uid) || !this.rooms.isAwaiting(this.rooms.get(uid)!)) this.#onRoom(key);
+    for (const { key, uid } of this.rooms.holdsOn(slot))
+      if (this.rooms.isReady(uid) || !this.rooms.isAwaiting(this.rooms.get(uid)!)) this.#onHoldChange(key);
   }
 }

@@ -54,7 +54,7 @@ interface ParkRequest {
    * The reason why the task also does not fit on reclaimed resources (capacity that other tasks request but
    * do not use).
    */
-  alsoBy?: Explanation;
+  reclaimedExplanation?: Explanation;
 }
 
 export interface DeciderOptions {
@@ -103,7 +103,7 @@ export class Decider {
       state,
       schedule: (task) => this.#index.schedule(task),
       preempt: (task) => this.#preemptions.find(task),
-      keepRoom: (task, preemption) => this.#holdCapacity(task, preemption),
+      addHold: (task, preemption) => this.#holdCapacity(task, preemption),
     };
     this.#movingTools = { state, schedule: (task) => this.#index.place(task) };
     this.#moves = new MoveSearch(this.#movingTools, queue);
@@ -179,7 +179,7 @@ export class Decider {
     if (decision.places) {
       this.#bindGang(together, decision.places, { job, batch });
       for (const { node } of rooms) this.#state.announceFree(node);
-      this.#queue.wakeAlike(together[0]!);
+      this.#queue.wakeEquivalent(together[0]!);
     } else {
       const need = together.length < needed ? job : needed;
       const refusal = { rooms, explanation: decision.explanation, gang: job, need };
@@ -197,7 +197,7 @@ export class Decider {
     const explanation: Explanation = { reason: 'SchedulingGated', message, total, rejected: [] };
     for (const queued of together) {
       this.hash.add(queued.task.key, undefined);
-      this.#state.dropRoom(queued.task.uid);
+      this.#state.releaseHold(queued.task.uid);
       this.#queue.park(queued, { key: queued.task.signature, filters: [plugin] });
       refused.push({ queued, explanation });
     }
@@ -224,22 +224,22 @@ export class Decider {
    */
   #parkUnschedulable(
     together: readonly QueuedTask[],
-    { rooms, explanation, gang, need = '', alike = false, alsoBy }: ParkRequest,
+    { rooms, explanation, gang, need = '', alike = false, reclaimedExplanation }: ParkRequest,
     batch: Batch,
     makeRoom: () => GangPlaces<Preemption> | undefined,
   ): void {
     const keepsHolds =
       rooms.some((room) => this.#state.rooms.isAwaiting(room)) &&
-      rooms.every(({ task, node }) => this.#preemptions.canMakeRoom(task, node));
+      rooms.every(({ task, node }) => this.#preemptions.canFitByEviction(task, node));
     for (const room of rooms)
-      if (keepsHolds) this.#state.keepRoom(room);
+      if (keepsHolds) this.#state.addHold(room);
       else this.#state.announceFree(room.node);
     const mayPreempt =
       !keepsHolds &&
       explanation.reason === 'Unschedulable' &&
       together.every(({ task }) => this.#mayPreempt(task));
     const made = mayPreempt ? makeRoom() : undefined;
-    if (made) this.#queue.wakeAlike(together[0]!);
+    if (made) this.#queue.wakeEquivalent(together[0]!);
     for (const queued of together) {
       const { task } = queued;
       const preemption = made?.get(task.uid);
@@ -247,7 +247,7 @@ export class Decider {
       const kept = keepsHolds ? rooms.find((room) => room.task.uid === task.uid) : preemption;
       const told = kept ? preempting(explanation, kept) : explanation;
       const key = `${classKeyOf(task, this.#state.snapshot)}\n${need}`;
-      this.#queue.park(queued, { key, filters: filtersOf(explanation, alsoBy) }, { alike });
+      this.#queue.park(queued, { key, filters: filtersOf(explanation, reclaimedExplanation) }, { alike });
       batch.refused.push({ queued, explanation: told });
     }
     if (!made) return;
@@ -289,13 +289,19 @@ export class Decider {
       if (room && room.node !== decision.node) this.#state.announceFree(room.node);
       const { node, score, scores } = decision;
       batch.placed.push({ queued, node, score, scores, ...(lent ? { lent } : {}) });
-      this.#queue.wakeAlike(queued);
+      this.#queue.wakeEquivalent(queued);
       return;
     }
     const { explanation } = decision;
     this.#refusals.add(key, explanation);
-    const alsoBy = reclaimedDecision?.node === undefined ? reclaimedDecision?.explanation : undefined;
-    const refusal = { rooms: room ? [room] : [], explanation, alike: known !== undefined, alsoBy };
+    const reclaimedExplanation =
+      reclaimedDecision?.node === undefined ? reclaimedDecision?.explanation : undefined;
+    const refusal = {
+      rooms: room ? [room] : [],
+      explanation,
+      alike: known !== undefined,
+      reclaimedExplanation,
+    };
     const makeRoom = () => this.#preemptFor(task, key) ?? this.#moveOthers(queued, key);
     this.#parkUnschedulable([queued], refusal, batch, makeRoom);
   }
@@ -331,8 +337,8 @@ export class Decider {
    * then blocked only by capacity held for lower-priority tasks, releases that too.
    */
   #takeHold({ uid }: SchedulingTask): CapacityHold | undefined {
-    const inTheWay = this.#state.rooms.isReady(uid) ? this.#state.rooms.lesserThan(uid) : [];
-    const room = this.#state.giveUpRoom(uid);
+    const inTheWay = this.#state.rooms.isReady(uid) ? this.#state.rooms.lowerPriorityThan(uid) : [];
+    const room = this.#state.takeHold(uid);
     this.#displaceHolds(inTheWay);
     return room;
   }
@@ -343,14 +349,14 @@ export class Decider {
    */
   #displaceHolds(rooms: readonly Resident[]): void {
     for (const { uid, key } of rooms) {
-      const { node } = this.#state.giveUpRoom(uid) ?? {};
+      const { node } = this.#state.takeHold(uid) ?? {};
       this.#queue.activate(key);
       if (node !== undefined) this.#state.announceFree(node);
     }
   }
 
   #preemptFor(task: SchedulingTask, key: string): GangPlaces<Preemption> | undefined {
-    if (this.#refusals.isHopeless(key)) return undefined;
+    if (this.#refusals.isUnresolvable(key)) return undefined;
     const preemption = this.#preemptions.find(task);
     if (!preemption) {
       this.#refusals.giveUp(task, key);
@@ -387,7 +393,7 @@ export class Decider {
       .filter(({ isReservation }) => !isReservation)
       .map(({ uid }) => uid);
     for (const uid of awaited) this.#state.setEnding(uid, true);
-    this.#state.keepRoom({ node, task, awaited, ...(endsByMs === undefined ? {} : { endsByMs }) });
+    this.#state.addHold({ node, task, awaited, ...(endsByMs === undefined ? {} : { endsByMs }) });
   }
 }
 

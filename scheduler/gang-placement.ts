@@ -21,7 +21,7 @@ export interface GangTools {
   schedule(task: SchedulingTask): Decision;
   /** Finds a preemption for the task. Returns undefined if preemption cannot help. */
   preempt(task: SchedulingTask): Preemption | undefined;
-  keepRoom(task: SchedulingTask, preemption: Preemption): void;
+  addHold(task: SchedulingTask, preemption: Preemption): void;
 }
 
 /**

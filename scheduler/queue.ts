@@ -165,7 +165,7 @@ export class SchedulingQueue {
     this.#unpark(queued);
     queued.place = 'gone';
     this.#tasks.delete(key);
-    if (isOnItsWay) this.wakeAlike(queued);
+    if (isOnItsWay) this.wakeEquivalent(queued);
     const { job = '' } = queued.task;
     const members = this.#gangs.get(job);
     members?.delete(queued);
@@ -250,7 +250,7 @@ export class SchedulingQueue {
    * task has been placed or has started a preemption. It is also called if the task is removed from the queue
    * before it could be retried.
    */
-  wakeAlike({ parkedAs }: QueuedTask): void {
+  wakeEquivalent({ parkedAs }: QueuedTask): void {
     if (parkedAs !== undefined) this.#wakeClass(parkedAs, wokenByOne);
   }
 

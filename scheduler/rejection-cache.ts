@@ -13,8 +13,8 @@ export class RejectionCache {
   readonly #snapshot: Snapshot;
   /** The cached explanations, by equivalence class key. */
   readonly #explanations = new Map<string, { explanation: Explanation; changes: number }>();
-  readonly #hopeless = new Set<string>();
-  #reliefs = -1;
+  readonly #unresolvable = new Set<string>();
+  #capacityGeneration = -1;
 
   constructor(snapshot: Snapshot) {
     this.#snapshot = snapshot;
@@ -23,10 +23,10 @@ export class RejectionCache {
   /** Returns the cached explanation for the task's equivalence class `key`, if it is still valid. */
   of(task: SchedulingTask, key: string): Explanation | undefined {
     const { reliefs, changes } = this.#snapshot;
-    if (reliefs !== this.#reliefs) {
+    if (reliefs !== this.#capacityGeneration) {
       this.#explanations.clear();
-      this.#hopeless.clear();
-      this.#reliefs = reliefs;
+      this.#unresolvable.clear();
+      this.#capacityGeneration = reliefs;
     }
     const known = this.#explanations.get(key);
     return known && (known.changes === changes || !waitsForOthers(task)) ? known.explanation : undefined;
@@ -36,12 +36,12 @@ export class RejectionCache {
     this.#explanations.set(key, { explanation, changes: this.#snapshot.changes });
   }
 
-  isHopeless(key: string): boolean {
-    return this.#hopeless.has(key);
+  isUnresolvable(key: string): boolean {
+    return this.#unresolvable.has(key);
   }
 
   /** Records that preemption cannot help the task's equivalence class. */
   giveUp(task: SchedulingTask, key: string): void {
-    if (!waitsForOthers(task)) this.#hopeless.add(key);
+    if (!waitsForOthers(task)) this.#unresolvable.add(key);
   }
 }

@@ -144,12 +144,12 @@ export class SchedulerCore {
     const { nominatedNodeName: node } = task.status;
     if (this.state.rooms.get(task.metadata.uid ?? '')?.node === node) return;
     this.#dequeue(task);
-    if (node !== undefined) this.state.keepRoom({ node, task: schedulingTask(task), awaited: [] });
+    if (node !== undefined) this.state.addHold({ node, task: schedulingTask(task), awaited: [] });
   }
 
   #dequeue(task: KubeObject): void {
     this.queue.remove(keyOf(task));
-    this.state.dropRoom(task.metadata.uid ?? '');
+    this.state.releaseHold(task.metadata.uid ?? '');
   }
 
   #setPriorityClass({ metadata, preemptionPolicy }: PriorityClass): void {
@@ -193,7 +193,7 @@ export class SchedulerCore {
 
   /** Reverts a failed preemption. The victims, given by UID, keep running, so the task is retried. */
   evictionFailed({ key, uid }: TaskReference, victims: readonly string[]): void {
-    this.state.dropRoom(uid);
+    this.state.releaseHold(uid);
     for (const victim of victims) this.state.setEnding(victim, false);
     const queued = this.queue.find(key, uid);
     if (queued) this.queue.retry(queued);
@@ -204,7 +204,7 @@ export class SchedulerCore {
    * rejected.
    */
   pluginOff(): void {
-    this.state.voidAnswers();
+    this.state.invalidateResults();
     this.queue.wake({ type: 'NodeChanged', slot: 0, changes: new Set() });
   }
 }

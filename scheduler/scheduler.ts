@@ -285,7 +285,7 @@ export class Scheduler {
         { task: queued.task.key, err: error },
         'scheduler plugin failed; the task will be retried',
       );
-    if (refused.length > 0) term.pools?.lookSoon();
+    if (refused.length > 0) term.pools?.runSoon();
     term.committer.commit(placed, displacements);
     return this.#core.idleMs(flushMs);
   }

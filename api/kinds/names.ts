@@ -1,6 +1,6 @@
 /** The names of every kind. Kind definitions, typed clients and the registry all read this table. */
 
-import { foreignNames } from './foreign-names.ts';
+import { infrastructureNames } from './infrastructure-names.ts';
 
 export interface KindNames {
   /** '' for the core group. */
@@ -312,7 +312,7 @@ export const names = {
   },
   APIService: deriveNames('APIService', { ...admission, group: 'apiregistration.k8s.io' }),
   ValidatingAdmissionPolicyBinding: deriveNames('ValidatingAdmissionPolicyBinding', admission),
-  ...foreignNames,
+  ...infrastructureNames,
 } as const satisfies Record<string, KindNames>;
 
 export function listKindOf({ kind, listKind = `${kind}List` }: KindNames): string {

@@ -284,7 +284,7 @@ function subRequestOptions(pipeline: Pipeline, whole: ApiRequest): RouteOptions 
   const { backend } = pipeline;
   return {
     backend,
-    handlePart: (of, part) =>
+    handleSubRequest: (of, part) =>
       handleRequest(
         { ...pipeline, backend: of, limits: unlimited },
         { ...part, remoteAddress: whole.remoteAddress },

@@ -21,14 +21,14 @@ export type Handler = () => Promise<ApiResponse>;
 export interface RouteOptions {
   backend: Backend;
   /** Handles one sub-request of a transaction. */
-  handlePart(backend: Backend, part: ApiRequest): Promise<ApiResponse>;
+  handleSubRequest(backend: Backend, part: ApiRequest): Promise<ApiResponse>;
 }
 
 /** The gantry.dev/v1 endpoints that perform many writes in one request. */
 const bulkVerbs: Record<string, (options: RouteOptions, request: ApiRequest) => Promise<ApiResponse>> = {
   plans: ({ backend }, request) => postPlan(backend, jsonBody({ request })),
-  transactions: ({ backend, handlePart }, request) =>
-    postTransaction(backend, request, { body: jsonBody({ request }), handle: handlePart }),
+  transactions: ({ backend, handleSubRequest }, request) =>
+    postTransaction(backend, request, { body: jsonBody({ request }), handle: handleSubRequest }),
 };
 
 /** Returns the handler for a request. Throws ApiError NotFound or MethodNotAllowed if there is none. */

@@ -141,10 +141,10 @@ export class EtcdEndpoints {
 
   /** Directs the next call to a member other than the one serving this stream, if there is another. */
   leave(stream: MonitoredStream): void {
-    if (this.#members[this.#current] === this.#memberOf.get(stream)) this.#moveOn();
+    if (this.#members[this.#current] === this.#memberOf.get(stream)) this.#failOver();
   }
 
-  #moveOn(): void {
+  #failOver(): void {
     this.#current = (this.#current + 1) % this.#members.length;
   }
 
@@ -158,7 +158,7 @@ export class EtcdEndpoints {
       ask: () => client.maintenance.status({ deadline: this.deadline() + this.deadlineMs }),
       timeoutMs: this.deadlineMs,
       quietMs: () => quietMs,
-      onSilent: () => {
+      onUnresponsive: () => {
         for (const stream of [...streams]) stream.cancel();
       },
     });
@@ -181,9 +181,9 @@ export class EtcdEndpoints {
    * unknown whether a write was applied.
    */
   #attempt<T>(call: (client: Etcd3, options: CallOptions) => Promise<T>, mutates: boolean): Promise<T> {
-    const cameAtMs = this.#clock.monotonicMs();
+    const arrivedAtMs = this.#clock.monotonicMs();
     return this.#inFlight.run(async () => {
-      if (this.#clock.monotonicMs() - cameAtMs <= this.deadlineMs) return this.#send(call, mutates);
+      if (this.#clock.monotonicMs() - arrivedAtMs <= this.deadlineMs) return this.#send(call, mutates);
       throw new ApiError('ServiceUnavailable', 'etcd is overloaded: the request was not sent');
     });
   }
@@ -200,7 +200,7 @@ export class EtcdEndpoints {
       try {
         return await call(client, { deadline, interceptors: [recordInto(record, target)] });
       } catch (error) {
-        if (isConnectionError(record) && at === this.#current) this.#moveOn();
+        if (isConnectionError(record) && at === this.#current) this.#failOver();
         const mayResend = !record.sent || (!mutates && isConnectionError(record));
         if (!mayResend || left === 0 || this.#clock.now() >= deadline) {
           throw this.#explained(etcdError(error, record, mutates), record);

@@ -25,7 +25,7 @@ export class EtcdLeaseStream {
 
   /** Renews a lease. Returns false if it does not exist in etcd. */
   async keepAlive(leaseId: number): Promise<boolean> {
-    const session = await this.#conversation();
+    const session = await this.#currentSession();
     const timer = this.#clock.after(this.#endpoints.deadlineMs, () => {
       session.end(new ApiError('Timeout', 'etcd did not respond to a lease keepalive'));
     });
@@ -40,7 +40,7 @@ export class EtcdLeaseStream {
     this.#current?.end(storeClosed());
   }
 
-  async #conversation(): Promise<KeepAliveSession> {
+  async #currentSession(): Promise<KeepAliveSession> {
     if (this.#current && !this.#current.ended) return this.#current;
     this.#opening ??= this.#open().finally(() => {
       this.#opening = undefined;
@@ -67,7 +67,7 @@ class KeepAliveSession {
 
   constructor(stream: Stream) {
     this.stream = stream;
-    stream.on('data', ({ ID, TTL }) => this.#answer(ID, Number(TTL) > 0));
+    stream.on('data', ({ ID, TTL }) => this.#handleResponse(ID, Number(TTL) > 0));
     stream.on('error', (cause) => this.end(lost(cause)));
     stream.on('end', () => this.end(lost()));
   }
@@ -88,7 +88,7 @@ class KeepAliveSession {
     for (const waiter of [...this.#waiters.values()].flat()) waiter.reject(error);
   }
 
-  #answer(id: string, isAlive: boolean): void {
+  #handleResponse(id: string, isAlive: boolean): void {
     const [first, ...rest] = this.#waiters.get(id) ?? [];
     if (rest.length > 0) this.#waiters.set(id, rest);
     else this.#waiters.delete(id);

@@ -38,6 +38,6 @@ function run(
   body: () => Promise<number>,
 ): Promise<number> {
   if (!foreground) return untilInterrupted(body(), context, 'run the same command again to continue');
-  context.endsWithin(endMs);
+  context.setExitTimeout(endMs);
   return body();
 }

@@ -16,7 +16,7 @@ export function describeNodePool(pool: NodePool, nowMs: number): Entry[] {
     ...line('Allowed', `${spec.min} to ${spec.max} nodes, including ${spec.warm} kept as warm spares`),
     ...line('Reason', status.reason),
     ...line('Node resources', amounts({ cpu, memory, ...resources })),
-    ...line('Node labels', wordsOf(labels)),
+    ...line('Node labels', formatPairs(labels)),
     ...line('Node taints', taints.map(({ key, effect }) => `${key}:${effect}`).join(', ') || undefined),
     ...line('Provisioned by', providerOf(spec.provision)),
     ...line('Deprovisioned by', providerOf(spec.release)),
@@ -39,7 +39,7 @@ export function machineRows(machines: readonly Machine[], nowMs: number): string
   return [['MACHINE', 'PHASE', 'SINCE', 'NODE', 'MESSAGE'], ...rows];
 }
 
-function wordsOf(map: Readonly<Record<string, string>>): string | undefined {
+function formatPairs(map: Readonly<Record<string, string>>): string | undefined {
   const words = Object.entries(map).map(([key, value]) => `${key}=${value}`);
   return words.join(', ') || undefined;
 }

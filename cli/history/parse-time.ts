@@ -16,14 +16,14 @@ export function parsePastTime(text: string, flag: string, nowMs: number): number
   if (ms !== undefined) return nowMs - ms;
   if (text === 'now') return nowMs;
   const isFull = /^\d{4}-\d\d-\d\d[T ]/i.test(text);
-  const found = dayMoment(text.trim().toLowerCase(), nowMs) ?? (isFull ? Date.parse(text) : Number.NaN);
+  const found = parseTimeOfDay(text.trim().toLowerCase(), nowMs) ?? (isFull ? Date.parse(text) : Number.NaN);
   if (!Number.isNaN(found)) return found;
   throw new UsageError(
     `${flag}: invalid time ${JSON.stringify(text)}; expected a value such as 6h, 02:00, yesterday, "monday 18:04" or 2026-12-24T02:00:00Z`,
   );
 }
 
-function dayMoment(text: string, nowMs: number): number | undefined {
+function parseTimeOfDay(text: string, nowMs: number): number | undefined {
   const [, day, hours, minutes, seconds = '0'] =
     /^(?:([a-z]+|\d{4}-\d\d-\d\d)(?:\s+|$))?(?:(\d{1,2}):(\d\d)(?::(\d\d))?)?$/.exec(text) ?? [];
   if (day === undefined && hours === undefined) return undefined;

@@ -40,7 +40,7 @@ export function serviceFor(workload: AnyObject, { port }: ExposeOptions): Servic
   if (!template)
     throw new UsageError(`cannot expose ${workload.kind} ${workload.metadata.name}: it has no task template`);
   const ports = containerPorts(workload);
-  const found = ports.find((each) => port === undefined || isCalled(each, port));
+  const found = ports.find((each) => port === undefined || matchesPort(each, port));
   const number = found?.containerPort ?? (/^\d{1,5}$/.test(port ?? '') ? Number(port) : undefined);
   if (number === undefined) {
     const known = ports.map(({ name, containerPort }) => name ?? containerPort).join(', ');
@@ -59,7 +59,7 @@ function containerPorts({ spec }: AnyObject): ContainerPort[] {
   return containers.flatMap(({ ports = [] }) => ports).filter(({ protocol = 'TCP' }) => protocol === 'TCP');
 }
 
-function isCalled({ name, containerPort }: ContainerPort, port: string): boolean {
+function matchesPort({ name, containerPort }: ContainerPort, port: string): boolean {
   return port === name || port === String(containerPort);
 }
 
@@ -90,7 +90,7 @@ interface Target {
 function portOf({ service: { metadata, spec }, workload }: Target, wanted: string | undefined): number {
   const ports = spec.ports ?? [];
   if (ports.length === 0) throw new UsageError(`Service ${metadata.name} has no ports`);
-  const behind = containerPorts(workload).find((each) => wanted !== undefined && isCalled(each, wanted));
+  const behind = containerPorts(workload).find((each) => wanted !== undefined && matchesPort(each, wanted));
   const targets = [wanted, behind?.name, behind && String(behind.containerPort)];
   const chosen =
     wanted === undefined
@@ -120,14 +120,14 @@ export function ingressSpec(
   const isNamed = certificates.some(
     ({ hosts = [], secretName }) => hosts.includes(host) && secretName === tls,
   );
-  const secured =
+  const tlsEntries =
     tls === undefined || isNamed
       ? certificates
       : [...certificates.flatMap((each) => withoutHost(each, host)), { hosts: [host], secretName: tls }];
   return {
     ...rest,
     rules: [...rules.filter((rule) => rule !== old), { host, http: { paths } }],
-    ...(secured.length > 0 ? { tls: secured } : {}),
+    ...(tlsEntries.length > 0 ? { tls: tlsEntries } : {}),
   };
 }
 

@@ -65,7 +65,7 @@ export const kubeconfig: CommandFunction<KubeconfigOptions> = async (context, [u
       usages: ['digital signature', 'client auth'],
       seconds,
     },
-    { clock, signal, onAsked: ({ metadata }) => approve(metadata) },
+    { clock, signal, onCreated: ({ metadata }) => approve(metadata) },
   );
   const { untilMs } = validityOf(readCertificate(certPem));
   if (untilMs + tolerableMs < clock.now() + seconds * 1000)

@@ -36,12 +36,12 @@ export async function sendInput(stream: ChannelSocket, input: AsyncIterable<Buff
  * terminal.
  */
 export function enterRawMode(terminal: Terminal, stream: ChannelSocket): () => void {
-  const tellSize = (): void => void stream.sendFrame(encodeSize(terminal.size()));
-  const stopTelling = terminal.onResize(tellSize);
+  const sendSize = (): void => void stream.sendFrame(encodeSize(terminal.size()));
+  const stopSendingSize = terminal.onResize(sendSize);
   terminal.setRaw(true);
-  tellSize();
+  sendSize();
   return () => {
-    stopTelling();
+    stopSendingSize();
     terminal.setRaw(false);
   };
 }

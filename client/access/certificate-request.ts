@@ -60,7 +60,7 @@ export interface RequestOptions {
   /**
    * Called after the CertificateSigningRequest is created, so that a caller with permission can approve it.
    */
-  onAsked?: (request: SigningRequest) => Promise<unknown>;
+  onCreated?: (request: SigningRequest) => Promise<unknown>;
   /** How long to wait for the certificate. Defaults to 60 s. */
   timeoutMs?: number;
   clock?: Clock;
@@ -86,7 +86,7 @@ const longestPauseMs = 1_000;
 export async function requestCertificate(
   client: Pick<Client, 'create' | 'get'>,
   wanted: CertificateSpec,
-  { onAsked, timeoutMs = 60_000, clock = systemClock, signal }: RequestOptions = {},
+  { onCreated, timeoutMs = 60_000, clock = systemClock, signal }: RequestOptions = {},
 ): Promise<IssuedCertificate> {
   const { keyPem, requestPem } = await createRequest(wanted);
   const { signer, usages, seconds } = wanted;
@@ -104,7 +104,7 @@ export async function requestCertificate(
     },
     { signal },
   );
-  await onAsked?.(created);
+  await onCreated?.(created);
   const { metadata } = created;
   const untilMs = clock.monotonicMs() + timeoutMs;
   for (let pauseMs = firstPauseMs; ; pauseMs = Math.min(2 * pauseMs, longestPauseMs)) {

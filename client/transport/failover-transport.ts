@@ -22,7 +22,8 @@ import type {
   TransportStream,
 } from './transport.ts';
 
-export interface FailoverOptions extends Omit<ServerLinkOptions, 'server' | 'probeTimeout' | 'onSilent'> {
+export interface FailoverOptions
+  extends Omit<ServerLinkOptions, 'server' | 'probeTimeout' | 'onUnresponsive'> {
   random?: Random;
 }
 
@@ -105,7 +106,7 @@ export class FailoverTransport implements Transport {
       ...this.#options,
       server,
       probeTimeout: this.#probeTimeout,
-      onSilent: () => this.#servers.leave(server),
+      onUnresponsive: () => this.#servers.leave(server),
     });
     this.#links.set(server, link);
     return link;

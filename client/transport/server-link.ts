@@ -27,7 +27,7 @@ export interface ServerLinkOptions extends HttpsTransportOptions {
   /** Creates the underlying transport. Defaults to HttpsTransport. */
   openTransport?: (options: HttpsTransportOptions) => Transport;
   /** Called when the server misses a liveness probe, after all in-flight requests have been aborted. */
-  onSilent: () => void;
+  onUnresponsive: () => void;
 }
 
 export class ServerLink {
@@ -36,7 +36,7 @@ export class ServerLink {
   readonly #probeTransport: Transport;
   readonly #clock: Clock;
   readonly #probeTimeout: ProbeTimeout;
-  readonly #pulse: LivenessMonitor;
+  readonly #liveness: LivenessMonitor;
   readonly #exchanges = new Set<LinkedAbort>();
   /**
    * The number of requests that are still waiting for a response. Established streams, such as watches, are
@@ -50,17 +50,17 @@ export class ServerLink {
     this.#probeTimeout = probeTimeout;
     this.#transport = openTransport(options);
     this.#probeTransport = openTransport({ ...options, maxConnections: 1 });
-    this.#pulse = new LivenessMonitor({
+    this.#liveness = new LivenessMonitor({
       clock,
       ask: (signal) =>
         this.#timed(this.#probeTransport.request({ method: 'GET', path: '/livez', headers: {}, signal })),
       timeoutMs: () => probeTimeout.nextMs(),
       quietMs: () => (this.#waiting > 0 ? quietMs : quietStreamMs),
-      onSilent: () => {
+      onUnresponsive: () => {
         probeTimeout.missed();
         const silent = new ServerUnresponsive(`${new URL(options.server).host} is not responding`);
         for (const exchange of this.#exchanges) exchange.abort(silent);
-        options.onSilent();
+        options.onUnresponsive();
       },
     });
   }
@@ -93,7 +93,7 @@ export class ServerLink {
   async *#follow(chunks: AsyncIterable<Buffer>, exchange: LinkedAbort): AsyncGenerator<Buffer> {
     try {
       for await (const chunk of chunks) {
-        this.#pulse.heard();
+        this.#liveness.heard();
         yield chunk;
       }
     } finally {
@@ -104,7 +104,7 @@ export class ServerLink {
   #begin({ signal }: TransportRequest): LinkedAbort {
     const exchange = new LinkedAbort(signal);
     this.#exchanges.add(exchange);
-    this.#pulse.begin();
+    this.#liveness.begin();
     return exchange;
   }
 
@@ -112,7 +112,7 @@ export class ServerLink {
     this.#waiting++;
     try {
       const head = await this.#timed(answer);
-      this.#pulse.heard();
+      this.#liveness.heard();
       return head;
     } finally {
       this.#waiting--;
@@ -128,6 +128,6 @@ export class ServerLink {
 
   #end(exchange: LinkedAbort): void {
     exchange.release();
-    if (this.#exchanges.delete(exchange)) this.#pulse.end();
+    if (this.#exchanges.delete(exchange)) this.#liveness.end();
   }
 }

@@ -41,9 +41,9 @@ export async function status({ home, clock, output, connect }: StatusContext): P
   if (!allRun || !existsSync(home.kubeconfigFile)) return 1;
   output.out('\n');
   const client = connectWith(await loadClusterConfig([home.kubeconfigFile]), { deadlineMs });
-  const isWell = await showControlPlane(client, clock, output);
+  const isHealthy = await showControlPlane(client, clock, output);
   client.close();
-  return isWell ? 0 : 1;
+  return isHealthy ? 0 : 1;
 }
 
 /** Prints the table of components. Returns whether all of them and the supervisor are running. */

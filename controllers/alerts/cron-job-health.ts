@@ -21,12 +21,12 @@ export function evaluateCronJobHealth(
   const next = new NextDeadline(nowMs);
   const { lastFailure, lastSuccessfulTime = '' } = cronJob.status;
   const hasFailed = lastFailure !== undefined && lastFailure.time > lastSuccessfulTime;
-  const troubles: ActiveAlert[] = [
+  const activeAlerts: ActiveAlert[] = [
     ...(hasFailed ? [failure(lastFailure)] : []),
     ...late(cronJob, jobs, { lateAfterSeconds, next }),
   ];
-  const isWell = troubles.length === 0 && lastSuccessfulTime !== '' && jobs.every(isFinished);
-  return { troubles, isWell, changesAtMs: next.ms };
+  const isHealthy = activeAlerts.length === 0 && lastSuccessfulTime !== '' && jobs.every(isFinished);
+  return { activeAlerts, isHealthy, changesAtMs: next.ms };
 }
 
 function failure({ job, time, reason, message }: NonNullable<CronJob['status']['lastFailure']>): ActiveAlert {

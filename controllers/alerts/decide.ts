@@ -51,8 +51,8 @@ export function decideNotifications(
     const health = evaluateHealth(rule);
     for (const named of receiversOf(rule)) {
       const notifyContext = { uid: metadata.uid ?? '', rule, named, nowMs };
-      if (health.isWell) all = recovered(all, health.troubles, notifyContext);
-      all = [...all, ...newNotifications(all, health.troubles, notifyContext)];
+      if (health.isHealthy) all = recovered(all, health.activeAlerts, notifyContext);
+      all = [...all, ...newNotifications(all, health.activeAlerts, notifyContext)];
     }
   }
   return withoutOld(withFewUnsent(all), receivers);
@@ -67,12 +67,12 @@ interface NotifyContext {
 
 function newNotifications(
   all: readonly Notification[],
-  troubles: readonly ActiveAlert[],
+  activeAlerts: readonly ActiveAlert[],
   notifyContext: NotifyContext,
 ): Notification[] {
   const { uid, rule, named, nowMs } = notifyContext;
   const recorded = all.filter(({ receiver }) => receiver === named.key);
-  return troubles.flatMap(({ on, since, job, reason, message }) => {
+  return activeAlerts.flatMap(({ on, since, job, reason, message }) => {
     const id = shortHash([uid, on, since, job]);
     const last = recorded.findLast(
       (each) => subjectOf(each) === subjectOf({ on, reason }) && each.endTime === undefined,
@@ -95,7 +95,7 @@ function subjectOf({ on, reason }: Pick<Notification, 'on' | 'reason'>): string 
 
 function recovered(
   all: readonly Notification[],
-  troubles: readonly ActiveAlert[],
+  activeAlerts: readonly ActiveAlert[],
   notifyContext: NotifyContext,
 ): Notification[] {
   const { uid, rule, named, nowMs } = notifyContext;
@@ -103,7 +103,7 @@ function recovered(
     each.receiver === named.key &&
     each.on !== 'Recovered' &&
     each.endTime === undefined &&
-    !troubles.some((trouble) => subjectOf(each) === subjectOf(trouble));
+    !activeAlerts.some((trouble) => subjectOf(each) === subjectOf(trouble));
   const open = all.filter(isOpen);
   if (open.length === 0) return [...all];
   const since = timestamp(nowMs);
@@ -113,7 +113,7 @@ function recovered(
   if (!rule.on.includes('Recovered') && !named.receiver.alertmanager) return closed;
   const id = shortHash([uid, 'Recovered', open.map((each) => each.id)]);
   const before = [...new Set(open.map(({ on }) => on))].join(', ');
-  const still = troubles.map((trouble) => trouble.message || trouble.reason).join(', ');
+  const still = activeAlerts.map((trouble) => trouble.message || trouble.reason).join(', ');
   const message = still ? `recovered from: ${before}; still active: ${still}` : `recovered from: ${before}`;
   return [...closed, entry({ id, on: 'Recovered', reason: 'WellAgain', message, since }, notifyContext)];
 }

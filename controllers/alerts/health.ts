@@ -14,12 +14,12 @@ export interface ActiveAlert {
 
 /** The health of an object, derived from its status and the objects that it owns. */
 export interface ObjectHealth {
-  troubles: ActiveAlert[];
+  activeAlerts: ActiveAlert[];
   /**
    * Whether there is positive evidence that the object is healthy. This is independent of the active alerts
-   * in `troubles`. The mere absence of alerts is not such evidence.
+   * in `activeAlerts`. The mere absence of alerts is not such evidence.
    */
-  isWell: boolean;
+  isHealthy: boolean;
   /**
    * The next time at which the object's health can change even though the object itself is unchanged. For
    * example, a deadline may pass at that time.

@@ -18,9 +18,9 @@ export function evaluateJobHealth(
 ): ObjectHealth {
   const next = new NextDeadline(nowMs);
   const { spec, status } = job;
-  if (spec.suspend && !isFinished(job)) return { troubles: [], isWell: false };
+  if (spec.suspend && !isFinished(job)) return { activeAlerts: [], isHealthy: false };
   const current = tasks.filter(({ metadata }) => metadata.deletionTimestamp === undefined);
-  const troubles = isFinished(job)
+  const activeAlerts = isFinished(job)
     ? failure(job)
     : [
         ...(spec.type === 'Batch' ? [] : crash(current, next)),
@@ -28,7 +28,7 @@ export function evaluateJobHealth(
         ...late(job, lateAfterSeconds, next),
       ];
   const isServing = spec.type === 'Batch' || isConditionTrue(status.conditions, 'Available');
-  return { troubles, isWell: troubles.length === 0 && isServing, changesAtMs: next.ms };
+  return { activeAlerts, isHealthy: activeAlerts.length === 0 && isServing, changesAtMs: next.ms };
 }
 
 function failure({ status }: Job): ActiveAlert[] {

@@ -13,7 +13,7 @@ export function evaluateProbeHealth(probe: Probe, nowMs: number): ObjectHealth {
   // In the Unknown state no checks are being reported, so nothing can be concluded about the target.
   const risks =
     state === 'Unknown' ? [] : [...certificateExpiryAlerts(probe, next), ...errorBudgetAlerts(probe, nowMs)];
-  return { troubles: [...down, ...risks], isWell: state === 'Up', changesAtMs: next.ms };
+  return { activeAlerts: [...down, ...risks], isHealthy: state === 'Up', changesAtMs: next.ms };
 }
 
 function certificateExpiryAlerts({ spec, status }: Probe, next: NextDeadline): ActiveAlert[] {

@@ -25,7 +25,7 @@ async function approve(
   // Skip a request that cannot be parsed. The signer reports the parse error.
   const parsed = await parseRequest(request.spec.request).catch(() => undefined);
   if (!parsed) return;
-  const isLiving = (name: string): boolean => {
+  const isNodeAlive = (name: string): boolean => {
     const { conditions } = cache(Node).get(name)?.status ?? {};
     return ['True', 'False'].some((status) =>
       conditions?.some((condition) => condition.type === 'Ready' && condition.status === status),
@@ -34,7 +34,7 @@ async function approve(
   const decision = decideApproval({
     request,
     asked: parsed.asked,
-    isLiving,
+    isNodeAlive,
     task: await getRequestedTask(request, parsed, client),
   });
   if (!decision) return;

@@ -28,7 +28,7 @@ export interface ApprovalInput {
   request: SigningRequest;
   asked: RequestedCertificate;
   /** Returns whether a node with this name exists and its agent is reporting status. */
-  isLiving: (node: string) => boolean;
+  isNodeAlive: (node: string) => boolean;
   /** If the request asks for a task's certificate, that task. Undefined if there is no such task. */
   task?: Task | undefined;
 }
@@ -50,14 +50,14 @@ const decisions: Record<string, (input: ApprovalInput) => ApprovalDecision | und
   [serviceSigner]: decideTask,
 };
 
-function decideNodeClient({ request, asked, isLiving }: ApprovalInput): ApprovalDecision | undefined {
+function decideNodeClient({ request, asked, isNodeAlive }: ApprovalInput): ApprovalDecision | undefined {
   const [own, wanted] = [nodeOf(request), asked.commonName.slice(nodeUserPrefix.length)];
   if (own !== undefined)
     return own === wanted
       ? approved('Renewal', 'approved automatically: the node is renewing its own certificate')
       : denied('OtherNode', `node ${own} may not request a certificate for node ${wanted}`);
   if (!isOneOf(request, [bootstrapGroup])) return undefined;
-  return isLiving(wanted)
+  return isNodeAlive(wanted)
     ? denied(
         'NameTaken',
         `node ${wanted} already exists and its agent is running; choose another name, or stop that agent and wait until the node is not ready`,

@@ -18,7 +18,7 @@ export interface CertificateRequester {
 }
 
 export interface DesiredCertificate {
-  asker: CertificateRequester;
+  requester: CertificateRequester;
   hosts: readonly string[];
   /** Why some of the listed hosts cannot be included in the certificate. */
   problem?: string;
@@ -44,7 +44,7 @@ export function desiredCertificate(
   );
   const [ingress] = requesters.sort(byAge);
   if (!ingress) return undefined;
-  const asker: CertificateRequester = { resource: Ingress, object: ingress };
+  const requester: CertificateRequester = { resource: Ingress, object: ingress };
   const asked = [
     ...new Set(requesters.flatMap(namedBy).flatMap((each) => (each.secret === secret ? each.hosts : []))),
   ];
@@ -57,7 +57,7 @@ export function desiredCertificate(
   }
   if (asked.length === 0)
     problems.push(`no hosts are listed for Secret ${secret.split('/')[1]}; add them to spec.tls`);
-  return { asker, hosts, ...(problems[0] ? { problem: problems[0] } : {}) };
+  return { requester, hosts, ...(problems[0] ? { problem: problems[0] } : {}) };
 }
 
 /**
@@ -80,7 +80,7 @@ function problemOf(
 ): string | undefined {
   if (dnsSubdomainError(host.replace(/^\*\./, '')) !== undefined)
     return `${JSON.stringify(host)} is not a valid host name`;
-  const conflict = owners.rivalOf(ingress, host);
+  const conflict = owners.conflictingOwner(ingress, host);
   if (conflict)
     return `host ${host} belongs to the namespace of Ingress ${keyOf(conflict.ingress)}, which claimed it first`;
   const covered = host.startsWith('*.') ? owners.olderHostUnder(host) : undefined;

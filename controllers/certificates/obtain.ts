@@ -25,7 +25,7 @@ export interface CertificateOptions {
 export interface AcmeRequest extends CertificateOptions {
   /** The `namespace/name` of the Secret that will hold the certificate. */
   secret: string;
-  asker: CertificateRequester;
+  requester: CertificateRequester;
   settings: AcmeSettings;
   accounts: AcmeAccounts;
 }
@@ -38,7 +38,7 @@ const isWildcard = (host: string): boolean => host.startsWith('*.');
  */
 export async function checkChallengePreconditions(
   hosts: readonly string[],
-  { settings, accounts, asker, dnsPrograms, httpPort = 80 }: AcmeRequest,
+  { settings, accounts, requester, dnsPrograms, httpPort = 80 }: AcmeRequest,
   context: ReconcileContext,
 ): Promise<string | undefined> {
   const { challenge, dnsProgram } = settings;
@@ -51,7 +51,7 @@ export async function checkChallengePreconditions(
   }
   if (byHttp.length === 0) return undefined;
   const thumbprint = await (await accounts.clientFor(settings, context)).thumbprint();
-  await announce(thumbprint, asker, context);
+  await announce(thumbprint, requester, context);
   return checkProxiesRespond({ hosts: byHttp, thumbprint, port: httpPort }, context);
 }
 
@@ -85,7 +85,7 @@ export async function obtainByAcme(
       request: await requestFor(attempt.hosts, attempt.key),
       known: attempt.order,
       onOrder: (order) => writeAttempt(client, secret, { ...attempt, order }),
-      prover: challengeSolverFor(work, context),
+      solver: challengeSolverFor(work, context),
       clock,
       signal,
     });

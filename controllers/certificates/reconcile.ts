@@ -122,12 +122,12 @@ class CertificateReconciler {
     const served = servedIngresses({ ingresses: cache(Ingress).list(), classes: cache(IngressClass).list() });
     const wanted = desiredCertificate(key, served);
     if (!wanted) return this.#cleanUp(key, context);
-    const { asker, hosts, problem } = wanted;
-    if (problem) await this.#warn(key, { asker, reason: 'CertificateWaits', message: problem }, context);
+    const { requester, hosts, problem } = wanted;
+    if (problem) await this.#warn(key, { requester, reason: 'CertificateWaits', message: problem }, context);
     if (hosts.length === 0) return { requeueAfterMs: laterMs };
     const settings = parseAcmeSettings(cache(ConfigMap).get(keyOf({ metadata: acmeRecord })));
     if (settings && 'problem' in settings) {
-      await this.#warn(key, { asker, reason: 'CertificateWaits', message: settings.problem }, context);
+      await this.#warn(key, { requester, reason: 'CertificateWaits', message: settings.problem }, context);
       return { requeueAfterMs: maxRequeueMs };
     }
     const own = settings ? undefined : await ensureIngressCa(context);
@@ -163,7 +163,7 @@ class CertificateReconciler {
     }: { secret: Secret | undefined; attempt: Attempt | undefined; untilMs: number | undefined },
   ): Promise<Result | undefined> {
     const { key, issuer, context, wanted } = job;
-    const { asker, hosts } = wanted;
+    const { requester, hosts } = wanted;
     const { clock, client, events } = context;
     if ('own' in issuer) {
       const keyPem = await newKey();
@@ -173,13 +173,13 @@ class CertificateReconciler {
     const work: AcmeRequest = {
       ...this.#options,
       secret: key,
-      asker,
+      requester,
       accounts: this.#accounts,
       settings: issuer.settings,
     };
     const obstacle = await checkChallengePreconditions(hosts, work, context);
     if (obstacle) {
-      await this.#warn(key, { asker, reason: 'CertificateWaits', message: obstacle, untilMs }, context);
+      await this.#warn(key, { requester, reason: 'CertificateWaits', message: obstacle, untilMs }, context);
       return { requeueAfterMs: soonMs };
     }
     const before = attempt && isSameRequest(attempt, { hosts, issuer: issuer.id }) ? attempt : undefined;
@@ -197,7 +197,7 @@ class CertificateReconciler {
     const asking = `requesting a certificate for ${hosts.join(', ')} from ${new URL(issuer.id).host}`;
     await this.#show(
       key,
-      { asker, ...pendingCertificateStatus('waiting', asking, { untilMs, nowMs: clock.now() }) },
+      { requester, ...pendingCertificateStatus('waiting', asking, { untilMs, nowMs: clock.now() }) },
       context,
     );
     try {
@@ -209,7 +209,7 @@ class CertificateReconciler {
       const { order: _ended, ...rest } = begun;
       await writeAttempt(client, key, { ...rest, pauseMs, message });
       const again = timestamp(begun.triedMs + pauseMs);
-      events.record(asker.object, {
+      events.record(requester.object, {
         type: 'Warning',
         reason: 'CertificateFailed',
         message: `failed to obtain certificate ${nameOf(key)} for ${hosts.join(', ')}: ${message}; retrying at ${again} (delete Secret ${attemptKey(key).name} to retry now)`,
@@ -246,7 +246,7 @@ class CertificateReconciler {
         ? `, valid until ${dayOf(decision.untilMs)}`
         : '';
     const hint = 'own' in issuer ? ' (see "gantry certificate root")' : '';
-    events.record(wanted.asker.object, {
+    events.record(wanted.requester.object, {
       type: 'Normal',
       reason: 'CertificateIssued',
       message: `Secret ${name} now has a certificate for ${wanted.hosts.join(', ')}, issued by ${signerOf(issuer.id)}${hint}${ends}`,
@@ -259,24 +259,28 @@ class CertificateReconciler {
     { key, wanted, context }: CertificateWork,
     decision: CertificateDecision,
   ): Promise<Result | undefined> {
-    const { asker, problem } = wanted;
+    const { requester, problem } = wanted;
     const nowMs = context.clock.now();
     const name = nameOf(key);
     if (decision.type === 'obtain') return { requeueAfterMs: soonMs };
     if (decision.type === 'theirs') {
       const message = `Secret ${name} is not managed by Gantry and will not be overwritten; to get an automatic certificate, delete it or use another secretName`;
-      await this.#warn(key, { asker, reason: 'SecretExists', message, untilMs: decision.untilMs }, context);
+      await this.#warn(
+        key,
+        { requester, reason: 'SecretExists', message, untilMs: decision.untilMs },
+        context,
+      );
       return { requeueAfterMs: maxRequeueMs };
     }
     if (decision.type === 'good') {
       const message = `${name} issued by ${signerOf(decision.signedBy)}, renewal due ${dayOf(decision.renewMs)}${problem ? `; ${problem}` : ''}`;
-      await this.#show(key, { asker, short: `until ${dayOf(decision.untilMs)}`, message }, context);
+      await this.#show(key, { requester, short: `until ${dayOf(decision.untilMs)}`, message }, context);
       return { requeueAfterMs: Math.min(maxRequeueMs, decision.renewMs - nowMs) };
     }
     const message = `${name}: ${decision.message}; retrying at ${timestamp(decision.tryMs)}`;
     await this.#show(
       key,
-      { asker, ...pendingCertificateStatus('failed', message, { untilMs: decision.untilMs, nowMs }) },
+      { requester, ...pendingCertificateStatus('failed', message, { untilMs: decision.untilMs, nowMs }) },
       context,
     );
     return { requeueAfterMs: Math.max(1, Math.min(maxRequeueMs, decision.tryMs - nowMs)) };
@@ -289,32 +293,32 @@ class CertificateReconciler {
   async #warn(
     key: string,
     {
-      asker,
+      requester,
       reason,
       message,
       untilMs,
-    }: { asker: CertificateRequester; reason: string; message: string; untilMs?: number | undefined },
+    }: { requester: CertificateRequester; reason: string; message: string; untilMs?: number | undefined },
     context: ReconcileContext,
   ): Promise<void> {
     const standing = pendingCertificateStatus('waiting', message, { untilMs, nowMs: context.clock.now() });
     if (this.#statuses.get(key)?.message !== standing.message)
-      context.events.record(asker.object, { type: 'Warning', reason, message });
-    await this.#show(key, { asker, ...standing }, context);
+      context.events.record(requester.object, { type: 'Warning', reason, message });
+    await this.#show(key, { requester, ...standing }, context);
   }
 
   async #show(
     key: string,
-    { asker, ...standing }: { asker: CertificateRequester } & CertificateStatus,
+    { requester, ...standing }: { requester: CertificateRequester } & CertificateStatus,
     context: ReconcileContext,
   ): Promise<void> {
     this.#statuses.set(key, standing);
-    const ingress = context.cache(Ingress).get(keyOf(asker.object)) ?? (asker.object as Ingress);
+    const ingress = context.cache(Ingress).get(keyOf(requester.object)) ?? (requester.object as Ingress);
     const standings = [...new Set(secretsOf(ingress))].map((each) => this.#statuses.get(each));
     // The annotation combines the statuses of all the Ingress's Secrets. Just after a restart some are still
     // unknown, so skip the write until every Secret has been reconciled.
     if (standings.every((each) => each !== undefined))
       await writeCertificateStatus(
-        { ...asker, object: ingress },
+        { ...requester, object: ingress },
         formatCertificateStatuses(standings),
         context,
       );

@@ -40,7 +40,7 @@ export interface RouteParentResult {
   /** The rules that were dropped, if the rest of the route is served. */
   partly?: Problem;
   /** The unsupported settings that were ignored in rules that are still served. */
-  passedOver?: Problem;
+  ignoredSettings?: Problem;
   /** A reference to an object that does not exist or that the route may not reference. */
   unresolved?: Problem;
 }
@@ -110,7 +110,7 @@ interface ParsedRules {
    */
   served: (Rule | undefined)[];
   unresolved: Problem | undefined;
-  passedOver: string[];
+  ignoredSettings: string[];
 }
 
 class GatewayRoutesBuilder {
@@ -128,7 +128,7 @@ class GatewayRoutesBuilder {
     challenges: new Map<string, string>(),
     ports: new Map<number, PortProtocol>(),
   } satisfies Routes;
-  readonly #world: GatewayClusterState;
+  readonly #cluster: GatewayClusterState;
   readonly #listeners: readonly ValidatedListener[];
   readonly #sites = new Map<string, VirtualHost>();
   readonly #rules = new Map<object, ParsedRules>();
@@ -142,7 +142,7 @@ class GatewayRoutesBuilder {
   readonly #named = new Map<object, ResolvedBackendRef[]>();
 
   constructor(listeners: readonly ValidatedListener[], world: GatewayClusterState) {
-    this.#world = world;
+    this.#cluster = world;
     this.#listeners = listeners.filter(isServed);
     for (const listener of this.#listeners) {
       // Register the listener's hostname even if it has no routes, so that requests for that hostname do not
@@ -197,7 +197,7 @@ class GatewayRoutesBuilder {
 
   finish(): void {
     for (const [name, { listener, host, candidates, target }] of this.#sites) {
-      const { port, protocol, isPassedOn } = listener;
+      const { port, protocol, isPassthrough } = listener;
       // Skip a host that has no usable rules, because every route for it is rejected or empty. Requests for
       // the host then go to routes with a less specific hostname, such as a wildcard.
       if (host !== listener.hostname && candidates.length === 0 && target === undefined) continue;
@@ -212,7 +212,7 @@ class GatewayRoutesBuilder {
       // Map the SNI name to the connection's next hop: an HAProxy frontend that terminates TLS or, for TLS
       // passthrough, the backend.
       if (protocol === 'HTTPS') this.routes.exact.set(name, `https-${port}`);
-      else if (isPassedOn) this.routes.exact.set(name, target ?? refused);
+      else if (isPassthrough) this.routes.exact.set(name, target ?? refused);
       else {
         this.routes.exact.set(name, `open-${port}`);
         this.routes.exact.set(`${name}/`, target ?? refused);
@@ -291,7 +291,7 @@ class GatewayRoutesBuilder {
     route: Extract<Route, { kind: 'HTTPRoute' | 'GRPCRoute' }>,
     attachment: Attachment,
   ): Omit<RouteParentResult, 'route' | 'parent'> {
-    const { rules, served, unresolved, passedOver } = this.#read(route);
+    const { rules, served, unresolved, ignoredSettings } = this.#read(route);
     const about = unresolved ? { unresolved } : {};
     const unsupported = rules.flatMap((rule, index) =>
       'reason' in rule ? [`rule ${index} ${rule.message}`] : [],
@@ -317,7 +317,9 @@ class GatewayRoutesBuilder {
       ...(unsupported.length > 0
         ? { partly: { reason, message: `Dropped Rule: ${unsupported.join('; ')}` } }
         : {}),
-      ...(passedOver.length > 0 ? { passedOver: { reason, message: passedOver.join('; ') } } : {}),
+      ...(ignoredSettings.length > 0
+        ? { ignoredSettings: { reason, message: ignoredSettings.join('; ') } }
+        : {}),
     };
   }
 
@@ -326,10 +328,10 @@ class GatewayRoutesBuilder {
     const known = this.#rules.get(route.object);
     if (known) return known;
     let unresolved: Problem | undefined;
-    const passedOver: string[] = [];
+    const ignoredSettings: string[] = [];
     const rules = (route.object.spec.rules ?? []).map((rule, index) => {
-      const { retry, passedOver: ignored } = retryOf(rule);
-      passedOver.push(...ignored.map((each) => `rule ${index} ${each}`));
+      const { retry, ignoredSettings: ignored } = retryOf(rule);
+      ignoredSettings.push(...ignored.map((each) => `rule ${index} ${each}`));
       const shares = (rule.backendRefs ?? []).map((reference) => {
         const found = this.#shareOf(route, reference, retry);
         unresolved ??= found.problem;
@@ -337,7 +339,7 @@ class GatewayRoutesBuilder {
       });
       const copies = (rule.filters ?? []).flatMap(({ requestMirror }) => {
         if (!requestMirror) return [];
-        const found = resolveMirror(route, requestMirror, this.#world);
+        const found = resolveMirror(route, requestMirror, this.#cluster);
         unresolved ??= found.problem;
         return found.copies ?? [];
       });
@@ -349,14 +351,14 @@ class GatewayRoutesBuilder {
       const found = rules[index];
       return found && 'reason' in found ? denyingRuleOf(route, rule) : found;
     });
-    const read = { rules, served, unresolved, passedOver };
+    const read = { rules, served, unresolved, ignoredSettings };
     this.#rules.set(route.object, read);
     return read;
   }
 
   #shareOf(route: Route, reference: BackendReference, retry?: Retry): ResolvedBackendRef {
     const { backends, retries } = this.routes;
-    const found = resolveBackendRef(route, reference, { world: this.#world, backends, retry });
+    const found = resolveBackendRef(route, reference, { world: this.#cluster, backends, retry });
     if (retry && !found.problem) retries.set(found.share.backend, retry);
     this.#named.set(route.object, [...(this.#named.get(route.object) ?? []), found]);
     return found;

@@ -30,7 +30,7 @@ export interface ValidatedListener {
   /** Undefined if the listener's protocol is not supported. */
   protocol: Protocol | undefined;
   /** Whether the TLS mode is Passthrough, so that connections are forwarded without being decrypted. */
-  isPassedOn: boolean;
+  isPassthrough: boolean;
   allowed: Listener['allowedRoutes'];
   /** The route kinds that may attach to this listener. */
   kinds: readonly Route['kind'][];
@@ -58,9 +58,9 @@ export const isServed = ({
   refusal,
   protocol,
   certificates,
-  isPassedOn,
+  isPassthrough,
 }: ValidatedListener): boolean =>
-  !conflict && !refusal && (!hasCertificates(protocol) || isPassedOn || certificates.length > 0);
+  !conflict && !refusal && (!hasCertificates(protocol) || isPassthrough || certificates.length > 0);
 
 const hasCertificates = (protocol: Protocol | undefined): boolean =>
   protocol === 'HTTPS' || protocol === 'TLS';
@@ -93,8 +93,8 @@ function validateListener(
   const wanted = allowedRoutes.kinds ?? [];
   const isKnown = ({ group, kind }: (typeof wanted)[number]): boolean =>
     group === names.Gateway.group && possible.some((each) => each === kind);
-  const isPassedOn = tls?.mode === 'Passthrough';
-  const needsCertificate = hasCertificates(protocol) && !isPassedOn;
+  const isPassthrough = tls?.mode === 'Passthrough';
+  const needsCertificate = hasCertificates(protocol) && !isPassthrough;
   const found = needsCertificate ? certificatesOf(gateway, listener, world) : { certificates: [] };
   const odd = wanted.find((each) => !isKnown(each));
   return {
@@ -102,7 +102,7 @@ function validateListener(
     port,
     hostname,
     protocol,
-    isPassedOn,
+    isPassthrough,
     allowed: allowedRoutes,
     kinds:
       wanted.length === 0

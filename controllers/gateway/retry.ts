@@ -22,12 +22,12 @@ interface RawRule {
 }
 
 /**
- * Returns the rule's retry policy. The result's `passedOver` field has one message for each setting that is
+ * Returns the rule's retry policy. The result's `ignoredSettings` field has one message for each setting that is
  * ignored. Each message starts with a verb, because the caller puts "rule N" in front of it.
  */
-export function retryOf(rule: RawRule): { retry?: Retry; passedOver: string[] } {
-  const passedOver = rule.sessionPersistence ? ['sets sessionPersistence, which is not supported'] : [];
-  if (!rule.retry) return { passedOver };
+export function retryOf(rule: RawRule): { retry?: Retry; ignoredSettings: string[] } {
+  const ignoredSettings = rule.sessionPersistence ? ['sets sessionPersistence, which is not supported'] : [];
+  if (!rule.retry) return { ignoredSettings };
   const {
     attempts: requestedAttempts = defaultAttempts,
     codes: written = [],
@@ -38,28 +38,28 @@ export function retryOf(rule: RawRule): { retry?: Retry; passedOver: string[] } 
     typeof requestedAttempts === 'number' && Number.isInteger(requestedAttempts) && requestedAttempts >= 0;
   const attempts = isCount ? Math.min(requestedAttempts, maxAttempts) : defaultAttempts;
   if (attempts !== requestedAttempts)
-    passedOver.push(`retries ${attempts} times instead of the requested ${shown(requestedAttempts)}`);
+    ignoredSettings.push(`retries ${attempts} times instead of the requested ${shown(requestedAttempts)}`);
   const requestedCodes: unknown[] = [written].flat();
   const codes = knownCodes.filter((code) => requestedCodes.includes(code));
   const others = requestedCodes.filter((each) => !codes.some((code) => code === each));
   if (others.length > 0)
-    passedOver.push(
+    ignoredSettings.push(
       `cannot retry on status ${shown(others)}; the supported codes are ${knownCodes.join(', ')}`,
     );
   if (backoff !== undefined && !(typeof backoff === 'string' && /^(0+(ms|h|m|s))+$/.test(backoff)))
-    passedOver.push(`retries immediately, because retry.backoff (${shown(backoff)}) is not supported`);
+    ignoredSettings.push(`retries immediately, because retry.backoff (${shown(backoff)}) is not supported`);
   if (Object.keys(unknown).length > 0)
-    passedOver.push(`has unknown fields in retry: ${shown(Object.keys(unknown))}`);
+    ignoredSettings.push(`has unknown fields in retry: ${shown(Object.keys(unknown))}`);
   const { request = '0s', backendRequest = '0s' } = rule.timeouts ?? {};
   const [allMs, eachMs] = [sumDurationMs(request), sumDurationMs(backendRequest)];
   // HAProxy can time out a single attempt, but cannot limit the total time of all attempts. So retry
   // timed-out attempts only if all attempts together cannot exceed timeouts.request.
   const afterSilence = eachMs > 0 && (allMs === 0 || (attempts + 1) * eachMs <= allMs);
   if (eachMs > 0 && !afterSilence)
-    passedOver.push(
+    ignoredSettings.push(
       'does not retry when timeouts.backendRequest expires, because the attempts together could exceed timeouts.request',
     );
-  return { retry: { attempts, codes, afterSilence }, passedOver };
+  return { retry: { attempts, codes, afterSilence }, ignoredSettings };
 }
 
 /** Returns the backend name suffix that identifies this retry policy. */

@@ -147,12 +147,12 @@ function listenerConditions(
 
 /** Returns a route's status entry for one parent. `before` is the previous entry. */
 export function parentStatus(
-  { route, parent, refusal, partly, passedOver, unresolved }: RouteParentResult,
+  { route, parent, refusal, partly, ignoredSettings, unresolved }: RouteParentResult,
   before: ParentStatus | undefined,
   nowMs: number,
 ): ParentStatus {
   // These conditions have negative polarity, and are present only while they are True.
-  const flaws = { PartiallyInvalid: partly, 'gantry.dev/PassedOver': passedOver };
+  const flaws = { PartiallyInvalid: partly, 'gantry.dev/PassedOver': ignoredSettings };
   const known = before?.conditions?.filter(({ type }) => !Object.hasOwn(flaws, type));
   const since = (type: string) => before?.conditions?.filter((each) => each.type === type);
   const observedGeneration = route.object.metadata.generation ?? 1;

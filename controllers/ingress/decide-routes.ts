@@ -134,7 +134,7 @@ class IngressRoutesBuilder implements IngressDecision {
     certificates: new Map<string, Certificate>(),
     challenges: new Map<string, string>(),
   } satisfies Routes;
-  readonly #world: IngressClusterState;
+  readonly #cluster: IngressClusterState;
   readonly #owners: HostOwners;
   /** The Ingresses with access control annotations, which Gantry does not enforce. */
   readonly #protected = new Set<Ingress>();
@@ -151,7 +151,7 @@ class IngressRoutesBuilder implements IngressDecision {
   readonly #found = new Map<string, ResolvedBackend>();
 
   constructor(world: IngressClusterState, ingresses: readonly Ingress[]) {
-    this.#world = world;
+    this.#cluster = world;
     this.#owners = new HostOwners(ingresses);
   }
 
@@ -214,7 +214,7 @@ class IngressRoutesBuilder implements IngressDecision {
     const rule = ruleName('Ingress', ingress, 'default');
     for (const { host } of rules) {
       const site = host || anySite;
-      if (this.#owners.rivalOf(ingress, site) || this.routes.prefixes.has(`${site}/`)) continue;
+      if (this.#owners.conflictingOwner(ingress, site) || this.routes.prefixes.has(`${site}/`)) continue;
       this.routes.prefixes.set(`${site}/`, backend);
       this.routes.rules.set(`${site}/`, rule);
     }
@@ -234,7 +234,7 @@ class IngressRoutesBuilder implements IngressDecision {
     for (const { hosts = [], secretName } of ingress.spec?.tls ?? []) {
       if (!secretName) continue;
       const key = `${ingress.metadata.namespace}/${secretName}`;
-      const secret = this.#world.secret(key);
+      const secret = this.#cluster.secret(key);
       // The certificate has not been issued yet. The certificates controller reports its progress.
       if (!secret && usesAutomaticCertificate(ingress)) continue;
       const read = secret ? certificateIn(secret) : { problem: 'does not exist' };
@@ -288,7 +288,7 @@ class IngressRoutesBuilder implements IngressDecision {
     if (name !== '' && dnsSubdomainError(name.replace(/^\*\./, '')) !== undefined)
       return this.#report(ingress, 'BadHost', `${JSON.stringify(host)} is not a valid host name`);
     const site = name || anySite;
-    const conflict = this.#owners.rivalOf(ingress, site);
+    const conflict = this.#owners.conflictingOwner(ingress, site);
     return conflict ? this.#report(ingress, 'HostTaken', takenMessage(site, conflict)) : site;
   }
 
@@ -307,7 +307,9 @@ class IngressRoutesBuilder implements IngressDecision {
     }
     return (ingress.spec?.rules ?? [])
       .map((rule) => rule.host?.toLowerCase() ?? '')
-      .filter((own) => own !== host && wildcardOver(own) === host && !this.#owners.rivalOf(ingress, own));
+      .filter(
+        (own) => own !== host && wildcardOver(own) === host && !this.#owners.conflictingOwner(ingress, own),
+      );
   }
 
   #addPath(
@@ -355,14 +357,14 @@ class IngressRoutesBuilder implements IngressDecision {
     const place = `${key} ${wanted.port?.name} ${wanted.port?.number}`;
     const found =
       this.#found.get(place) ??
-      resolveBackend(this.#world.service(key), wanted, () => this.#world.slices(key));
+      resolveBackend(this.#cluster.service(key), wanted, () => this.#cluster.slices(key));
     this.#found.set(place, found);
     const port = found.port ?? wanted.port?.name ?? wanted.port?.number;
     this.summaries.get(keyOf(ingress))?.backends.set(`${key}:${port}`, found.servers.size > 0);
     if (found.problem)
       this.#report(ingress, found.problem.reason, `${found.problem.message}: requests get 503`);
     if (found.port === undefined) return unavailable;
-    const blockers = this.#world.keptOutBy?.(ingress.metadata.namespace ?? '', found.servers);
+    const blockers = this.#cluster.keptOutBy?.(ingress.metadata.namespace ?? '', found.servers);
     if (blockers)
       this.#report(
         ingress,
@@ -380,7 +382,7 @@ class IngressRoutesBuilder implements IngressDecision {
    */
   #isProtected(ingress: Ingress, { service: wanted }: Target): boolean {
     if (this.#protected.has(ingress)) return true;
-    const service = wanted && this.#world.service(`${ingress.metadata.namespace}/${wanted.name}`);
+    const service = wanted && this.#cluster.service(`${ingress.metadata.namespace}/${wanted.name}`);
     if (!service?.metadata.annotations) return false;
     const { access } = unsupportedAnnotations(service);
     if (access.length === 0) return false;

@@ -51,7 +51,7 @@ export class HostOwners {
    * Checks whether another namespace has claimed this host, so that the Ingress may not use it. Returns the
    * conflicting claim, or undefined if there is none.
    */
-  rivalOf({ metadata: { namespace = '' } }: Ingress, host: string): HostClaim | undefined {
+  conflictingOwner({ metadata: { namespace = '' } }: Ingress, host: string): HostClaim | undefined {
     const owner = this.#owners.get(host);
     if (owner) return owner.ingress.metadata.namespace === namespace ? undefined : owner;
     if (!host.includes('.')) return undefined;
@@ -83,7 +83,7 @@ export class HostOwners {
   #add(claim: HostClaim): void {
     const { ingress, host, isRule, isLegacy } = claim;
     const keepsHost = isLegacy && isRule && !this.#owners.has(host);
-    if (!keepsHost && this.rivalOf(ingress, host)) return;
+    if (!keepsHost && this.conflictingOwner(ingress, host)) return;
     if (!this.#owners.has(host)) this.#owners.set(host, claim);
     if (isRule && host.startsWith('*.'))
       this.#wildcardRules.set(host, [...(this.#wildcardRules.get(host) ?? []), claim]);

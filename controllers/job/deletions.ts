@@ -15,5 +15,7 @@ export function removeLost(facts: readonly TaskFacts[]): DeleteTask[] {
  * deleted.
  */
 export function deleteActiveTasks(facts: readonly TaskFacts[], reason: DeleteReason): DeleteTask[] {
-  return facts.filter(({ own, over, going }) => own && !over && !going).map((fact) => remove(fact, reason));
+  return facts
+    .filter(({ own, over, isTerminating }) => own && !over && !isTerminating)
+    .map((fact) => remove(fact, reason));
 }

@@ -41,8 +41,8 @@ export function applyIdentityOrder(
  * Returns a deletion that frees the task's name immediately, or undefined if the name cannot be freed yet.
  */
 function deletionFreeingName(fact: TaskFacts, isOnce: boolean): DeleteTask | undefined {
-  const { own, over, going, mayRun } = fact;
-  if (own && over && !going) return remove(fact, 'Superseded');
+  const { own, over, isTerminating, mayRun } = fact;
+  if (own && over && !isTerminating) return remove(fact, 'Superseded');
   // The task's node is unreachable and its lease has expired, so the agent must have stopped the task by now.
   return own && !over && isOnce && !mayRun ? remove(fact, 'Fenced') : undefined;
 }
@@ -61,7 +61,9 @@ function oneByOne(job: Job, actions: readonly Action[], facts: readonly TaskFact
   let missing = firstIndex(job);
   while (available.has(missing)) missing++;
   const isWhole = !isWanted(job, missing);
-  const isEnding = facts.some(({ own, going, index }) => own && going && !isWanted(job, index));
+  const isEnding = facts.some(
+    ({ own, isTerminating, index }) => own && isTerminating && !isWanted(job, index),
+  );
   let mayEnd = isWhole && !isEnding;
   return actions.filter((action) => {
     if (action.type === 'create') return action.index <= missing;

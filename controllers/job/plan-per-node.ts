@@ -39,7 +39,7 @@ export function planPerNode(
 function endingIndexes(facts: readonly TaskFacts[], actions: readonly Action[]): ReadonlySet<number> {
   const deleted = new Set(actions.map((action) => (action.type === 'delete' ? action.task : undefined)));
   const ending = facts.filter(
-    ({ task, own, going, mayRun }) => own && mayRun && (going || deleted.has(task)),
+    ({ task, own, isTerminating, mayRun }) => own && mayRun && (isTerminating || deleted.has(task)),
   );
   return new Set(ending.map(({ index }) => index));
 }

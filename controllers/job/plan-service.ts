@@ -91,7 +91,7 @@ function beyond(
   reason: DeleteReason,
 ): DeleteTask[] {
   return facts
-    .filter(({ own, going, lost, index }) => own && !going && !lost && !wanted.has(index))
+    .filter(({ own, isTerminating, lost, index }) => own && !isTerminating && !lost && !wanted.has(index))
     .sort((left, right) => right.index - left.index)
     .map((fact) => remove(fact, reason));
 }
@@ -123,7 +123,7 @@ function tidy(place: UpdateSlot): DeleteTask[] {
   // by an abandoned update or an abandoned move to another node.
   const isSettled = fresh !== undefined && !old;
   for (const fact of slot.tasks) {
-    if (fact.own && fact.over && !fact.going && (isSettled || fact.attempt < latestAttempt))
+    if (fact.own && fact.over && !fact.isTerminating && (isSettled || fact.attempt < latestAttempt))
       deletions.push(remove(fact, 'Superseded'));
   }
   if (fresh && old && (fresh.available || !old.mayServe)) {

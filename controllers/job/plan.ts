@@ -25,7 +25,7 @@ export interface CreateTask {
   /** The node that the task must run on. Set only for PerNode jobs. */
   node?: string;
   /** A node that the task must avoid, because the task that it replaces is moving off that node. */
-  awayFrom?: string;
+  avoidNode?: string;
   /** Whether to create the task from the last working template instead of the current one. */
   isBefore?: boolean;
 }

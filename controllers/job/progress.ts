@@ -28,7 +28,7 @@ export interface Counts {
    * True if the job has unavailable tasks and every one of them has failed before. When such a task becomes
    * ready, it has only recovered from a failure. That does not count as rollout progress.
    */
-  areReturning: boolean;
+  allUnavailableHaveFailed: boolean;
 }
 
 /** The status fields and conditions that report rollout progress. */
@@ -86,7 +86,7 @@ function madeProgress(job: Job, counts: Counts): boolean {
     observedGeneration !== job.metadata.generation ||
     (conditionOf(conditions, 'Admitted')?.status === 'False' && mayProgress(job)) ||
     [settledReason, triedOutReason].includes(conditionOf(conditions, type)?.reason ?? '') ||
-    (isMore && !counts.areReturning)
+    (isMore && !counts.allUnavailableHaveFailed)
   );
 }
 

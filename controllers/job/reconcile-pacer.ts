@@ -21,7 +21,7 @@ const pausePerTaskMs = 0.05;
  */
 const countingMs = { perTask: 2.5, most: 250 };
 const shortestPauseMs = 1;
-const fruitlessMs = { least: 40, most: 640 };
+const noOpDelayMs = { least: 40, most: 640 };
 /**
  * How long to wait for the watch event of a status write. The event may never arrive if the store was
  * restored from an earlier backup.
@@ -32,7 +32,7 @@ const maxRemembered = 4096;
 interface Pace {
   notBeforeMs: number;
   /** The number of consecutive live reads that found nothing to do. */
-  fruitless: number;
+  noOpReads: number;
 }
 
 export interface ReconcileSummary {
@@ -40,7 +40,7 @@ export interface ReconcileSummary {
   /** Whether the reconcile had nothing to do except write the status. */
   isQuiet: boolean;
   /** Whether the cache indicated work but a live read found nothing to do. */
-  isFruitless: boolean;
+  isNoOp: boolean;
   /** The current time on the monotonic clock. */
   nowMs: number;
 }
@@ -62,14 +62,14 @@ export class ReconcilePacer {
   }
 
   /** Records a finished reconcile and computes the pause before the next one. */
-  note(key: string, { tasks, isQuiet, isFruitless, nowMs }: ReconcileSummary): void {
-    const fruitless = isFruitless ? (this.#paces.get(key)?.fruitless ?? 0) + 1 : 0;
+  note(key: string, { tasks, isQuiet, isNoOp, nowMs }: ReconcileSummary): void {
+    const noOpReads = isNoOp ? (this.#paces.get(key)?.noOpReads ?? 0) + 1 : 0;
     const countMs = isQuiet ? Math.min(tasks * countingMs.perTask, countingMs.most) : 0;
     const gatherMs = Math.max(tasks * pausePerTaskMs, countMs);
-    const lagMs = fruitless === 0 ? 0 : Math.min(fruitlessMs.most, fruitlessMs.least * 2 ** (fruitless - 1));
+    const lagMs = noOpReads === 0 ? 0 : Math.min(noOpDelayMs.most, noOpDelayMs.least * 2 ** (noOpReads - 1));
     const pauseMs = Math.max(gatherMs, lagMs);
     if (pauseMs < shortestPauseMs) this.#paces.delete(key);
-    else this.#paces.set(key, { fruitless, notBeforeMs: nowMs + pauseMs });
+    else this.#paces.set(key, { noOpReads, notBeforeMs: nowMs + pauseMs });
     if (this.#paces.size > maxRemembered) this.#prune(nowMs);
   }
 

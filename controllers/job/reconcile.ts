@@ -102,8 +102,8 @@ export async function reconcileJob(
   await syncClaimOwners(job, context);
   const result = await conclude(decided, context, pacer);
   if (decided.error) throw decided.error;
-  const isFruitless = !isQuiet && decided.decision.actions.length === 0;
-  pacer.note(key, { tasks: tasks.length, isQuiet, isFruitless, nowMs: clock.monotonicMs() });
+  const isNoOp = !isQuiet && decided.decision.actions.length === 0;
+  pacer.note(key, { tasks: tasks.length, isQuiet, isNoOp, nowMs: clock.monotonicMs() });
   return result;
 }
 

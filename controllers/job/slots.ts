@@ -95,16 +95,16 @@ export function nextAttempt(slot: Slot, policy: RetryPolicy, nowMs: number): Ret
   const attempt = 1 + Math.max(-1, ...slot.tasks.map((fact) => fact.attempt));
   const latest = latestOwn(slot);
   const failures = failuresOf(slot, policy);
-  const awayFrom = slot.live.find(({ leaving }) => leaving)?.task.spec.nodeName;
+  const avoidNode = slot.live.find(({ leaving }) => leaving)?.task.spec.nodeName;
   const action: CreateTask = {
     type: 'create',
     index: slot.index,
     attempt,
     failures,
-    ...(awayFrom === undefined ? {} : { awayFrom }),
+    ...(avoidNode === undefined ? {} : { avoidNode }),
   };
   const pausedFailures = failures - policy.freeFailures;
-  if (!latest?.lifeMs || latest.going || pausedFailures <= 0) return { action, atMs: nowMs };
+  if (!latest?.lifeMs || latest.isTerminating || pausedFailures <= 0) return { action, atMs: nowMs };
   return { action, atMs: latest.lifeMs.to + retryDelayMs(pausedFailures) };
 }
 
@@ -120,13 +120,13 @@ export function failuresOf(
   const { lifeMs } = latest;
   if (
     !lifeMs ||
-    latest.going ||
+    latest.isTerminating ||
     (latest.disrupted && !countsDisruptions) ||
     (latest.succeeded && !perTemplate)
   )
     return latest.failuresBefore;
-  const didWell = forgetAfterMs !== undefined && lifeMs.to - lifeMs.from >= forgetAfterMs;
-  return didWell ? 1 : latest.failuresBefore + 1;
+  const ranLongEnough = forgetAfterMs !== undefined && lifeMs.to - lifeMs.from >= forgetAfterMs;
+  return ranLongEnough ? 1 : latest.failuresBefore + 1;
 }
 
 function latestOwn(slot: Slot): TaskFacts | undefined {

@@ -56,7 +56,12 @@ export function statusOf(input: StatusInput): JobStatus {
       ? undefined
       : serviceProgress(
           job,
-          { ...withoutMoves(counts, facts), available, isServed, areReturning: areReturning(facts) },
+          {
+            ...withoutMoves(counts, facts),
+            available,
+            isServed,
+            allUnavailableHaveFailed: allUnavailableHaveFailed(facts),
+          },
           nowMs,
         );
   const conditions = conditionsOf(
@@ -138,7 +143,7 @@ type Counts = ReturnType<typeof countTasks>;
 
 function countTasks(job: Job, facts: readonly TaskFacts[]) {
   const own = facts.filter((fact) => fact.own);
-  const current = own.filter(({ going, over }) => !going && !over);
+  const current = own.filter(({ isTerminating, over }) => !isTerminating && !over);
   const inPhase = (phase: string): number => current.filter(({ task }) => task.status.phase === phase).length;
   const counts = {
     replicas: current.length,
@@ -158,7 +163,7 @@ function countTasks(job: Job, facts: readonly TaskFacts[]) {
     };
   }
   const { completed, failures, givenUp } = batchProgress(job, facts);
-  const terminating = own.filter(({ going, mayRun }) => going && mayRun).length;
+  const terminating = own.filter(({ isTerminating, mayRun }) => isTerminating && mayRun).length;
   return {
     ...counts,
     succeeded: completed.size,
@@ -253,7 +258,7 @@ function availableIndexes({ job, facts, places }: StatusInput): number {
   ).size;
 }
 
-function areReturning(facts: readonly TaskFacts[]): boolean {
+function allUnavailableHaveFailed(facts: readonly TaskFacts[]): boolean {
   const coming = facts.filter(({ live, available }) => live && !available);
   return coming.length > 0 && coming.every(({ hasFailed }) => hasFailed);
 }

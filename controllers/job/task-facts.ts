@@ -2,7 +2,7 @@
  * Summarizes each task into the facts that the job controller needs. Task status is interpreted here, so that
  * the planners can work with terms such as live, available and updated.
  *
- * - going: the task is being deleted. It never counts as available, and its replacement may start.
+ * - isTerminating: the task is being deleted. It never counts as available, and its replacement may start.
  * - over: the task's phase is Succeeded or Failed.
  * - lost: the task's node has been unreachable for longer than the job tolerates.
  * - live: none of the above. The task is running or may still start.
@@ -31,7 +31,7 @@ export interface TaskFacts {
   attempt: number;
   /** Whether this job owns the task, as opposed to a deleted job with the same name. */
   own: boolean;
-  going: boolean;
+  isTerminating: boolean;
   over: boolean;
   succeeded: boolean;
   /** Whether the task failed on its own rather than because it was deleted. */
@@ -112,11 +112,11 @@ function factsOfTask(
 ): TaskFacts {
   const { metadata, spec, status } = task;
   const own = controllerOf(task)?.uid === job.metadata.uid;
-  const going = metadata.deletionTimestamp !== undefined;
+  const isTerminating = metadata.deletionTimestamp !== undefined;
   const over = isTerminal(status.phase);
   const lostAtMs = lossTimeOf(job, task);
-  const lost = !going && isPast(lostAtMs, nowMs);
-  const live = own && !going && !over && !lost;
+  const lost = !isTerminating && isPast(lostAtMs, nowMs);
+  const live = own && !isTerminating && !over && !lost;
   const availableAtMs = availabilityTimeOf(job, task, nowMs);
   const ready = live && availableAtMs !== undefined;
   const failuresBefore = countOf(metadata.annotations?.[indexFailureCountAnnotation]);
@@ -132,15 +132,15 @@ function factsOfTask(
     index: spec.index ?? -1,
     attempt: spec.attempt ?? 0,
     own,
-    going,
+    isTerminating,
     over,
     succeeded: own && status.phase === 'Succeeded',
-    failed: own && !going && status.phase === 'Failed',
+    failed: own && !isTerminating && status.phase === 'Failed',
     disrupted: isIgnoredFailure(job, task),
     lost,
     live,
     leaving,
-    mayRun: !over && !(going && isPast(lostAtMs, nowMs)),
+    mayRun: !over && !(isTerminating && isPast(lostAtMs, nowMs)),
     updated: metadata.labels?.[templateHashLabel] === hash,
     latest: metadata.labels?.[templateHashLabel] === latest,
     ready,
@@ -151,7 +151,9 @@ function factsOfTask(
     kept: live && !hasFailed && metadata.annotations?.[keptVersionAnnotation] !== undefined,
     failedRuns: live && spec.restartPolicy === 'OnFailure' ? failedRunsOf(task) : 0,
     ...(over ? { lifeMs: lifeOf(task, nowMs) } : {}),
-    ...((live || (going && lostAtMs !== undefined)) && changesAtMs !== undefined ? { changesAtMs } : {}),
+    ...((live || (isTerminating && lostAtMs !== undefined)) && changesAtMs !== undefined
+      ? { changesAtMs }
+      : {}),
   };
 }
 

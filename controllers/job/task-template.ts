@@ -78,7 +78,7 @@ export function taskDraft(job: Job, action: CreateTask): Draft<Task> {
         ...templateMetadata.annotations,
         ...(failures > 0 ? { [indexFailureCountAnnotation]: String(failures) } : {}),
         ...(action.isBefore ? { [keptVersionAnnotation]: 'true' } : {}),
-        ...(action.awayFrom === undefined ? {} : { [awayFromAnnotation]: action.awayFrom }),
+        ...(action.avoidNode === undefined ? {} : { [awayFromAnnotation]: action.avoidNode }),
       },
       ownerReferences: [ownerReference(job)],
     },
@@ -98,5 +98,5 @@ export function taskDraft(job: Job, action: CreateTask): Draft<Task> {
 
 function placedSpec(spec: Job['spec']['template']['spec'], action: CreateTask): typeof spec {
   if (action.node !== undefined) return pinnedToNode(action.node, spec);
-  return action.awayFrom === undefined ? spec : withNodeExclusion(action.awayFrom, spec);
+  return action.avoidNode === undefined ? spec : withNodeExclusion(action.avoidNode, spec);
 }

@@ -140,9 +140,10 @@ async function fence(
   { client }: NodeActContext,
 ): Promise<void> {
   if (await nodeExists(nodeName, client)) return;
-  const isHeard = tasks.some(isAtMostOnce) && (await liveRenewTime(nodeName, client)) !== renewTime;
+  const hasObservedRenewal =
+    tasks.some(isAtMostOnce) && (await liveRenewTime(nodeName, client)) !== renewTime;
   for (const task of tasks) {
-    if (isHeard && isAtMostOnce(task)) continue;
+    if (hasObservedRenewal && isAtMostOnce(task)) continue;
     const { metadata } = task;
     const preconditions = metadata.uid === undefined ? {} : { uid: metadata.uid };
     try {

@@ -20,7 +20,7 @@ export interface Heartbeat {
   /** The monotonic time when the current renewTime value was first observed. */
   sinceMs: number;
   /** Whether an actual renewal was observed, as opposed to only an existing lease. */
-  isHeard: boolean;
+  hasObservedRenewal: boolean;
   /** How long the lease is valid after a renewal. */
   durationMs: number;
 }
@@ -40,19 +40,23 @@ export function observeHeartbeat(
   const renewTime = lease?.spec.renewTime;
   const seconds = lease?.spec.leaseDurationSeconds;
   const durationMs = lease && seconds ? seconds * 1000 : startupGraceMs;
-  if (!before || before.uid !== uid) return { uid, renewTime, sinceMs: nowMs, isHeard: false, durationMs };
+  if (!before || before.uid !== uid)
+    return { uid, renewTime, sinceMs: nowMs, hasObservedRenewal: false, durationMs };
   if (before.renewTime === renewTime) return { ...before, durationMs };
-  return { uid, renewTime, sinceMs: nowMs, isHeard: true, durationMs };
+  return { uid, renewTime, sinceMs: nowMs, hasObservedRenewal: true, durationMs };
 }
 
 /** Returns the heartbeat with its grace period restarted at `nowMs`. */
 export function restarted(heartbeat: Heartbeat, nowMs: number): Heartbeat {
-  return { ...heartbeat, sinceMs: nowMs, isHeard: false };
+  return { ...heartbeat, sinceMs: nowMs, hasObservedRenewal: false };
 }
 
-export function heartbeatStateOf({ sinceMs, isHeard, durationMs }: Heartbeat, nowMs: number): HeartbeatState {
+export function heartbeatStateOf(
+  { sinceMs, hasObservedRenewal, durationMs }: Heartbeat,
+  nowMs: number,
+): HeartbeatState {
   if (nowMs - sinceMs >= durationMs) return 'silent';
-  return isHeard ? 'fresh' : 'unsure';
+  return hasObservedRenewal ? 'fresh' : 'unsure';
 }
 
 /**

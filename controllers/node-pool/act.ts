@@ -39,7 +39,7 @@ async function act(pool: NodePool, step: Step, means: PoolActContext): Promise<v
       if (step.do === 'release' && (await holdsData(step.machine.node, means))) return;
       means.calls.start(pool, { verb: step.do, machine: step.machine, client });
       return;
-    case 'furnish':
+    case 'configureNode':
       await client.update(Node, withPoolTemplate(step.node, pool, step.machine.id));
       return;
     case 'cordon':

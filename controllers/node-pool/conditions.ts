@@ -13,7 +13,7 @@ export interface PoolSummary extends Pick<NodePool['status'], 'nodes' | 'arrivin
    * The machines that would be deprovisioned if they did not hold volume data. Maps each machine id to a
    * message that explains why the machine is retained.
    */
-  keptForData: ReadonlyMap<string, string>;
+  retainedForData: ReadonlyMap<string, string>;
   problem: string | undefined;
   nowMs: number;
 }
@@ -54,7 +54,7 @@ function provisioned(max: number, summary: PoolSummary): NewCondition {
   };
 }
 
-function released({ machines, keptForData }: PoolSummary): NewCondition {
+function released({ machines, retainedForData }: PoolSummary): NewCondition {
   const failing = machines.find(({ phase, failures = 0 }) => phase === 'Returning' && failures > 0);
   const leaving = machines.find(({ phase, message }) => phase === 'Leaving' && message !== undefined);
   const isNot = (reason: string, { id, message }: Machine): NewCondition => ({
@@ -65,7 +65,7 @@ function released({ machines, keptForData }: PoolSummary): NewCondition {
   });
   if (failing) return isNot('NotReturned', failing);
   if (leaving) return isNot('TasksStay', leaving);
-  const kept = machines.find(({ id, phase }) => phase === 'Joined' && keptForData.has(id));
+  const kept = machines.find(({ id, phase }) => phase === 'Joined' && retainedForData.has(id));
   if (kept) return isNot('HoldsVolumes', kept);
   return {
     type: 'Released',

@@ -30,7 +30,7 @@ export interface PoolDecision {
   status: NodePool['status'];
   steps: Step[];
   /** The events to record after the status is written. */
-  happenings: Happening[];
+  poolEvents: Happening[];
 }
 
 /** The maximum number of tasks or volumes listed by name in a machine's status message. */
@@ -53,33 +53,33 @@ export function decidePool(pool: NodePool, view: PoolView): PoolDecision {
    * The machines that would be deprovisioned if they did not hold volume data. Maps each machine id to a
    * message that explains why the machine is retained.
    */
-  const keptForData = new Map<string, string>();
+  const retainedForData = new Map<string, string>();
   const observe = ({ machine, node }: Match, at: number): MachineObservation => {
     const isGone = machine.node !== undefined && view.isGone(machine.node);
     const isLost = node !== undefined && view.isLost(node);
     const volumes = machine.node === undefined ? [] : view.volumesOn(machine.node);
-    const isToLeave = isOver || (node !== undefined && leaving.has(node.metadata.name));
+    const shouldRemove = isOver || (node !== undefined && leaving.has(node.metadata.name));
     const isIdle = node !== undefined && view.tasksOn(node.metadata.name).length === 0;
     const isSurplus = isIdle && matches.length > spec.min;
     const isSilent = node !== undefined && isMarkedUnreachable(node);
-    const isHeld = volumes.length > 0 && (isGone || isSilent || isToLeave || isSurplus);
-    if (isHeld) keptForData.set(machine.id, keptFor(volumes));
+    const isHeld = volumes.length > 0 && (isGone || isSilent || shouldRemove || isSurplus);
+    if (isHeld) retainedForData.set(machine.id, keptFor(volumes));
     return {
       node,
       isGone,
       isLost,
-      isToLeave,
+      shouldRemove,
       holdsData: volumes.length > 0,
       answer: view.answerOf(machine),
-      isCalled: view.isCalled(machine),
+      isCallInFlight: view.isCallInFlight(machine),
       remark:
-        keptForData.get(machine.id) ??
+        retainedForData.get(machine.id) ??
         unreachableMessage({ machine, node }, terms) ??
         statusMessageOf(machine, prefix, view),
       // A node can join the pool without a machine id label. Check whether such a node could be running on
       // this machine. `matches` is ordered by request or join time, so only the entries after this machine
       // need checking.
-      mayBeAnother:
+      mayHaveUnlabeledNode:
         machine.node === undefined &&
         matches.slice(at + 1).some((other) => lacksMachineId(other.machine, prefix)),
     };
@@ -114,11 +114,17 @@ export function decidePool(pool: NodePool, view: PoolView): PoolDecision {
   };
   const tallied = tally.told();
   const decided = { ...withoutTally(status), ...tallied, ...counts, machines };
-  const conditions = poolConditions(pool, { ...decided, lacking, keptForData, problem: view.problem, nowMs });
+  const conditions = poolConditions(pool, {
+    ...decided,
+    lacking,
+    retainedForData,
+    problem: view.problem,
+    nowMs,
+  });
   return {
     status: { ...decided, conditions },
     steps: decideSteps(all, view),
-    happenings: tally.happenings,
+    poolEvents: tally.poolEvents,
   };
 }
 

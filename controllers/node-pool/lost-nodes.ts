@@ -16,19 +16,21 @@ import { defaultRates, zoneStateOf } from '../node-lifecycle/zones.ts';
 
 export class LostNodeTracker {
   /** For each node uid, the monotonic time when the node was first observed to be unreachable. */
-  readonly #silentSinceMs = new Map<string, number>();
+  readonly #unreachableSinceMs = new Map<string, number>();
 
   among(all: readonly Node[], { pool, clock }: { pool: NodePool; clock: Clock }): (node: Node) => boolean {
     const silent = all.filter(isMarkedUnreachable);
     const monotonicMs = clock.monotonicMs();
     const uids = new Set(silent.map(({ metadata }) => metadata.uid ?? ''));
-    for (const uid of this.#silentSinceMs.keys()) if (!uids.has(uid)) this.#silentSinceMs.delete(uid);
-    for (const uid of uids) if (!this.#silentSinceMs.has(uid)) this.#silentSinceMs.set(uid, monotonicMs);
+    for (const uid of this.#unreachableSinceMs.keys())
+      if (!uids.has(uid)) this.#unreachableSinceMs.delete(uid);
+    for (const uid of uids)
+      if (!this.#unreachableSinceMs.has(uid)) this.#unreachableSinceMs.set(uid, monotonicMs);
     const count = { nodes: all.length, down: silent.length };
     if (silent.length === 0 || zoneStateOf(count, defaultRates) !== 'normal') return () => false;
     const lostAfterMs = durationMs(pool.spec.lostAfter) ?? Number.POSITIVE_INFINITY;
     return (node) => {
-      const seenMs = this.#silentSinceMs.get(node.metadata.uid ?? '');
+      const seenMs = this.#unreachableSinceMs.get(node.metadata.uid ?? '');
       const since = conditionOf(node.status.conditions, 'Ready')?.lastTransitionTime;
       if (!isMarkedUnreachable(node) || seenMs === undefined || since === undefined) return false;
       return monotonicMs - seenMs >= lostAfterMs && clock.now() - Date.parse(since) >= lostAfterMs;

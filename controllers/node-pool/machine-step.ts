@@ -27,19 +27,19 @@ export interface MachineObservation {
   /** Whether the node has been unreachable for longer than the pool's lostAfter. */
   isLost: boolean;
   /** Whether the machine should be drained and deprovisioned. */
-  isToLeave: boolean;
+  shouldRemove: boolean;
   /** Whether the machine holds the only copy of a volume. */
   holdsData: boolean;
   /** The result of the provider call for the machine's current phase, if that call has finished. */
   answer: ProviderResult | undefined;
-  isCalled: boolean;
+  isCallInFlight: boolean;
   /** A status message for the machine, such as why it has not been removed yet. */
   remark: string | undefined;
   /**
    * Whether this machine has no known node, but a node without a machine id label has joined the pool. That
    * node may be running on this machine, so deprovisioning the machine is unsafe.
    */
-  mayBeAnother: boolean;
+  mayHaveUnlabeledNode: boolean;
 }
 
 export interface MachineTimeouts {
@@ -83,7 +83,7 @@ function awaited(
   observed: MachineObservation,
   terms: MachineTimeouts,
 ): Machine | undefined {
-  const { node, answer, mayBeAnother } = observed;
+  const { node, answer, mayHaveUnlabeledNode } = observed;
   if (node) return joined(machine, node, terms);
   if (machine.phase === 'Asked') {
     if (answer === undefined) return machine;
@@ -92,12 +92,12 @@ function awaited(
     return { ...moved(machine, 'Arriving', terms), ...name };
   }
   if (Date.parse(machine.since) + terms.arrivesWithinMs > terms.nowMs) return machine;
-  if (mayBeAnother) return undefined;
+  if (mayHaveUnlabeledNode) return undefined;
   return moved(machine, 'Returning', terms, `did not join within ${terms.arrivesWithin}`);
 }
 
 function present(machine: Machine, observed: MachineObservation, terms: MachineTimeouts): Machine {
-  const { node, isGone, isLost, isToLeave, remark } = observed;
+  const { node, isGone, isLost, shouldRemove, remark } = observed;
   if (observed.holdsData)
     return withRemark(machine.phase === 'Joined' ? machine : moved(machine, 'Joined', terms), remark);
   if (!node) {
@@ -105,7 +105,7 @@ function present(machine: Machine, observed: MachineObservation, terms: MachineT
     return isGone ? moved(machine, 'Returning', terms, why) : machine;
   }
   if (isLost) return moved(machine, 'Returning', terms, `was unreachable for ${terms.lostAfter}`);
-  const phase = isToLeave ? 'Leaving' : 'Joined';
+  const phase = shouldRemove ? 'Leaving' : 'Joined';
   if (machine.phase !== phase) return moved(machine, phase, terms);
   return withRemark(machine, remark);
 }
@@ -119,14 +119,14 @@ function returned(
   observed: MachineObservation,
   terms: MachineTimeouts,
 ): Machine | undefined {
-  const { node, answer, isCalled, mayBeAnother } = observed;
+  const { node, answer, isCallInFlight, mayHaveUnlabeledNode } = observed;
   // The provider has deprovisioned the machine. Keep the machine in the pool's status until its Node object
   // has been deleted.
   if (answer?.ok) return node ? machine : undefined;
-  if (observed.holdsData && !isCalled) return moved(machine, 'Joined', terms, observed.remark);
-  if (!node && mayBeAnother) return undefined;
+  if (observed.holdsData && !isCallInFlight) return moved(machine, 'Joined', terms, observed.remark);
+  if (!node && mayHaveUnlabeledNode) return undefined;
   // The node has recovered and may already be running tasks, so cancel the deprovisioning.
-  if (node && isReadyNode(node) && !isCalled) return joined(machine, node, terms);
+  if (node && isReadyNode(node) && !isCallInFlight) return joined(machine, node, terms);
   return answer ? failed(machine, answer.message, terms) : machine;
 }
 

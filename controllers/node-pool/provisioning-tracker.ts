@@ -13,13 +13,13 @@ const unlabelledNodeMessage =
   'is no longer tracked, because it may be the node that joined without a machine id label';
 
 export class ProvisioningTracker {
-  readonly happenings: Happening[] = [];
+  readonly poolEvents: Happening[] = [];
   readonly #pool: NodePool;
   readonly #nowMs: number;
   #failures: number;
   #failure: string | undefined;
   #retryTime: string | undefined;
-  #asked: number;
+  #requested: number;
   #arrivalSeconds: number | undefined;
 
   constructor(pool: NodePool, nowMs: number) {
@@ -29,7 +29,7 @@ export class ProvisioningTracker {
     this.#failures = failures;
     this.#failure = failure;
     this.#retryTime = retryTime;
-    this.#asked = asked;
+    this.#requested = asked;
     this.#arrivalSeconds = arrivalSeconds;
   }
 
@@ -73,7 +73,7 @@ export class ProvisioningTracker {
     const number = Math.min(lacking, headroom, this.#failures === 0 ? lacking : atOnce - awaited);
     const since = timestamp(this.#nowMs);
     return Array.from({ length: Math.max(0, number) }, () => {
-      const id = `${prefix}${++this.#asked}`;
+      const id = `${prefix}${++this.#requested}`;
       this.#recordEvent('Normal', 'MachineAsked', `requested machine ${id}`);
       return { id, phase: 'Asked', since };
     });
@@ -82,7 +82,7 @@ export class ProvisioningTracker {
   told(): Pick<NodePool['status'], 'failures' | 'failure' | 'retryTime' | 'asked' | 'arrivalSeconds'> {
     return {
       ...(this.#arrivalSeconds === undefined ? {} : { arrivalSeconds: this.#arrivalSeconds }),
-      ...(this.#asked > 0 ? { asked: this.#asked } : {}),
+      ...(this.#requested > 0 ? { asked: this.#requested } : {}),
       ...(this.#failures > 0 ? { failures: this.#failures } : {}),
       ...(this.#failure === undefined ? {} : { failure: this.#failure }),
       ...(this.#retryTime === undefined ? {} : { retryTime: this.#retryTime }),
@@ -124,6 +124,6 @@ export class ProvisioningTracker {
   }
 
   #recordEvent(type: Happening['type'], reason: string, message: string): void {
-    this.happenings.push({ type, reason, message });
+    this.poolEvents.push({ type, reason, message });
   }
 }

@@ -121,11 +121,11 @@ class PoolReconciler {
     calls.forget(pool);
     const view = await this.#observe(pool, context);
     const timed = this.#jumps.follow(pool, clock);
-    const { status, steps, happenings } = decidePool(timed.pool, view);
+    const { status, steps, poolEvents } = decidePool(timed.pool, view);
     const isNew = !isDeepStrictEqual(status, pool.status);
     const recorded = isNew ? await client.updateStatus(NodePool, { ...pool, status }) : pool;
     timed.kept();
-    for (const happening of happenings) events.record(pool, happening);
+    for (const happening of poolEvents) events.record(pool, happening);
     if (recorded.metadata.deletionTimestamp !== undefined && status.machines?.length === 0) {
       if (recorded.metadata.finalizers?.includes(poolFinalizer))
         await client.update(NodePool, withoutFinalizer(recorded, poolFinalizer));
@@ -175,7 +175,7 @@ class PoolReconciler {
       volumesOn: (node) => cache(PersistentVolume).by(dataIndex, node),
       refusalOf: ({ metadata }) => this.#refusals.get(metadata.uid ?? ''),
       answerOf: (machine) => this.#calls.answerOf(pool, machine),
-      isCalled: (machine) => this.#calls.isCalled(pool, machine),
+      isCallInFlight: (machine) => this.#calls.isCallInFlight(pool, machine),
       problem: await this.#calls.problemOf(pool),
     };
   }

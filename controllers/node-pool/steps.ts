@@ -9,7 +9,7 @@ import type { PoolView } from './view.ts';
 export type Step =
   | { do: 'provision' | 'release'; machine: Machine }
   /** Applies the pool template's labels and taints to the node. */
-  | { do: 'furnish'; node: Node; machine: Machine }
+  | { do: 'configureNode'; node: Node; machine: Machine }
   | { do: 'cordon' | 'uncordon'; node: Node }
   | { do: 'evict'; task: Task }
   /** Deletes the drained node, unless a task has been bound to it in the meantime. */
@@ -36,7 +36,7 @@ function stepsFor({ machine, node }: Match, view: PoolView): Step[] {
     case 'Arriving':
       return [];
     case 'Joined':
-      return node ? [...furnish(node, machine), ...uncordon(node)] : [];
+      return node ? [...configureNode(node, machine), ...uncordon(node)] : [];
     case 'Leaving':
       return node ? drainSteps(node, view) : [];
     case 'Returning': {
@@ -50,13 +50,13 @@ function stepsFor({ machine, node }: Match, view: PoolView): Step[] {
 }
 
 function isDue(machine: Machine, view: PoolView): boolean {
-  if (view.problem !== undefined || view.isCalled(machine) || view.answerOf(machine)) return false;
+  if (view.problem !== undefined || view.isCallInFlight(machine) || view.answerOf(machine)) return false;
   return machine.retryTime === undefined || Date.parse(machine.retryTime) <= view.nowMs;
 }
 
-function furnish(node: Node, machine: Machine): Step[] {
+function configureNode(node: Node, machine: Machine): Step[] {
   const isDone = node.metadata.annotations?.[joinedAsAnnotation] === machine.id;
-  return isDone ? [] : [{ do: 'furnish', node, machine }];
+  return isDone ? [] : [{ do: 'configureNode', node, machine }];
 }
 
 function cordon(node: Node): Step[] {

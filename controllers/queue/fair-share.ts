@@ -97,7 +97,7 @@ class ShareAllocator {
    * The total resources that were admitted or reserved for all jobs before this run of the admission
    * algorithm.
    */
-  readonly #had: ResourceAmounts = {};
+  readonly #previouslyAdmitted: ResourceAmounts = {};
   /** The projected usage after all preempted tasks have terminated. */
   readonly #ledger: Ledger;
   readonly #tasks = new Map<Applicant, number>();
@@ -107,14 +107,14 @@ class ShareAllocator {
     this.#queues = queues;
     this.#leftovers = leftovers;
     this.#launched = launched;
-    for (const { requests } of launched) addAmounts(this.#had, requests);
+    for (const { requests } of launched) addAmounts(this.#previouslyAdmitted, requests);
     for (const queue of queues) {
       const own = jobs.filter((job) => job.queue === queue.name).sort(byQueueOrder);
       this.#jobs.set(queue.name, own);
       for (const { requests, tasks, reserved, wanted } of own)
-        addAmounts(this.#had, requests, Math.min(tasks + reserved, wanted));
+        addAmounts(this.#previouslyAdmitted, requests, Math.min(tasks + reserved, wanted));
     }
-    this.#ledger = new Ledger(queues, this.#had);
+    this.#ledger = new Ledger(queues, this.#previouslyAdmitted);
     chargeAll(this.#ledger, queues, launched);
     for (const queue of queues)
       for (const job of this.#jobsOf(queue)) this.#set(queue, job, Math.min(job.tasks, job.wanted));
@@ -123,7 +123,7 @@ class ShareAllocator {
   decide(): Shares {
     for (const queue of this.#queues) this.#giveReserved(queue);
     for (const queue of this.#queues) this.#giveGuaranteed(queue);
-    this.#lend();
+    this.#grantSpareCapacity();
     for (const queue of this.#queues) this.#preempt(queue);
     return this.#immediateShares();
   }
@@ -161,8 +161,8 @@ class ShareAllocator {
     for (const job of this.#jobsOf(queue)) {
       const { requests, wanted } = job;
       const own = Math.min(
-        this.#ledger.roomInGuarantee(queue, requests),
-        this.#ledger.roomInLimit(queue, requests),
+        this.#ledger.headroomInGuarantee(queue, requests),
+        this.#ledger.headroomInLimit(queue, requests),
       );
       const count = this.#wholePortion(job, Math.min(own, wanted - this.#countOf(job)));
       if (count === 0) continue;
@@ -217,13 +217,13 @@ class ShareAllocator {
     return false;
   }
 
-  #lend(): void {
+  #grantSpareCapacity(): void {
     const waiting = new Map(this.#queues.map((queue) => [queue, [...this.#jobsOf(queue)]]));
     while (waiting.size > 0) {
       const queue = leastOf([...waiting.keys()], (one) => this.#ledger.borrowedShare(one));
       const [job] = waiting.get(queue)!;
       if (!job) waiting.delete(queue);
-      else if (!this.#lendTo(queue, job, waiting.size === 1)) waiting.get(queue)!.shift();
+      else if (!this.#grantPortion(queue, job, waiting.size === 1)) waiting.get(queue)!.shift();
     }
   }
 
@@ -231,7 +231,7 @@ class ShareAllocator {
    * Grants one portion of spare capacity to a job. Returns false if the job needs no more tasks or the
    * portion does not fit.
    */
-  #lendTo(queue: QueueTerms, job: Applicant, isAlone: boolean): boolean {
+  #grantPortion(queue: QueueTerms, job: Applicant, isAlone: boolean): boolean {
     const { requests, wanted, minMember } = job;
     const lacking = wanted - this.#countOf(job);
     const portion = isAlone ? lacking : Math.max(minMember - this.#countOf(job), wanted / portionsPerJob, 1);
@@ -292,7 +292,7 @@ class ShareAllocator {
    * are recorded as reserved, to be admitted later.
    */
   #immediateShares(): Shares {
-    const ledger = new Ledger(this.#queues, this.#had);
+    const ledger = new Ledger(this.#queues, this.#previouslyAdmitted);
     const terms = new Map(this.#queues.map((queue) => [queue.name, queue]));
     chargeAll(ledger, this.#queues, [...this.#leftovers, ...this.#launched]);
     const tasks = new Map<string, number>();

@@ -48,15 +48,15 @@ export class Ledger {
    * capacity.
    */
   room(queue: QueueTerms, requests: ResourceAmounts): number {
-    return Math.min(this.roomInLimit(queue, requests), fitting(requests, this.#shared, this.#taken));
+    return Math.min(this.headroomInLimit(queue, requests), fitting(requests, this.#shared, this.#taken));
   }
 
-  roomInLimit(queue: QueueTerms, requests: ResourceAmounts): number {
+  headroomInLimit(queue: QueueTerms, requests: ResourceAmounts): number {
     return fitting(requests, queue.limit, this.usedBy(queue));
   }
 
   /** Returns how many more tasks with these requests fit within the queue's guaranteed capacity. */
-  roomInGuarantee(queue: QueueTerms, requests: ResourceAmounts): number {
+  headroomInGuarantee(queue: QueueTerms, requests: ResourceAmounts): number {
     const own: ResourceAmounts = {};
     for (const name of Object.keys(this.#shared)) own[name] = queue.guaranteed[name] ?? 0;
     return fitting(requests, own, this.usedBy(queue));

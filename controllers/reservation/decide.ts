@@ -47,7 +47,7 @@ export interface ReservationView {
    * Returns whether the task is on a node that the node pool would deprovision when idle. The task is a
    * placeholder, which only holds capacity for the Reservation.
    */
-  isOnPassingNode: (unit: Task) => boolean;
+  isOnAutoscaledNode: (unit: Task) => boolean;
   nowMs: number;
 }
 
@@ -97,7 +97,7 @@ export function decideReservation(view: ReservationView): ReservationDecision {
       matchesSpec(unit, reservation.spec) &&
       (unit.spec.nodeName !== undefined || hasSize(unit, reservation.spec)) &&
       !isLost(view, unit) &&
-      !(hasJustEnded && view.isOnPassingNode(unit)) &&
+      !(hasJustEnded && view.isOnAutoscaledNode(unit)) &&
       (isEarly || !isNonPreempting(unit)),
   );
   const placed = good.filter(({ spec }) => spec.nodeName !== undefined).length;

@@ -71,7 +71,7 @@ interface MachineCapacity {
   staying: readonly Task[];
   /** The number of identical machines that this entry represents. */
   machines: number;
-  isStanding: boolean;
+  isPermanent: boolean;
 }
 
 export function forecast(request: ForecastRequest, cluster: ForecastCluster, atMs: number): Forecast {
@@ -94,7 +94,7 @@ export function forecast(request: ForecastRequest, cluster: ForecastCluster, atM
     .flatMap(({ staying }) => staying.map(cluster.endOf))
     .filter((ms) => ms > atMs && Number.isFinite(ms));
   const times = [atMs, ...[...new Set(ends)].sort((left, right) => left - right)];
-  const standing = rooms.filter(({ isStanding }) => isStanding);
+  const standing = rooms.filter(({ isPermanent }) => isPermanent);
   return {
     count: countAt(atMs),
     standing: countAt(atMs, standing),
@@ -117,7 +117,7 @@ function capacityOfNodes(
       amounts: resourceAmounts(status.allocatable),
       staying: tasksOn(name).filter((task) => staysFor(task, limit)),
       machines: 1,
-      isStanding: !(isFetchedFor && passing.has(name)),
+      isPermanent: !(isFetchedFor && passing.has(name)),
     }));
 }
 
@@ -133,7 +133,7 @@ function suits({ spec }: ForecastRequest, pool: NodePool): boolean {
 function provisionableCapacity({ metadata, spec }: NodePool, nodes: readonly Node[]): MachineCapacity {
   const there = nodes.filter((node) => node.metadata.labels?.[poolLabel] === metadata.name && isOpen(node));
   const amounts = resourceAmounts(templateResources(spec.template));
-  return { amounts, staying: [], machines: Math.max(0, spec.max - there.length), isStanding: false };
+  return { amounts, staying: [], machines: Math.max(0, spec.max - there.length), isPermanent: false };
 }
 
 /**

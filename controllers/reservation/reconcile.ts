@@ -91,7 +91,7 @@ async function reconcileReservation(reservation: Reservation, context: Context):
     tasks: cache(Task).by(byUnit, keyOf(reservation)).length,
     forecastAt: (ms) => forecastFor(reservation, context, ms),
     silentSince: (unit) => silentSince(unit, cache(Node).get(unit.spec.nodeName ?? '')),
-    isOnPassingNode: ({ spec }) => {
+    isOnAutoscaledNode: ({ spec }) => {
       passing ??= passingOf(context);
       return passing.has(spec.nodeName ?? '');
     },

@@ -74,7 +74,7 @@ export function workloadController<T extends Workload>(
       if (status && !isDeepStrictEqual(status, workload.status))
         await ignoringChanges(() => client.updateStatus(resource, { ...workload, status }));
       const tasks = cache(Job).ownedBy(workload)[0]?.status.replicas ?? 0;
-      pacer.note(key, { tasks, isQuiet: true, isFruitless: false, nowMs: clock.monotonicMs() });
+      pacer.note(key, { tasks, isQuiet: true, isNoOp: false, nowMs: clock.monotonicMs() });
       return undefined;
     });
 }

@@ -39,13 +39,13 @@ export async function serveClusterDashboard(options: ClusterDashboardOptions): P
     namespace: 'default',
     ca: await options.ca(),
   });
-  const door = new TokenAuthenticator(async (token) => {
+  const authenticator = new TokenAuthenticator(async (token) => {
     const config = { ...(await anonymousConfig()), token };
     await requestOnce(config, nameOf);
     return viewerWith(config, options);
   }, clock);
-  const server = dashboardServer({ door, files, signal, clock, open: loginPaths });
-  serveLogin(server, door, async () => requestOnce(await anonymousConfig(), providersOf));
+  const server = dashboardServer({ authenticator, files, signal, clock, open: loginPaths });
+  serveLogin(server, authenticator, async () => requestOnce(await anonymousConfig(), providersOf));
   // Remove the socket file that a killed process may have left behind.
   await rm(socket, { force: true });
   await server.listen({ path: socket });

@@ -34,7 +34,7 @@ export async function dashboard(
 ): Promise<number> {
   const secret = randomBytes(24).toString('base64url');
   const server = dashboardServer({
-    door: keyAuthenticator(viewer, secret),
+    authenticator: keyAuthenticator(viewer, secret),
     files,
     signal,
     clock: systemClock,

@@ -26,7 +26,7 @@ interface Step {
 
 export function serveLogin(
   server: HttpServer,
-  door: Authenticator,
+  authenticator: Authenticator,
   providers: () => Promise<Provider[]>,
 ): void {
   const serve = (path: string, answer: (step: Step) => Promise<object>) =>
@@ -40,7 +40,7 @@ export function serveLogin(
       // Call only providers that the cluster trusts, never a URL that the request names.
       const provider = (await providers()).find(({ url }) => url === text('provider'));
       if (!provider) throw invalid('provider', 'must be a provider that the cluster trusts');
-      return answer({ provider, text, page: `${door.originOf(raw)}/ui/` });
+      return answer({ provider, text, page: `${authenticator.originOf(raw)}/ui/` });
     });
   server.get('/login', async () => (await providers()).map(({ url }) => url));
   serve('/login/begin', ({ provider, page }) => beginLogin(provider, page));
@@ -50,7 +50,7 @@ export function serveLogin(
   });
   serve('/login/renew', ({ provider, text }) => renewTokens(provider, text('refreshToken')));
   server.get('/user', async (request) => {
-    const { client } = await door.viewerOf(keyOf(request));
+    const { client } = await authenticator.viewerOf(keyOf(request));
     return { name: await nameOf(client) };
   });
 }

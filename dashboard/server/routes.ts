@@ -42,7 +42,7 @@ import { acceptShell } from './shell.ts';
 import type { About, Viewer } from './viewer.ts';
 
 export interface DashboardServerOptions {
-  door: Authenticator;
+  authenticator: Authenticator;
   /** The directory that contains the built web pages. */
   files: string;
   signal: AbortSignal;
@@ -114,11 +114,14 @@ export function dashboardServer(setting: DashboardServerOptions): HttpServer {
   servePages(server, setting.files, cache);
   serveObjects(server, setting, cache);
   servePerUserRoutes(server, setting, cache);
-  serveActions(server, setting.door);
+  serveActions(server, setting.authenticator);
   server.setNotFoundHandler(({ url }) => {
     throw notShown(url);
   });
-  onUpgrade(server, (request, socket, head) => void acceptShell({ request, socket, head }, setting.door));
+  onUpgrade(
+    server,
+    (request, socket, head) => void acceptShell({ request, socket, head }, setting.authenticator),
+  );
   return server;
 }
 
@@ -126,9 +129,9 @@ export function dashboardServer(setting: DashboardServerOptions): HttpServer {
  * Checks the method, bearer token and origin of a request. A request for an action must come from the
  * dashboard's own pages. The Origin header proves this, because scripts in a browser cannot forge it.
  */
-function admit(request: IncomingMessage, { door, open = [] }: DashboardServerOptions): void {
+function admit(request: IncomingMessage, { authenticator, open = [] }: DashboardServerOptions): void {
   const { method, url = '' } = request;
-  const origin = door.originOf(request);
+  const origin = authenticator.originOf(request);
   const [path = ''] = url.split('?', 1);
   const isOpen = open.includes(path);
   const isAction = method === 'POST' && (isOpen || path === '/actions');
@@ -137,7 +140,7 @@ function admit(request: IncomingMessage, { door, open = [] }: DashboardServerOpt
       'MethodNotAllowed',
       'the dashboard accepts only GET requests, and POST for actions and login',
     );
-  if (!pages.has(path) && !isOpen) door.requireKey(keyOf(request));
+  if (!pages.has(path) && !isOpen) authenticator.requireKey(keyOf(request));
   if (isAction && request.headers.origin !== origin)
     throw new ApiError('Forbidden', `actions are accepted only from pages of ${origin}`);
 }
@@ -156,19 +159,19 @@ function servePages(server: HttpServer, files: string, cache: ResponseCache): vo
 
 function serveObjects(
   server: HttpServer,
-  { door, signal }: DashboardServerOptions,
+  { authenticator, signal }: DashboardServerOptions,
   cache: ResponseCache,
 ): void {
   for (const path of readable)
     server.get(path, async (request, reply) => {
-      const { id, client } = await door.viewerOf(keyOf(request));
+      const { id, client } = await authenticator.viewerOf(keyOf(request));
       const make = () => read(client, request.url, signal);
       reply.type('application/json');
       const isPast = pastParameters.some((name) => queryOf(request).has(name));
       return isPast ? cache.send(reply, make, id) : cache.sendToReader(reply, make, id);
     });
   server.get(logPath, async (request, reply) => {
-    const { client } = await door.viewerOf(keyOf(request));
+    const { client } = await authenticator.viewerOf(keyOf(request));
     const { pathname, search } = new URL(request.url, 'http://dashboard');
     // Stream the response, because a followed log may never end.
     return reply.send(Readable.from(client.stream(`${pathname}${search}`, endOf(reply))));
@@ -178,7 +181,7 @@ function serveObjects(
 /** Adds the routes whose responses depend on the user, and are therefore cached per user. */
 function servePerUserRoutes(
   server: HttpServer,
-  { door, signal, clock }: DashboardServerOptions,
+  { authenticator, signal, clock }: DashboardServerOptions,
   cache: ResponseCache,
 ): void {
   const serve = <Params = unknown>(
@@ -186,7 +189,7 @@ function servePerUserRoutes(
     make: (request: HttpRequest<{ Params: Params }>, viewer: Viewer) => Promise<Buffer | string>,
   ) =>
     server.get<{ Params: Params }>(path, async (request, reply) => {
-      const viewer = await door.viewerOf(keyOf(request));
+      const viewer = await authenticator.viewerOf(keyOf(request));
       return cache.send(reply.type('application/json'), () => make(request, viewer), viewer.id);
     });
   serve('/measurements', ({ url }, { client }) => read(client, url, signal));
@@ -220,9 +223,9 @@ async function read(client: Client, url: string, signal: AbortSignal): Promise<B
   return shown === null ? answer : JSON.stringify(JSON.parse(answer.toString()), shown.split(','));
 }
 
-function serveActions(server: HttpServer, door: Authenticator): void {
+function serveActions(server: HttpServer, authenticator: Authenticator): void {
   server.post<{ Body: string | undefined }>('/actions', async (request, reply) => {
-    const { runAction } = await door.viewerOf(keyOf(request));
+    const { runAction } = await authenticator.viewerOf(keyOf(request));
     const action = readAction(request.body ?? '');
     const body = await actionResponse((observer) => runAction(action, observer));
     return reply.type('text/plain; charset=utf-8').send(body);

@@ -27,11 +27,11 @@ const webSockets = new WebSocketServer({
 /** Upgrades the connection. Never rejects: a refused request gets an HTTP error and its socket is closed. */
 export async function acceptShell(
   { request, socket, head }: { request: IncomingMessage; socket: Duplex; head: Buffer },
-  door: Authenticator,
+  authenticator: Authenticator,
 ): Promise<void> {
   socket.on('error', () => socket.destroy());
   try {
-    const viewer = await door.viewerOf(keyOf(request, door));
+    const viewer = await authenticator.viewerOf(keyOf(request, authenticator));
     const place = placeOf(request);
     webSockets.handleUpgrade(
       request,
@@ -46,14 +46,14 @@ export async function acceptShell(
   }
 }
 
-function keyOf(request: IncomingMessage, door: Authenticator): string {
+function keyOf(request: IncomingMessage, authenticator: Authenticator): string {
   const { headers } = request;
-  const origin = door.originOf(request);
+  const origin = authenticator.originOf(request);
   if (headers.origin !== origin)
     throw new ApiError('Forbidden', `shells can be opened only from pages of ${origin}`);
   const [asked, key = ''] = (headers['sec-websocket-protocol'] ?? '').split(/, */);
   const given = asked === protocol ? key : '';
-  door.requireKey(given);
+  authenticator.requireKey(given);
   return given;
 }
 

@@ -19,7 +19,7 @@ function send(number: number, text: string): void {
   socket.send(new Uint8Array([number, ...new TextEncoder().encode(text)]));
 }
 
-function tellSize(): void {
+function sendSize(): void {
   send(channel.resize, JSON.stringify({ Width: terminal.cols, Height: terminal.rows }));
 }
 
@@ -30,9 +30,9 @@ function begin(): void {
   fit.fit();
   terminal.focus();
   terminal.onData((text) => send(channel.stdin, text));
-  terminal.onResize(tellSize);
+  terminal.onResize(sendSize);
   addEventListener('resize', () => fit.fit());
-  socket.onopen = tellSize;
+  socket.onopen = sendSize;
   socket.onmessage = ({ data }: MessageEvent<ArrayBuffer>) => {
     const bytes = new Uint8Array(data);
     if (bytes[0] === channel.stdout) terminal.write(bytes.subarray(1));

@@ -223,9 +223,9 @@ class Allocation {
     const unwanted = this.#unwantedOf(node, amounts);
     let untilMs = unwanted?.untilMs ?? Number.POSITIVE_INFINITY;
     let most: ResourceAmounts | undefined;
-    let queueNews = 0;
+    let queueSequence = 0;
     const isTaken = (seat: Candidate): boolean => {
-      if (unwanted && Math.max(seat.view.news, queueNews) <= unwanted.news) return false;
+      if (unwanted && Math.max(seat.view.news, queueSequence) <= unwanted.news) return false;
       if ((hasGpus && !seat.takesGpus) || (isRemote && !seat.takesRemote)) return false;
       const refusedMs = seat.view.offers.size < seat.most ? refusals.untilMs(seat.refusals, name, most!) : 1;
       untilMs = Math.min(untilMs, refusedMs);
@@ -237,7 +237,7 @@ class Allocation {
     this.#tree.first(isTaken, (role) => {
       if (isGuaranteed && !this.#short.has(role)) return false;
       const queue = queues.get(role);
-      queueNews = news.of(role);
+      queueSequence = news.of(role);
       most = queue ? withinLimit(amounts, queue, this.#used.get(role)!) : amounts;
       return most !== undefined;
     });

@@ -65,7 +65,7 @@ export class Allocator {
     const node = this.#nodes.get(name) ?? new NodeView(room);
     node.change(room);
     this.#nodes.set(name, node);
-    for (const offer of node.withoutRoom()) this.#rescind(offer);
+    for (const offer of node.offersThatDoNotFit()) this.#rescind(offer);
   }
 
   /** Removes a node that was deleted or can no longer be offered, and rescinds its offers. */
@@ -146,7 +146,7 @@ export class Allocator {
   }
 
   /** Returns the offers rescinded since the last call. They do not need to be passed to `giveBack`. */
-  takeVoid(): OfferedResources[] {
+  takeRescinded(): OfferedResources[] {
     this.#endUnanswered();
     const taken = this.#rescinded;
     this.#rescinded = [];

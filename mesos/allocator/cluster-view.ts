@@ -61,7 +61,7 @@ export class NodeView {
    * Returns the outstanding offers that no longer fit in the node's free resources. Older offers take
    * precedence, so the result contains the newer offers.
    */
-  withoutRoom(): OfferedResources[] {
+  offersThatDoNotFit(): OfferedResources[] {
     const left = { ...this.room.free };
     return [...this.offers].filter(({ amounts, ports }) => {
       const fits = covers(left, amounts) && containsAllPorts(this.room.ports, ports);

@@ -41,7 +41,7 @@ export class ShareTree<Leaf extends Contender> {
   readonly #total: ResourceAmounts;
   readonly #weightOf: (role: string) => number;
   readonly #root = newBranch<Leaf>('', 1);
-  readonly #homes = new Map<Leaf, Branch<Leaf>>();
+  readonly #parentBranches = new Map<Leaf, Branch<Leaf>>();
   #isSorted = false;
 
   /** `total` is the combined capacity of all nodes. */
@@ -59,7 +59,7 @@ export class ShareTree<Leaf extends Contender> {
     if (isAsked) {
       branch = this.#child(branch, leaf.framework, 1);
       branch.leaf = leaf;
-      this.#homes.set(leaf, branch);
+      this.#parentBranches.set(leaf, branch);
     }
     charge(branch, leaf.used, leaf.offers);
   }
@@ -79,7 +79,7 @@ export class ShareTree<Leaf extends Contender> {
 
   /** Charges an offer to the leaf and its ancestors, and re-sorts them. */
   offered(leaf: Leaf, amounts: ResourceAmounts): void {
-    let branch = this.#homes.get(leaf);
+    let branch = this.#parentBranches.get(leaf);
     charge(branch, amounts, 1);
     for (; branch?.parent; branch = branch.parent) {
       branch.share = this.#shareOf(branch);

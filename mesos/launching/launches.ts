@@ -10,7 +10,7 @@ import type { Executors } from '../master/executors.ts';
 import { convert, OperationError } from '../reservations/conversions.ts';
 import { withReservedResources } from '../reservations/stored-reservation.ts';
 import { isCustom } from '../tasks/executor-draft.ts';
-import { LaunchError, type Launch as Terms } from '../tasks/launch.ts';
+import { LaunchError, type Launch as LaunchSettings } from '../tasks/launch.ts';
 import { groupDraft, taskDraft } from '../tasks/task-draft.ts';
 import type { RemainingResources } from './remaining-resources.ts';
 
@@ -36,7 +36,7 @@ interface OperationStep {
   prepare: () => Omit<Launch, 'framework'>[];
 }
 
-export interface LaunchContext extends Terms {
+export interface LaunchContext extends LaunchSettings {
   node: Node;
   room: RemainingResources;
   /** The framework's custom executors that run on the node. */

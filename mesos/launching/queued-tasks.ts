@@ -31,7 +31,7 @@ interface PendingCreate {
 
 export class QueuedTasks {
   readonly #client: Client;
-  readonly #cell: ClusterCache;
+  readonly #cluster: ClusterCache;
   /**
    * Pending requests to create tasks, keyed by quota queue. Each request waits until the current transaction
    * for its queue has finished.
@@ -40,7 +40,7 @@ export class QueuedTasks {
 
   constructor({ client, cell }: { client: Client; cell: ClusterCache }) {
     this.#client = client;
-    this.#cell = cell;
+    this.#cluster = cell;
   }
 
   /**
@@ -49,7 +49,7 @@ export class QueuedTasks {
    */
   async createAll(drafts: readonly Draft<Task>[]): Promise<(Task | ApiError)[]> {
     const queues = drafts.map((draft) => queueOf(originOf(draft)?.role ?? ''));
-    const isCounted = queues.map((queue) => this.#cell.queues.cache.get(queue) !== undefined);
+    const isCounted = queues.map((queue) => this.#cluster.queues.cache.get(queue) !== undefined);
     const counted = drafts.map((draft, at) =>
       isCounted[at] ? this.#create(draft, queues[at]!).catch(asApiError) : undefined,
     );

@@ -12,7 +12,7 @@ export interface BatchesOptions<Item> {
 export class Batches<Item> {
   readonly #options: BatchesOptions<Item>;
   readonly #waiting: { items: readonly Item[]; done: () => void }[] = [];
-  #underWay = 0;
+  #inFlight = 0;
 
   constructor(options: BatchesOptions<Item>) {
     this.#options = options;
@@ -35,11 +35,11 @@ export class Batches<Item> {
 
   #start(): void {
     const { run, inFlight } = this.#options;
-    while (this.#underWay < inFlight && this.#waiting.length > 0) {
+    while (this.#inFlight < inFlight && this.#waiting.length > 0) {
       const batch = this.#take();
-      this.#underWay++;
+      this.#inFlight++;
       void run(batch.flatMap(({ items }) => items)).then(() => {
-        this.#underWay--;
+        this.#inFlight--;
         for (const { done } of batch) done();
         this.#start();
       });

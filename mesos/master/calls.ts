@@ -133,7 +133,7 @@ async function accept(
     role: first.role,
     room: new RemainingResources(rooms),
     executors: new Executors(cell.executorsOf(session.framework), (name) =>
-      cell.isNameOfAnother(session.framework, name),
+      cell.isNameTaken(session.framework, name),
     ),
     isTaken: (taskId) => isTaken(context, session, taskId),
   });
@@ -269,7 +269,7 @@ function reconciling(context: CallContext) {
     cell,
     clock,
     isLaunching: launcher.isOpen.bind(launcher),
-    endOf: updates.untold.bind(updates),
+    endOf: updates.latestUnacknowledged.bind(updates),
   };
 }
 

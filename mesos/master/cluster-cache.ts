@@ -110,7 +110,7 @@ export class ClusterCache {
   }
 
   /** Returns the reserved resources on a node that no task uses. */
-  unusedRoomOn(node: string): ResourceAmounts {
+  unusedReservedOn(node: string): ResourceAmounts {
     const reservations = this.reservations.cache.by(byNode, node);
     return reservations.length === 0 ? {} : unusedReservedResources(reservations, this.tasksOn(node));
   }
@@ -134,7 +134,7 @@ export class ClusterCache {
    * combine the framework name and the Mesos task ID, so they can collide. For example, task `b-c` of
    * framework `a` gets the same name as task `c` of framework `a-b`.
    */
-  isNameOfAnother(framework: Framework, name: string): boolean {
+  isNameTaken(framework: Framework, name: string): boolean {
     const key = `${this.namespace}/${name}`;
     const task = this.#written.get(key) ?? this.tasks.cache.get(key);
     return task !== undefined && controllerOf(task)?.uid !== framework.metadata.uid;

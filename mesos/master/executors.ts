@@ -13,7 +13,7 @@ import { withReservedResources } from '../reservations/stored-reservation.ts';
 import { executorDraft, executorName, executorTaskDraft } from '../tasks/executor-draft.ts';
 import { type Launch, LaunchError } from '../tasks/launch.ts';
 
-interface Terms extends Launch {
+interface ExecutorLaunchOptions extends Launch {
   room: RemainingResources;
   /** Whether the tasks form a task group, which is launched atomically. */
   isGroup?: boolean;
@@ -27,11 +27,11 @@ export interface ExecutorLaunch {
 export class Executors {
   /** The ExecutorInfo of each running executor, by the name of its task. */
   readonly #known: Map<string, ExecutorInfo>;
-  readonly #isNameOfAnother: (name: string) => boolean;
+  readonly #isNameTaken: (name: string) => boolean;
 
   /** `tasks` are the Task objects that run the framework's custom executors. */
-  constructor(tasks: readonly Task[], isNameOfAnother: (name: string) => boolean) {
-    this.#isNameOfAnother = isNameOfAnother;
+  constructor(tasks: readonly Task[], isNameTaken: (name: string) => boolean) {
+    this.#isNameTaken = isNameTaken;
     const live = tasks.filter(({ status }) => !isTerminal(status.phase));
     this.#known = new Map(
       live.map(({ metadata, spec }) => [metadata.name, JSON.parse(spec.executorOf!.info)]),
@@ -43,13 +43,13 @@ export class Executors {
    * result starts with an additional Task object for the executor. Throws LaunchError if the launch is
    * invalid.
    */
-  launch(executor: ExecutorInfo, infos: readonly TaskInfo[], terms: Terms): ExecutorLaunch[] {
+  launch(executor: ExecutorInfo, infos: readonly TaskInfo[], terms: ExecutorLaunchOptions): ExecutorLaunch[] {
     const { framework, node, room, isGroup = false } = terms;
     const reason = isGroup ? 'REASON_TASK_GROUP_INVALID' : 'REASON_TASK_INVALID';
     const name = executorName(framework, executor.executor_id.value, node.metadata.name);
     // Each executor has its own Task object, and the executor's tasks refer to that object by name. Reject
     // the launch if the name is taken by a Task that does not belong to this framework.
-    if (this.#isNameOfAnother(name))
+    if (this.#isNameTaken(name))
       throw new LaunchError(
         `the task for ExecutorID ${executor.executor_id.value} would be named ${name}, but that name is in use outside this framework; choose another ID`,
         reason,

@@ -91,7 +91,7 @@ export class InverseOffers {
   }
 
   /** Returns the frameworks' responses to the inverse offers for a node, in the operator API's format. */
-  answersOn(node: string): object[] {
+  responsesOn(node: string): object[] {
     return [...this.#sent.values()]
       .filter((asked) => asked.node === node)
       .map(({ framework, answer: { status, atMs } }) => ({

@@ -71,7 +71,7 @@ export class Master {
   readonly #unsubscribers: (() => void)[] = [];
   readonly #whenStopped = new Set<() => void>();
   readonly #startedMs: number;
-  #toldUntil = '';
+  #deliveredVersion = '';
   /** The duration of the last offer cycle. */
   #roundMs = 0;
   /** The debounce timer. While it is pending, further changes do not schedule another offer cycle. */
@@ -144,19 +144,26 @@ export class Master {
    * The Task resourceVersion up to which status updates have been delivered. If a task was deleted at or
    * before this version, its scheduler has acknowledged its terminal status update.
    */
-  get toldUntil(): string {
+  get deliveredVersion(): string {
     const { cell } = this.#options;
-    if (!this.#context.updates.hasUntoldEnds) this.#toldUntil = cell.tasks.resourceVersion ?? '';
-    return this.#toldUntil;
+    if (!this.#context.updates.hasUnacknowledgedDeletions)
+      this.#deliveredVersion = cell.tasks.resourceVersion ?? '';
+    return this.#deliveredVersion;
   }
 
   /**
    * Starts the master. The informer caches must already have synced. The previous leader delivered status
-   * updates up to the Task resourceVersion `toldUntil`. `missed` lists the tasks that were deleted after that
+   * updates up to the Task resourceVersion `deliveredVersion`. `missed` lists the tasks that were deleted after that
    * version.
    */
-  start({ missed, toldUntil = '' }: { missed: readonly Task[]; toldUntil: string | undefined }): void {
-    this.#toldUntil = toldUntil;
+  start({
+    missed,
+    deliveredVersion = '',
+  }: {
+    missed: readonly Task[];
+    deliveredVersion: string | undefined;
+  }): void {
+    this.#deliveredVersion = deliveredVersion;
     const { cell } = this.#options;
     const { offers, updates, launcher } = this.#context;
     launcher.adopt();
@@ -302,6 +309,6 @@ export class Master {
     this.#roundMs = nowMs - beganMs;
     const silentSinceMs = nowMs - longestSilenceMs;
     for (const session of this.#sessions.values())
-      if (session.toldMs <= silentSinceMs) session.send({ type: 'HEARTBEAT' });
+      if (session.lastEventMs <= silentSinceMs) session.send({ type: 'HEARTBEAT' });
   }
 }

@@ -94,7 +94,7 @@ export class Offers {
   /** Rescinds offers that are no longer valid, then offers the free resources. */
   makeOffers(): void {
     this.#syncAllocator();
-    for (const room of this.#allocator.takeVoid()) this.#rescind(room);
+    for (const room of this.#allocator.takeRescinded()) this.#rescind(room);
     const byFramework = new Map<string, Offer[]>();
     for (const room of this.#allocator.allocate()) {
       const offer = this.#offer(room);
@@ -204,7 +204,7 @@ function offeredNode(node: Node, cell: ClusterCache): OfferedNode {
   const { name, labels } = node.metadata;
   const region = labels?.[regionLabel];
   return {
-    ...nodeResourcesOf(node, cell.tasksOn(name), cell.unusedRoomOn(name)),
+    ...nodeResourcesOf(node, cell.tasksOn(name), cell.unusedReservedOn(name)),
     ...(region === undefined ? {} : { region }),
   };
 }

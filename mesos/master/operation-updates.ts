@@ -47,7 +47,7 @@ export class OperationUpdates {
     this.#waiting.set(framework, own.set(told.operation_id.value, waiting));
     const [oldest = ''] = own.keys();
     if (own.size > mostWaiting) own.delete(oldest);
-    this.#tell(framework, waiting);
+    this.#sendUpdate(framework, waiting);
   }
 
   acknowledge(framework: string, operation: string, uuid: string): void {
@@ -73,7 +73,7 @@ export class OperationUpdates {
   join(framework: string): void {
     for (const waiting of this.#waiting.get(framework)?.values() ?? []) {
       waiting.pauseMs = retry.baseMs;
-      this.#tell(framework, waiting);
+      this.#sendUpdate(framework, waiting);
     }
   }
 
@@ -81,7 +81,7 @@ export class OperationUpdates {
   repeat(): void {
     const nowMs = this.#options.clock.monotonicMs();
     for (const [framework, own] of this.#waiting)
-      for (const waiting of own.values()) if (waiting.dueMs <= nowMs) this.#tell(framework, waiting);
+      for (const waiting of own.values()) if (waiting.dueMs <= nowMs) this.#sendUpdate(framework, waiting);
   }
 
   /** Discards the updates of a framework that was deleted. */
@@ -89,7 +89,7 @@ export class OperationUpdates {
     this.#waiting.delete(framework);
   }
 
-  #tell(framework: string, waiting: Waiting): void {
+  #sendUpdate(framework: string, waiting: Waiting): void {
     this.#send(framework, waiting.status);
     waiting.dueMs = this.#options.clock.monotonicMs() + waiting.pauseMs;
     waiting.pauseMs = Math.min(retry.maxMs, waiting.pauseMs * 2);

@@ -24,7 +24,7 @@ export class Session {
   framework: Framework;
   readonly stream: EventStream;
   /** The monotonic time of the last event sent to the scheduler. */
-  toldMs = 0;
+  lastEventMs = 0;
   /** The monotonic time of the scheduler's last response to an offer. */
   answeredMs = Number.NEGATIVE_INFINITY;
   readonly #clock: Clock;
@@ -54,7 +54,7 @@ export class Session {
   }
 
   send(event: SchedulerEvent): void {
-    this.toldMs = this.#clock.monotonicMs();
+    this.lastEventMs = this.#clock.monotonicMs();
     this.stream.send(event);
   }
 

@@ -60,7 +60,7 @@ export class Updates {
     for (const status of reports)
       if (status.uuid !== undefined && !known.has(status.task_id.value)) this.#add(framework, status);
     if (type !== 'deleted') return;
-    this.#forgetTold(framework, object);
+    this.#forgetAcknowledged(framework, object);
     this.#notes.forget(object);
   }
 
@@ -75,12 +75,12 @@ export class Updates {
   }
 
   /** Returns the latest unacknowledged status of a task. Used for tasks whose object was deleted. */
-  untold(framework: string, taskId: string): TaskStatus | undefined {
+  latestUnacknowledged(framework: string, taskId: string): TaskStatus | undefined {
     return this.#streams.get(framework)?.get(taskId)?.waiting.at(-1);
   }
 
   /** Whether any deleted task has unacknowledged updates. Such updates exist only in this master's memory. */
-  get hasUntoldEnds(): boolean {
+  get hasUnacknowledgedDeletions(): boolean {
     const { cell } = this.#options;
     for (const [framework, streams] of this.#streams)
       for (const [taskId, { waiting }] of streams)
@@ -135,7 +135,7 @@ export class Updates {
     return spec.nodeName !== undefined && !this.#options.cell.nodes.cache.get(spec.nodeName);
   }
 
-  #forgetTold(framework: string, task: Task): void {
+  #forgetAcknowledged(framework: string, task: Task): void {
     const streams = this.#streams.get(framework);
     for (const { id } of originOf(task)?.tasks ?? [])
       if (streams?.get(id)?.waiting.length === 0) streams.delete(id);

@@ -44,13 +44,16 @@ export interface OperatorCall {
   read_file?: { path?: string; offset?: number; length?: number };
 }
 
-type Answer = (master: MasterView, call: OperatorCall) => object | undefined | Promise<object | undefined>;
+type CallHandler = (
+  master: MasterView,
+  call: OperatorCall,
+) => object | undefined | Promise<object | undefined>;
 
 /**
  * The handler for each type of operator call. A Mesos response has one field that is named after the call,
  * and the handler returns that field's value. It returns undefined if the response has no body.
  */
-const answers: Readonly<Record<string, Answer | undefined>> = {
+const answers: Readonly<Record<string, CallHandler | undefined>> = {
   GET_HEALTH: () => ({ healthy: true }),
   GET_VERSION: (master) => ({ version_info: versionInfo(master) }),
   GET_FLAGS: (master) => ({ flags: pairs(flagsOf(master)) }),

@@ -89,7 +89,7 @@ export function stateOf(master: MasterView): ClusterState {
     });
   const agents = cell.nodes.cache.list().map((node): AgentState => {
     const { name } = node.metadata;
-    const room = nodeResourcesOf(node, cell.tasksOn(name), cell.unusedRoomOn(name));
+    const room = nodeResourcesOf(node, cell.tasksOn(name), cell.unusedReservedOn(name));
     const there = open.filter((offer) => offer.room.node === node.metadata.name);
     const used: ResourceAmounts = {};
     for (const name in room.total) used[name] = room.total[name]! - room.free[name]!;

@@ -20,7 +20,7 @@ export class EventFeed implements ResponseStream {
   readonly #coding: Coding;
   #heartbeat: Timer | undefined;
   /** The last state sent for each task, keyed by framework and task. */
-  readonly #told = new Map<string, string>();
+  readonly #lastSent = new Map<string, string>();
   readonly #agents = new Set<string>();
   /** A fingerprint of the last state sent for each framework, by framework ID. */
   readonly #frameworks = new Map<string, string>();
@@ -36,7 +36,7 @@ export class EventFeed implements ResponseStream {
       connection.write(encodeRecord(encodeMessage('master.Event', this.#coding, event)));
     const { cell, onStop } = this.#master.facts;
     const state = stateOf(this.#master);
-    for (const task of state.tasks) this.#told.set(keyOf(task), task.status.state);
+    for (const task of state.tasks) this.#lastSent.set(keyOf(task), task.status.state);
     for (const { node } of state.agents) this.#agents.add(node.metadata.name);
     for (const { framework } of state.frameworks)
       this.#frameworks.set(framework.metadata.uid ?? '', fingerprintOf(framework));
@@ -45,12 +45,14 @@ export class EventFeed implements ResponseStream {
     this.#beat(send);
     const cleanups = [
       cell.tasks.onChange(({ object }) => {
-        for (const task of tasksOf(object)) if (this.#canSee(task)) this.#tellTask(task, send);
+        for (const task of tasksOf(object)) if (this.#canSee(task)) this.#sendTaskEvent(task, send);
       }),
       cell.nodes.onChange(({ type, object }) =>
-        this.#tellAgent(object.metadata.name, type === 'deleted', send),
+        this.#sendAgentEvent(object.metadata.name, type === 'deleted', send),
       ),
-      cell.frameworks.onChange(({ type, object }) => this.#tellFramework(object, type === 'deleted', send)),
+      cell.frameworks.onChange(({ type, object }) =>
+        this.#sendFrameworkEvent(object, type === 'deleted', send),
+      ),
       onStop(() => connection.end()),
       () => this.#heartbeat?.cancel(),
     ];
@@ -67,7 +69,7 @@ export class EventFeed implements ResponseStream {
     const { framework } = this.#master.speakerOf(task.framework);
     return framework
       ? this.#master.canAccess(framework)
-      : this.#master.isOperator || this.#told.has(keyOf(task));
+      : this.#master.isOperator || this.#lastSent.has(keyOf(task));
   }
 
   #beat(send: (event: object) => void): void {
@@ -75,11 +77,11 @@ export class EventFeed implements ResponseStream {
     this.#heartbeat = this.#clock.after(heartbeatSeconds * 1000, () => this.#beat(send));
   }
 
-  #tellTask(task: TaskState, send: (event: object) => void): void {
+  #sendTaskEvent(task: TaskState, send: (event: object) => void): void {
     const { framework, status } = task;
-    const before = this.#told.get(keyOf(task));
+    const before = this.#lastSent.get(keyOf(task));
     if (before === status.state) return;
-    this.#told.set(keyOf(task), status.state);
+    this.#lastSent.set(keyOf(task), status.state);
     if (before === undefined) send({ type: 'TASK_ADDED', task_added: { task: taskMessage(task) } });
     else
       send({
@@ -88,7 +90,7 @@ export class EventFeed implements ResponseStream {
       });
   }
 
-  #tellAgent(name: string, isGone: boolean, send: (event: object) => void): void {
+  #sendAgentEvent(name: string, isGone: boolean, send: (event: object) => void): void {
     if (isGone && this.#agents.delete(name))
       send({ type: 'AGENT_REMOVED', agent_removed: { agent_id: { value: name } } });
     if (isGone || this.#agents.has(name)) return;
@@ -98,7 +100,7 @@ export class EventFeed implements ResponseStream {
     send({ type: 'AGENT_ADDED', agent_added: { agent: agentMessage(agent) } });
   }
 
-  #tellFramework(object: Framework, isGone: boolean, send: (event: object) => void): void {
+  #sendFrameworkEvent(object: Framework, isGone: boolean, send: (event: object) => void): void {
     const { uid = '' } = object.metadata;
     const before = this.#frameworks.get(uid);
     if (isGone && this.#frameworks.delete(uid))

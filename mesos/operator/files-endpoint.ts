@@ -7,13 +7,13 @@ import { MesosHttpError, type MesosRequest, type MesosResponse } from '../http/r
 import { type FileInfo, listFiles, partOfFile, sizeOfFile, wholeFile } from './files.ts';
 import type { MasterView } from './master-view.ts';
 
-type Answering = (
+type FilesHandler = (
   master: MasterView,
   path: string,
   query: URLSearchParams,
 ) => Promise<MesosResponse> | MesosResponse;
 
-const endpoints: Readonly<Record<string, Answering>> = {
+const endpoints: Readonly<Record<string, FilesHandler>> = {
   '/files/browse': (master, path) => jsonResponse(listFiles(master, path).file_infos.map(browsed)),
   '/files/read': read,
   '/files/download': async (master, path) => ({

@@ -30,7 +30,7 @@ export async function maintenanceStatus(master: MasterView): Promise<object> {
   const all = [...plannedOn(await nodesOf(master))];
   const draining_machines = all
     .filter(([, { isDown }]) => !isDown)
-    .map(([node, { id }]) => ({ id, statuses: master.facts.inverseOffers.answersOn(node) }));
+    .map(([node, { id }]) => ({ id, statuses: master.facts.inverseOffers.responsesOn(node) }));
   const down_machines = all.flatMap(([, { id, isDown }]) => (isDown ? [id] : []));
   return { status: { draining_machines, down_machines } };
 }

@@ -25,7 +25,7 @@ export async function changeResources(
   const agent = agent_id?.value ?? '';
   const node = cell.nodes.cache.get(agent);
   if (!node) throw new ApiError('BadRequest', `No agent found with specified ID ${JSON.stringify(agent)}`);
-  const { free: amounts, ports } = nodeResourcesOf(node, cell.tasksOn(agent), cell.unusedRoomOn(agent));
+  const { free: amounts, ports } = nodeResourcesOf(node, cell.tasksOn(agent), cell.unusedReservedOn(agent));
   const operation: Operation = {
     type,
     reserve: { resources },

@@ -72,7 +72,7 @@ export class Reservations {
     for (const [role, part] of byRole) {
       const reservation = await this.#write({ agent, role, room: part });
       const hasGrown = Object.values(withoutReservations(part)).some((amount) => amount > 0);
-      if (!reservation || !hasGrown || (await this.#isHeldSoon(agent, reservation))) continue;
+      if (!reservation || !hasGrown || (await this.#waitUntilHeld(agent, reservation))) continue;
       const back = Object.fromEntries(Object.entries(part).map(([name, amount]) => [name, -amount]));
       await this.#write({ agent, role, room: back });
       for (const [name, amount] of Object.entries(back))
@@ -120,7 +120,7 @@ export class Reservations {
    * Waits until the Reservation holds its capacity on the node. The reservation controller holds the capacity
    * by creating or resizing a placeholder task. Returns false on timeout.
    */
-  #isHeldSoon(agent: string, reservation: Reservation): Promise<boolean> {
+  #waitUntilHeld(agent: string, reservation: Reservation): Promise<boolean> {
     const { cell } = this.#options;
     return this.#pollUntil(() => {
       const seen = cell.reservations.cache.get(

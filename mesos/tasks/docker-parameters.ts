@@ -58,15 +58,16 @@ const containerParameters: Readonly<Record<string, ContainerParameter>> = {
     const [user = '', group] = value.split(':').map(Number);
     if (Number.isNaN(user))
       throw new LaunchError(`--user=${value}: user names are not supported; specify a numeric UID`);
-    return secured(container, {
+    return withSecurityContext(container, {
       runAsUser: Number(user),
       ...(group === undefined ? {} : { runAsGroup: group }),
     });
   },
   workdir: (_, workingDir) => ({ workingDir }),
   entrypoint: (_, program) => ({ command: [escapeVariables(program)] }),
-  'read-only': (container, value) => secured(container, { readOnlyRootFilesystem: value !== 'false' }),
-  privileged: (container, value) => secured(container, { privileged: value !== 'false' }),
+  'read-only': (container, value) =>
+    withSecurityContext(container, { readOnlyRootFilesystem: value !== 'false' }),
+  privileged: (container, value) => withSecurityContext(container, { privileged: value !== 'false' }),
   tty: (_, value) => ({ tty: value !== 'false' }),
 };
 
@@ -107,13 +108,13 @@ function withContainer(
   return { ...info, container: { ...container, ...change(container) } };
 }
 
-function secured({ securityContext }: Container, changes: SecurityContext): Partial<Container> {
+function withSecurityContext({ securityContext }: Container, changes: SecurityContext): Partial<Container> {
   return { securityContext: { ...securityContext, ...changes } };
 }
 
 function withCapability(container: Container, way: 'add' | 'drop', name: string): Partial<Container> {
   const { capabilities = {} } = container.securityContext ?? {};
-  return secured(container, {
+  return withSecurityContext(container, {
     capabilities: { ...capabilities, [way]: [...(capabilities[way] ?? []), name] },
   });
 }

@@ -35,14 +35,14 @@ export function mountedBy(info: TaskInfo, container: string, place: SandboxPlace
   };
 }
 
-interface Spot {
+interface VolumeContext {
   name: string;
   /** The volume's field path in the TaskInfo, for error messages. */
   path: string;
   place: SandboxPlace;
 }
 
-function mountedVolume(info: VolumeInfo, { name, path, place }: Spot): Mounted {
+function mountedVolume(info: VolumeInfo, { name, path, place }: VolumeContext): Mounted {
   const { source = {}, host_path: hostPath = source.host_path?.path, image, mode } = info;
   const mountPath = insideContainer(info.container_path);
   const readOnly = mode === 'RO';

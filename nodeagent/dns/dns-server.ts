@@ -53,7 +53,7 @@ export class DnsServer {
     const socket = createSocket(isIP(address) === 6 ? 'udp6' : 'udp4');
     socket.on('message', (message, { address: from, port: fromPort }) => {
       if (!this.#options.isOwn(from)) return;
-      this.#answer(message, 'udp', (answer) => {
+      this.#respond(message, 'udp', (answer) => {
         if (this.#udp === socket) socket.send(answer, fromPort, from, () => {});
       });
     });
@@ -92,11 +92,11 @@ export class DnsServer {
     connection.on('error', () => connection.destroy());
     connection.on('data', (chunk) => {
       for (const message of frames.read(chunk))
-        this.#answer(message, 'tcp', (answer) => connection.writable && connection.write(framed(answer)));
+        this.#respond(message, 'tcp', (answer) => connection.writable && connection.write(framed(answer)));
     });
   }
 
-  #answer(message: Buffer, transport: 'udp' | 'tcp', reply: (answer: Buffer) => void): void {
+  #respond(message: Buffer, transport: 'udp' | 'tcp', reply: (answer: Buffer) => void): void {
     answerMessage(this.#options, message, transport)
       .then((answer) => answer && reply(answer))
       .catch((error: unknown) => {

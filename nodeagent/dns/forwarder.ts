@@ -50,7 +50,7 @@ export class Forwarder {
     try {
       let refusal: Buffer | undefined;
       for (const resolver of this.#options.resolvers()) {
-        const answer = await this.#askOne(query, transport, resolver);
+        const answer = await this.#queryResolver(query, transport, resolver);
         if (answer && !isServerError(answer)) return answer;
         refusal = answer ?? refusal;
       }
@@ -63,7 +63,7 @@ export class Forwarder {
   /**
    * Queries one resolver. Uses a new random query ID, so that an off-path attacker cannot spoof the response.
    */
-  #askOne(query: Buffer, transport: Transport, resolver: Resolver): Promise<Buffer | undefined> {
+  #queryResolver(query: Buffer, transport: Transport, resolver: Resolver): Promise<Buffer | undefined> {
     const { clock, timeoutMs = 2_000 } = this.#options;
     const asked = Buffer.from(query);
     asked.writeUInt16BE(randomInt(0x10000), 0);

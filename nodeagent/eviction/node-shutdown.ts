@@ -17,7 +17,7 @@ export interface ShutdownOptions {
   graceSeconds: number;
   agent: {
     readonly records: readonly TaskRecord[];
-    readonly hasReportedEnds: boolean;
+    readonly hasReportedTerminalStatuses: boolean;
     refuseTasks(refusal: Eviction): void;
     endForShutdown(uid: string, withinSeconds: number, eviction: Eviction): void;
   };
@@ -85,7 +85,7 @@ export class NodeShutdown {
       }
       await this.#until(() => next.tasks.every(allContainersTerminated), shareMs + killedMs);
     }
-    await this.#until(() => agent.hasReportedEnds, reportTimeoutMs);
+    await this.#until(() => agent.hasReportedTerminalStatuses, reportTimeoutMs);
     logger.info(
       { isClean: agent.records.every(allContainersTerminated) },
       'node shutdown: finished terminating tasks',

@@ -2,7 +2,7 @@
 import type { ExecutorInfo, FrameworkInfo } from '../../client/mesos/messages.ts';
 import type { TaskRecord } from '../task/task-record.ts';
 import type { Caller } from './call-checks.ts';
-import { parsed } from './handed-task.ts';
+import { parsed } from './delegated-task.ts';
 
 /**
  * `recoveryTimeout` is how long an executor may keep running while it is disconnected from the agent.

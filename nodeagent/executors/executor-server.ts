@@ -23,7 +23,7 @@ export interface ExecutorServerOptions extends Endpoint {
    */
   onCall: (call: ExecutorCall) => void;
   /** Called when the executor's event stream closes. */
-  onSilence: () => void;
+  onDisconnect: () => void;
 }
 
 const maxBodyBytes = 16 * 1024 * 1024;
@@ -91,11 +91,11 @@ export class ExecutorServer {
   #take(request: IncomingMessage, response: ServerResponse): void {
     const reading = this.#identify(request).then(() => this.#callIn(request));
     reading.catch(() => {});
-    this.#last = this.#last.then(() => this.#answer(reading, request, response));
+    this.#last = this.#last.then(() => this.#respond(reading, request, response));
   }
 
   /** Processes a call and writes the response. Never rejects. */
-  async #answer(
+  async #respond(
     reading: Promise<ExecutorCall>,
     request: IncomingMessage,
     response: ServerResponse,
@@ -160,7 +160,7 @@ export class ExecutorServer {
     response.once('close', () => {
       if (this.#stream !== response) return;
       this.#stream = undefined;
-      this.#options.onSilence();
+      this.#options.onDisconnect();
     });
     response.writeHead(200, { 'content-type': coding });
   }

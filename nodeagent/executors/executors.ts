@@ -19,11 +19,17 @@ import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
 import { type Action, decideNode } from '../decide-node.ts';
 import { allContainersTerminated, type Eviction, type TaskRecord } from '../task/task-record.ts';
-import { decideHanded, executorOf, type Step } from './decide-handed.ts';
+import { decideDelegated, executorOf, type Step } from './decide-delegated.ts';
+import {
+  type DelegatedTask,
+  isEnded,
+  newDelegatedTask,
+  queueStatusUpdate,
+  taskInfoOf,
+} from './delegated-task.ts';
+import { DelegatedTasks } from './delegated-tasks.ts';
 import { type Endpoint, endpointFor } from './endpoint.ts';
 import { withTaskResources } from './executor-resources.ts';
-import { type HandedTask, isEnded, newHandedTask, queueStatusUpdate, taskInfoOf } from './handed-task.ts';
-import { HandedTasks } from './handed-tasks.ts';
 import { type ExecutorNode, RunningExecutor } from './running-executor.ts';
 import { launchUnconfirmed } from './terminal-statuses.ts';
 
@@ -56,7 +62,7 @@ const subscribeTimeoutMs = 60_000;
 
 export class Executors {
   readonly #options: ExecutorsOptions;
-  readonly #tasks: HandedTasks;
+  readonly #tasks: DelegatedTasks;
   readonly #running = new Map<string, RunningExecutor>();
   /**
    * An executor's container also needs the resources of the tasks that it runs. This cache holds a copy of
@@ -70,7 +76,7 @@ export class Executors {
   constructor(options: ExecutorsOptions) {
     const { rootDirectory, logger, clock } = options;
     this.#options = options;
-    this.#tasks = new HandedTasks(rootDirectory, logger);
+    this.#tasks = new DelegatedTasks(rootDirectory, logger);
     const step = (): Promise<number> => this.#reconcile();
     this.#loop = new Loop({ name: 'executors', step, intervalMs: checkMs, clock, logger });
   }
@@ -109,16 +115,16 @@ export class Executors {
   }
 
   /** Whether the API server has a terminal status for every task that executors run. */
-  get hasReportedEnds(): boolean {
+  get hasReportedTerminalStatuses(): boolean {
     return this.#tasks.list().every(({ task }) => isTerminal(task.status.phase));
   }
 
-  get(uid: string): HandedTask | undefined {
+  get(uid: string): DelegatedTask | undefined {
     return this.#tasks.get(uid);
   }
 
   /** Removes the task's oldest queued status update, after it has reached the API server. */
-  told(handed: HandedTask): void {
+  told(handed: DelegatedTask): void {
     handed.said.shift();
     this.#tasks.save(handed);
   }
@@ -195,7 +201,7 @@ export class Executors {
 
   #act(action: Action): void {
     const handed = this.#tasks.get('uid' in action ? action.uid : (action.task.metadata.uid ?? ''));
-    if (action.do === 'run') this.#tasks.save(newHandedTask(action.task, this.#options.clock.now()));
+    if (action.do === 'run') this.#tasks.save(newDelegatedTask(action.task, this.#options.clock.now()));
     if (action.do === 'forget') this.#tasks.forget(action.uid);
     if (action.do === 'confirm') this.#listener.onChange(action.task.metadata.uid ?? '');
     if (!handed) return;
@@ -215,7 +221,7 @@ export class Executors {
     const isOpen = await this.#syncEndpoints(records);
     const isListening = (uid: string): boolean => this.#running.get(uid)?.isListening ?? false;
     const handed = this.#tasks.list();
-    for (const step of decideHanded({ handed, records, isListening, nowMs: this.#options.clock.now() }))
+    for (const step of decideDelegated({ handed, records, isListening, nowMs: this.#options.clock.now() }))
       this.#do(step);
     return isOpen ? checkMs : openAgainMs;
   }
@@ -282,7 +288,7 @@ export class Executors {
       this.#running.get(executor)?.send(event);
   }
 
-  #end(handed: HandedTask, verdict: Pick<TaskStatus, 'state' | 'reason' | 'message'>): void {
+  #end(handed: DelegatedTask, verdict: Pick<TaskStatus, 'state' | 'reason' | 'message'>): void {
     this.#recordStatus(handed, {
       ...verdict,
       task_id: { value: handed.taskId },
@@ -324,7 +330,7 @@ export class Executors {
   }
 
   /** Stores a status update and notifies the agent. If it cannot be saved, throws and discards the update. */
-  #recordStatus(handed: HandedTask, status: TaskStatus): void {
+  #recordStatus(handed: DelegatedTask, status: TaskStatus): void {
     const { said, uuids } = handed;
     const next = { said: [...said], uuids };
     queueStatusUpdate(next, { timestamp: this.#options.clock.now() / 1000, ...status });
@@ -336,7 +342,7 @@ export class Executors {
   /**
    * Applies the changes and saves them. If saving fails, for example on a full disk, reverts them and throws.
    */
-  #write(handed: HandedTask, changes: Partial<HandedTask>): void {
+  #write(handed: DelegatedTask, changes: Partial<DelegatedTask>): void {
     const before = { ...handed };
     Object.assign(handed, changes);
     try {

@@ -15,10 +15,10 @@ import { processesIn } from '../cgroup/cgroup-files.ts';
 import { taskCgroup } from '../hooks/cgroup.ts';
 import type { NodeFacts } from '../node/node-facts.ts';
 import { liveCid, type TaskRecord } from '../task/task-record.ts';
+import { parsed } from './delegated-task.ts';
 import type { Endpoint } from './endpoint.ts';
 import { callerOf } from './executor-environment.ts';
 import { ExecutorServer } from './executor-server.ts';
-import { parsed } from './handed-task.ts';
 import { MessageBox } from './message-box.ts';
 
 export type ExecutorNode = Pick<NodeFacts, 'name' | 'cgroups' | 'cgroupParent'>;
@@ -38,20 +38,20 @@ export class RunningExecutor {
   readonly messages = new MessageBox();
   readonly #options: RunningExecutorOptions;
   readonly #server: ExecutorServer;
-  #silentSinceMs: number;
+  #disconnectedSinceMs: number;
   #heartbeatAtMs = 0;
 
   constructor(options: RunningExecutorOptions) {
     const { record, endpoint, onCall, clock } = options;
     this.#options = options;
-    this.#silentSinceMs = clock.monotonicMs();
+    this.#disconnectedSinceMs = clock.monotonicMs();
     this.#server = new ExecutorServer({
       ...endpoint,
       caller: callerOf(record),
       isExecutor: (socket) => this.#isOwn(socket),
       onCall,
-      onSilence: () => {
-        this.#silentSinceMs = clock.monotonicMs();
+      onDisconnect: () => {
+        this.#disconnectedSinceMs = clock.monotonicMs();
       },
     });
   }
@@ -79,7 +79,7 @@ export class RunningExecutor {
       life.state === 'running' ? [life.startedAtMs] : [],
     );
     if (this.isListening || starts.length === 0) return 0;
-    return Math.min(clock.monotonicMs() - this.#silentSinceMs, clock.now() - Math.max(...starts));
+    return Math.min(clock.monotonicMs() - this.#disconnectedSinceMs, clock.now() - Math.max(...starts));
   }
 
   send(event: ExecutorEvent): void {

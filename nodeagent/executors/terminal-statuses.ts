@@ -4,7 +4,7 @@
  */
 import type { TaskStatus } from '../../client/mesos/messages.ts';
 import type { TaskRecord } from '../task/task-record.ts';
-import type { HandedTask } from './handed-task.ts';
+import type { DelegatedTask } from './delegated-task.ts';
 
 type TerminalStatus = Pick<TaskStatus, 'state' | 'reason' | 'message'>;
 
@@ -33,7 +33,7 @@ export const launchUnconfirmed: TerminalStatus = {
 };
 
 /** Returns the final status of a task after all containers of its executor have exited. */
-export function afterExecutor(executor: TaskRecord, { said }: Pick<HandedTask, 'said'>): TerminalStatus {
+export function afterExecutor(executor: TaskRecord, { said }: Pick<DelegatedTask, 'said'>): TerminalStatus {
   const { eviction, stop, containers } = executor;
   if (eviction?.reason === 'ExecutorSilent') {
     const reason = `REASON_EXECUTOR_${said.length > 0 ? 'RE' : ''}REGISTRATION_TIMEOUT`;

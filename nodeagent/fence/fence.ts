@@ -48,7 +48,7 @@ export class Fence {
    * The number of lease renewals that came too late: the deadline for killing AtMostOnce tasks had already
    * passed.
    */
-  #lapses = 0;
+  #lateRenewals = 0;
   /**
    * Serializes attempts to start the guard process, which kills AtMostOnce tasks when the node's lease
    * expires.
@@ -91,7 +91,7 @@ export class Fence {
    */
   async renew(sentAtSeconds: number, fenceAll: () => Promise<void>): Promise<void> {
     if (this.hasPassed()) {
-      this.#lapses++;
+      this.#lateRenewals++;
       await fenceAll();
     }
     const { leaseDurationSeconds, clock } = this.#options;
@@ -114,7 +114,7 @@ export class Fence {
    */
   async claim({ metadata }: Task): Promise<boolean> {
     const { client, clock } = this.#options;
-    const lapses = this.#lapses;
+    const lapses = this.#lateRenewals;
     const task = await client.get(Task, { namespace: metadata.namespace ?? '', name: metadata.name });
     const isWanted = task.metadata.uid === metadata.uid && !task.metadata.deletionTimestamp;
     if (!isWanted || task.status.phase === 'Unknown' || isTerminal(task.status.phase)) return false;
@@ -128,7 +128,7 @@ export class Fence {
     };
     const conditions = withCondition(task.status.conditions, claimed, clock.now());
     await client.updateStatus(Task, { ...task, status: { ...task.status, conditions } });
-    return lapses === this.#lapses && !this.hasPassed();
+    return lapses === this.#lateRenewals && !this.hasPassed();
   }
 
   /**

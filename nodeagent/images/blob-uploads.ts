@@ -19,7 +19,7 @@ const uploadsAtOnce = 4;
 
 export class BlobUploads {
   readonly #directory: string;
-  #underWay = 0;
+  #inFlight = 0;
 
   constructor(directory: string) {
     this.#directory = directory;
@@ -33,9 +33,9 @@ export class BlobUploads {
 
   async #send(digest: string, reply: HttpReply): Promise<void> {
     if (!isDigest(digest)) throw new ApiError('BadRequest', 'invalid blob digest: expected a sha256 digest');
-    if (this.#underWay >= uploadsAtOnce)
+    if (this.#inFlight >= uploadsAtOnce)
       throw new ApiError('TooManyRequests', 'this node has reached its limit of concurrent blob uploads');
-    this.#underWay++;
+    this.#inFlight++;
     try {
       const path = blobPath(this.#directory, digest);
       const file = (await this.#isOpen(digest)) ? await stat(path).catch(() => undefined) : undefined;
@@ -43,7 +43,7 @@ export class BlobUploads {
       reply.headers({ 'content-type': 'application/octet-stream', 'content-length': file.size });
       await sendAll(reply, createReadStream(path));
     } finally {
-      this.#underWay--;
+      this.#inFlight--;
     }
   }
 

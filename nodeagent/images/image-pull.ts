@@ -85,7 +85,7 @@ export class ImagePulls {
       connections: this.#connections,
       logins: [...taskLogins, ...(await nodeRegistryCredentials(authFile, name))],
       signal,
-      mayBeHere: (await lookUpImageName(directory, normal)) !== undefined,
+      mayBeCached: (await lookUpImageName(directory, normal)) !== undefined,
     });
     const { namedDigest, from } = resolved;
     // An image pulled with the node's own credentials is available to every task on the node.

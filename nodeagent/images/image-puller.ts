@@ -61,7 +61,7 @@ export class ImagePuller {
   readonly #pulls = new Map<string, Pull>();
   readonly #slots = new InFlightLimit(pullsAtOnce);
   readonly #stopped = new AbortController();
-  readonly #underWay = new Set<Promise<unknown>>();
+  readonly #inFlight = new Set<Promise<unknown>>();
 
   constructor(options: PullerOptions) {
     this.#options = options;
@@ -130,7 +130,7 @@ export class ImagePuller {
 
   async stop(): Promise<void> {
     this.#stopped.abort(new ApiError('ServiceUnavailable', 'the node agent is shutting down'));
-    await Promise.allSettled(this.#underWay);
+    await Promise.allSettled(this.#inFlight);
   }
 
   #takePulled(owner: string): Extract<Pull, { state: 'pulled' }> | undefined {
@@ -223,13 +223,13 @@ export class ImagePuller {
       signal.throwIfAborted();
       return this.#work.pull({ name, logins: await logins(), signal, report });
     });
-    this.#underWay.add(pulling);
+    this.#inFlight.add(pulling);
     try {
       return await pulling;
     } catch (error) {
       throw signal.aborted ? signal.reason : error;
     } finally {
-      this.#underWay.delete(pulling);
+      this.#inFlight.delete(pulling);
     }
   }
 

@@ -27,7 +27,7 @@ export interface ResolveOptions {
    * Whether the image may already be on the node. If so, the agent asks the registry only for the digest,
    * which is cheaper than downloading the manifest.
    */
-  mayBeHere: boolean;
+  mayBeCached: boolean;
 }
 
 export interface ResolvedImage {
@@ -88,10 +88,10 @@ async function resolveAt(
   { tag, digest = '' }: ImageName,
   from: Repository,
   client: RegistryClient,
-  { mayBeHere, signal }: ResolveOptions,
+  { mayBeCached, signal }: ResolveOptions,
 ): Promise<Pick<ResolvedImage, 'namedDigest' | 'named'>> {
   const reference = tag ?? digest;
-  const namedDigest = mayBeHere ? await client.digest(from, reference, signal) : undefined;
+  const namedDigest = mayBeCached ? await client.digest(from, reference, signal) : undefined;
   if (namedDigest !== undefined) return { namedDigest };
   const named = await client.manifest(from, reference, signal);
   return { namedDigest: named.digest, named };

@@ -75,7 +75,7 @@ export class ServiceProxy {
   readonly #ranges = new Map<string, string>();
   readonly #demand: Demand;
   readonly #waker: Waker;
-  readonly #healthDoors: readonly HealthCheckServers[];
+  readonly #healthCheckServers: readonly HealthCheckServers[];
   readonly #tables: readonly FamilyTable[];
 
   constructor(options: ServiceProxyOptions) {
@@ -90,7 +90,7 @@ export class ServiceProxy {
     this.#demand = new Demand({ client, clock, logger });
     const demand = (jobs: readonly string[]) => this.#demand.tell(jobs);
     this.#waker = new Waker({ nodeAddresses, demand, isAllowed, clock, logger });
-    this.#healthDoors = nodeAddresses.map(
+    this.#healthCheckServers = nodeAddresses.map(
       (nodeAddress) => new HealthCheckServers({ ...options, nodeAddress }),
     );
     this.#loop = new Loop({ name: 'service-proxy', step: () => this.#apply(), intervalMs, clock, logger });
@@ -125,7 +125,7 @@ export class ServiceProxy {
   async stop(): Promise<void> {
     await Promise.all([this.#loop.stop(), this.#routes.stop(), this.#demand.stop()]);
     this.#waker.stop();
-    for (const doors of this.#healthDoors) doors.stop();
+    for (const doors of this.#healthCheckServers) doors.stop();
   }
 
   async #apply(): Promise<void> {
@@ -157,7 +157,7 @@ export class ServiceProxy {
         );
       }
     }
-    for (const doors of this.#healthDoors) await doors.follow(services, slicesOf);
+    for (const doors of this.#healthCheckServers) await doors.follow(services, slicesOf);
   }
 
   async #follow(

@@ -227,7 +227,7 @@ function externalClientRules({ outside, ...rule }: ServicePortRule): string[] {
 }
 
 function allottedAddresses(rules: readonly ServicePortRule[]): string[] {
-  return [...new Set(rules.filter(({ isAllotted }) => isAllotted).map(({ address }) => address))];
+  return [...new Set(rules.filter(({ isAllocated }) => isAllocated).map(({ address }) => address))];
 }
 
 function rejectHostPorts(rules: readonly ServicePortRule[], nodeAddress: string): string[] {

@@ -54,7 +54,7 @@ export interface ServicePortRule {
    * Whether Gantry allocated this load balancer IP itself. If so, the IP is used only for Services, and no
    * other program listens on it.
    */
-  isAllotted?: boolean;
+  isAllocated?: boolean;
   /**
    * The jobs behind the Service that can scale to zero, such as `default/web`. While they have no tasks,
    * connections are held until one starts.
@@ -174,7 +174,7 @@ function externalAddressRules(service: Service, { slicesOf, node }: VirtualIpInp
         ...affinityOf({ metadata, spec }, `${protocol}/${port}`),
         ...(externalTrafficPolicy === 'Local' ? { outside: near } : {}),
         ...(isRestricted ? { sources: sourcesOf(address) } : {}),
-        ...(allocatedAddresses(service).includes(address) ? { isAllotted: true } : {}),
+        ...(allocatedAddresses(service).includes(address) ? { isAllocated: true } : {}),
       };
     }),
   );

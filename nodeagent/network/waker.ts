@@ -40,7 +40,7 @@ export interface WakerOptions {
    * How long to keep retrying a connection that network policies deny. The denial may be temporary, because
    * the node's policy data may not include a new task yet. Defaults to three seconds.
    */
-  unheardMs?: number;
+  deniedRetryMs?: number;
   /** The maximum number of held connections across all Services. Defaults to 1000. */
   maxHeld?: number;
 }
@@ -73,7 +73,7 @@ export class Waker {
   constructor(options: WakerOptions) {
     this.#options = {
       holdMs: 120_000,
-      unheardMs: 3_000,
+      deniedRetryMs: 3_000,
       maxHeld: 1_000,
       random: systemRandom,
       isAllowed: () => true,
@@ -164,7 +164,7 @@ export class Waker {
    * out.
    */
   async #findTask(client: Socket, listener: Listener): Promise<Socket | undefined> {
-    const { clock, random, holdMs, unheardMs, demand, isAllowed, logger } = this.#options;
+    const { clock, random, holdMs, deniedRetryMs, demand, isAllowed, logger } = this.#options;
     const endMs = clock.monotonicMs() + holdMs;
     let refusedMs: number | undefined;
     let askedMs = Number.NEGATIVE_INFINITY;
@@ -173,7 +173,7 @@ export class Waker {
       const target = targets[Math.floor(random.next() * targets.length)];
       if (target !== undefined && !isAllowed(client.remoteAddress ?? '', target)) {
         refusedMs ??= clock.monotonicMs();
-        if (clock.monotonicMs() - refusedMs >= unheardMs) return undefined;
+        if (clock.monotonicMs() - refusedMs >= deniedRetryMs) return undefined;
         await this.#change(listener, retryMs);
         continue;
       }

@@ -156,8 +156,8 @@ function reclaimableOf(
   { reclaimable = nothing }: NodeState,
   known: NodeStatus,
 ): Pick<NodeStatus, 'reclaimable'> {
-  const isWorthSaying = known.reclaimable || !isDeepStrictEqual(reclaimable, nothing);
-  return isWorthSaying ? { reclaimable } : {};
+  const shouldReport = known.reclaimable || !isDeepStrictEqual(reclaimable, nothing);
+  return shouldReport ? { reclaimable } : {};
 }
 
 /**

@@ -225,7 +225,7 @@ export class OvercommitManager {
     });
     this.#before = now;
     if (!back) return;
-    this.#lendNoMemory();
+    this.#stopOfferingMemory();
     this.#end(back);
   }
 
@@ -234,7 +234,7 @@ export class OvercommitManager {
    * memory. The usage forecasts do not reflect the memory spike yet. If the node kept offering memory, the
    * task that replaces the evicted one would be scheduled here again.
    */
-  #lendNoMemory(): void {
+  #stopOfferingMemory(): void {
     const { told: before } = this.#state;
     if (before.memoryBytes === 0) return;
     this.#state = { ...this.#state, told: { ...before, memoryBytes: 0 } };

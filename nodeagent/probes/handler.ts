@@ -5,7 +5,7 @@
 import type { IncomingMessage } from 'node:http';
 import { request as requestHttp } from 'node:http';
 import { type RequestOptions, request as requestHttps } from 'node:https';
-import { connect as secured } from 'node:tls';
+import { connect as connectTls } from 'node:tls';
 import type { Handler, HttpGet } from '../../api/kinds/tasks/task-probes.ts';
 import { listeningPort } from '../../api/kinds/tasks/task-request.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
@@ -39,7 +39,7 @@ export type ContainerVariables = (container: Container) => ReadonlyMap<string, s
 
 export interface HandlerTarget extends TaskAddress {
   container: Container;
-  wordsOf: ContainerVariables;
+  variablesOf: ContainerVariables;
   cid: string;
   runtime: Pick<Runtime, 'run'>;
 }
@@ -76,7 +76,7 @@ export async function runHandler(
 async function attempt(handler: Handler, target: HandlerTarget, signal: AbortSignal): Promise<Outcome> {
   const { exec, httpGet, tcpSocket, grpc } = handler;
   if (exec) {
-    const words = target.wordsOf(target.container);
+    const words = target.variablesOf(target.container);
     return runCommandInside(
       exec.command.map((word) => withKnownVariables(word, words)),
       target,
@@ -198,7 +198,7 @@ async function connectionOptions(
   if (!peer.isOther || network === undefined) return { agent: false };
   const socket = await dial(peer, signal, network);
   const isSecure = protocol === 'https:';
-  return { createConnection: () => (isSecure ? secured({ socket, rejectUnauthorized: false }) : socket) };
+  return { createConnection: () => (isSecure ? connectTls({ socket, rejectUnauthorized: false }) : socket) };
 }
 
 function getOnce(url: URL, { httpHeaders = [] }: HttpGet, options: RequestOptions): Promise<HttpResponse> {

@@ -75,14 +75,14 @@ export class ProbeWorker {
     const probe = container[`${kind}Probe`] as Probe;
     return new Loop({
       name: `probe-${kind}`,
-      step: (signal) => this.#turn(kind, probe, signal),
+      step: (signal) => this.#runOnce(kind, probe, signal),
       intervalMs: probe.periodSeconds * 1000,
       clock,
       logger,
     }).start();
   }
 
-  async #turn(kind: ProbeKind, probe: Probe, signal: AbortSignal): Promise<number | undefined> {
+  async #runOnce(kind: ProbeKind, probe: Probe, signal: AbortSignal): Promise<number | undefined> {
     const { clock, attempt, container, onChange, onFailure, onWarning } = this.#options;
     const delayMs = this.#startedMs + probe.initialDelaySeconds * 1000 - clock.monotonicMs();
     if (delayMs > 0) return delayMs;

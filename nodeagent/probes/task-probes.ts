@@ -15,7 +15,7 @@ export interface TaskProbesOptions {
   runtime: Pick<Runtime, 'run'>;
   /** Returns the address and network namespace in which the task listens. */
   place: () => TaskAddress;
-  wordsOf: ContainerVariables;
+  variablesOf: ContainerVariables;
   onChange: () => void;
   onFailure: (container: ContainerRecord, kind: ProbeKind, message: string) => void;
   onWarning: (container: ContainerRecord, kind: ProbeKind, message: string) => void;
@@ -62,9 +62,9 @@ export class TaskProbes {
   }
 
   #start(record: ContainerRecord, container: Container): ProbeWorker {
-    const { runtime, place, wordsOf, clock, logger, onChange, onFailure, onWarning } = this.#options;
+    const { runtime, place, variablesOf, clock, logger, onChange, onFailure, onWarning } = this.#options;
     const life = record.life as Extract<ContainerRecord['life'], { state: 'running' }>;
-    const target = { container, cid: life.cid, ...place(), wordsOf, runtime };
+    const target = { container, cid: life.cid, ...place(), variablesOf, runtime };
     return new ProbeWorker({
       container,
       health: life.health ?? firstHealth(container),

@@ -68,7 +68,7 @@ export class ContainerTerminator {
       cid,
       exitCode,
     });
-    const facts = { end, lastWords: words, nowMs: clock.now() };
+    const facts = { end, terminationText: words, nowMs: clock.now() };
     const { changes, warnings } = decideAfterExit(record, container, facts);
     Object.assign(container, changes);
     for (const { reason, message } of warnings) onEvent('Warning', reason, message);

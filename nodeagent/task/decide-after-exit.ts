@@ -10,15 +10,15 @@ export interface ExitDecision {
   warnings: { reason: string; message: string }[];
 }
 
-/** Decides what follows a container's exit. `lastWords` is the container's termination message. */
+/** Decides what follows a container's exit. `terminationText` is the container's termination message. */
 export function decideAfterExit(
   record: TaskRecord,
   container: ContainerRecord,
-  { end, lastWords, nowMs }: { end: Termination; lastWords: string | undefined; nowMs: number },
+  { end, terminationText, nowMs }: { end: Termination; terminationText: string | undefined; nowMs: number },
 ): ExitDecision {
   const { startedAtMs, stop } =
     container.life.state === 'running' ? container.life : { startedAtMs: undefined, stop: undefined };
-  const message = lastWords || (stop?.message ?? end.message);
+  const message = terminationText || (stop?.message ?? end.message);
   const termination: Termination = {
     ...end,
     ...(startedAtMs === undefined ? {} : { startedAtMs }),

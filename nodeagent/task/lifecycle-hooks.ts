@@ -15,7 +15,7 @@ export type HookName = 'postStart' | 'preStop';
 export interface LifecycleHooksOptions {
   runtime: Pick<Runtime, 'run'>;
   place: () => TaskAddress;
-  wordsOf: ContainerVariables;
+  variablesOf: ContainerVariables;
   /** Called when a hook finishes. */
   onEnd: () => void;
   clock: Clock;
@@ -41,9 +41,9 @@ export class LifecycleHooks {
     const key = `${cid} ${name}`;
     const known = this.#runs.get(key);
     if (known) return known.outcome;
-    const { runtime, place, wordsOf, clock, onEnd } = this.#options;
+    const { runtime, place, variablesOf, clock, onEnd } = this.#options;
     const abort = new AbortController();
-    const target = { container, cid, ...place(), wordsOf, runtime };
+    const target = { container, cid, ...place(), variablesOf, runtime };
     const hook = container.lifecycle?.[name] ?? {};
     const run: HookRun = {
       abort,

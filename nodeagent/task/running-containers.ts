@@ -55,11 +55,11 @@ export class RunningContainers {
       hostNetwork,
       network: hostNetwork ? undefined : node.networks?.pathOf(record.uid),
     });
-    const wordsOf: ContainerVariables = (container) => plainVariables({ record, node, container });
+    const variablesOf: ContainerVariables = (container) => plainVariables({ record, node, container });
     this.#probes = new TaskProbes({
       runtime,
       place,
-      wordsOf,
+      variablesOf,
       clock,
       logger,
       onChange: wake,
@@ -71,7 +71,7 @@ export class RunningContainers {
     this.#resizer = new Resizer(record, { node, runtime, save, onEvent, nowMs: () => clock.now() });
     this.#outputs = new OutputFiles(record, { node, runtime, clock, logger });
     this.#sandbox = new SandboxCheck(record, { node, save, onEvent, clock });
-    this.#hooks = new LifecycleHooks({ runtime, place, wordsOf, clock, onEnd: wake });
+    this.#hooks = new LifecycleHooks({ runtime, place, variablesOf, clock, onEnd: wake });
   }
 
   async attend(): Promise<void> {

@@ -63,7 +63,7 @@ export class TaskRunner {
   readonly #clock: Clock;
   readonly #loop: Loop;
   readonly #file: RecordWriter;
-  readonly #care: RunningContainers;
+  readonly #runningContainers: RunningContainers;
   readonly #begin: ContainerStart;
   readonly #end: ContainerTerminator;
   readonly #volumes: TaskVolumes;
@@ -94,7 +94,7 @@ export class TaskRunner {
         this.#event(type, reason, message),
       clock: this.#clock,
     };
-    this.#care = new RunningContainers(record, { ...parts, wake: () => this.wake(), logger });
+    this.#runningContainers = new RunningContainers(record, { ...parts, wake: () => this.wake(), logger });
     this.#end = new ContainerTerminator(record, { ...parts, volumes: this.#volumes });
     this.#begin = new ContainerStart(record, {
       ...parts,
@@ -127,7 +127,7 @@ export class TaskRunner {
   /** Stops managing the task. Its containers keep running. */
   async halt(): Promise<void> {
     await this.#loop.stop();
-    await Promise.all([this.#care.stop(), this.#volumes.settled()]);
+    await Promise.all([this.#runningContainers.stop(), this.#volumes.settled()]);
   }
 
   /** Stops the task. A later call can only shorten the grace period. */
@@ -192,7 +192,7 @@ export class TaskRunner {
     if (fence?.hasPassed()) this.#fence(fence.message);
     const deadlineMs = this.#enforceDeadline();
     await allDone(this.record.containers.map((container) => this.#observe(container)));
-    await this.#care.attend();
+    await this.#runningContainers.attend();
     if (this.record.containers.some((container) => liveCid(container))) this.#volumes.refresh();
     // Check again for a system clock change, because the steps above may have taken a while.
     this.#clockChanges.follow();
@@ -263,7 +263,7 @@ export class TaskRunner {
       case 'abandon':
         return this.#end.abandon(step.container);
       case 'prepare':
-        return this.#care.prepareEnd(step.container, step.untilMs);
+        return this.#runningContainers.prepareEnd(step.container, step.untilMs);
       case 'signal':
         return this.#end.signal(step.container, step.signal);
       case 'clean':

@@ -57,7 +57,7 @@ export class TaskVolumes {
    */
   #refreshing: Promise<void> | undefined;
   /** Volume setups by volume name, shared by containers that start concurrently. */
-  readonly #made = new Map<string, Promise<string>>();
+  readonly #setups = new Map<string, Promise<string>>();
 
   constructor(node: NodeFacts, record: TaskRecord, configs: Pick<ConfigSource, 'read'>) {
     this.#node = node;
@@ -166,7 +166,7 @@ export class TaskVolumes {
    * Sets up a volume and returns its directory. For a claim, `own` is the directory of its PersistentVolume.
    */
   #make(volume: Volume, own?: string): Promise<string> {
-    const known = this.#made.get(volume.name);
+    const known = this.#setups.get(volume.name);
     if (known) return known;
     const making =
       own !== undefined
@@ -175,10 +175,10 @@ export class TaskVolumes {
           ? this.#makeEmpty(volume)
           : this.#makeProjected(volume);
     const made = making.catch((error: unknown) => {
-      this.#made.delete(volume.name);
+      this.#setups.delete(volume.name);
       throw error;
     });
-    this.#made.set(volume.name, made);
+    this.#setups.set(volume.name, made);
     return made;
   }
 
@@ -194,7 +194,7 @@ export class TaskVolumes {
     if (files) await this.#write(directory, volume, files);
     // Remove the setup's promise from the cache, so that the next call writes the volume's files again. The
     // promise is cached only while the setup runs, so that concurrent callers can share it.
-    this.#made.delete(name);
+    this.#setups.delete(name);
     return directory;
   }
 

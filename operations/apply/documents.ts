@@ -33,7 +33,7 @@ export interface SourceDocument {
   document: Document.Parsed;
   source: SourceText;
   /** Whether the document has unquoted scalars, such as `no`, that may be intended as strings. */
-  hasDoubts: boolean;
+  hasAmbiguousScalars: boolean;
 }
 
 /** Parses all documents, skipping empty ones. Throws ApiError BadRequest for the first error. */
@@ -47,7 +47,7 @@ export function readDocuments(bytes: Uint8Array, file: string): SourceDocument[]
       if (problem) throw errorAt(source.placeAt(problem.pos[0]), yamlMessage(problem));
       const { contents } = document;
       if (contents === null || (isScalar(contents) && contents.value === null)) return [];
-      return [{ document, source, hasDoubts: checkTree(document, source) }];
+      return [{ document, source, hasAmbiguousScalars: checkTree(document, source) }];
     }),
   );
 }
@@ -125,7 +125,7 @@ function yamlMessage({ code, message }: YAMLError): string {
  * Returns whether the document has unquoted scalars, such as `no`, that may be intended as strings.
  */
 function checkTree(document: Document.Parsed, source: SourceText): boolean {
-  let hasDoubts = false;
+  let hasAmbiguousScalars = false;
   visit(document, {
     Node: (_key, node, path) => {
       if (path.length > 2 * maxDepth) throw errorAt(placeOf(node, source), 'nested too deeply');
@@ -142,10 +142,10 @@ function checkTree(document: Document.Parsed, source: SourceText): boolean {
     Scalar: (_key, node) => {
       if (typeof node.value === 'number' && !Number.isFinite(node.value))
         throw errorAt(placeOf(node, source), 'is not a finite number');
-      hasDoubts ||= typeof node.value !== 'string' && isStringInYaml12(node.source ?? '');
+      hasAmbiguousScalars ||= typeof node.value !== 'string' && isStringInYaml12(node.source ?? '');
     },
   });
-  return hasDoubts;
+  return hasAmbiguousScalars;
 }
 
 function requireUniqueKeys({ items }: YAMLMap, source: SourceText): void {

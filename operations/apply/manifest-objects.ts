@@ -40,7 +40,7 @@ export async function desiredObjects(
   const wanted: DesiredObject[] = [];
   for (const read of manifests) {
     const resource = await resourceOf(read, manifests, access);
-    const type = read.hasDoubts ? await types.of(resource) : undefined;
+    const type = read.hasAmbiguousScalars ? await types.of(resource) : undefined;
     const manifest = type ? { ...read, object: withStringScalars(read.object, type, read.written) } : read;
     wanted.push(desiredObject(manifest, resource, { ...options, current: access.namespace }));
   }

@@ -6,14 +6,14 @@ import { isAlias, isMap, isNode, isScalar, isSeq, type Node, type Pair, Scalar }
 import type { AnyObject } from '../../api/meta/object-meta.ts';
 import { isJsonObject } from '../../lib/json.ts';
 import { metadataFields, withStringScalars } from './ambiguous-scalars.ts';
-import { type SourceDocument as Origin, placeOf, plainValue, readDocuments } from './documents.ts';
+import { placeOf, plainValue, readDocuments, type SourceDocument } from './documents.ts';
 import { errorAt, type Place } from './source-text.ts';
 
 /** One object of a manifest file, with its source position. */
 export interface Manifest {
   object: AnyObject;
   /** Whether the manifest has unquoted scalars, such as `no`, that may be intended as strings. */
-  hasDoubts: boolean;
+  hasAmbiguousScalars: boolean;
   /**
    * Returns the position of a field (`spec.template.spec.containers[0].image`), or of its nearest ancestor
    * that exists.
@@ -35,7 +35,7 @@ export function parseManifests(bytes: Uint8Array, file: string): Manifest[] {
 }
 
 interface Context {
-  origin: Origin;
+  origin: SourceDocument;
   /** The default apiVersion and kind for the items of a typed list, such as ConfigMapList. */
   type?: { apiVersion?: unknown; kind: string };
 }
@@ -57,10 +57,10 @@ function objectsOf(value: unknown, prefix: readonly string[], { origin, type }: 
     );
   }
   const written = (path: readonly string[]): string | undefined => writtenAt(origin, [...prefix, ...path]);
-  const { hasDoubts } = origin;
-  const object = hasDoubts ? withStringScalars(given, metadataFields, written) : given;
+  const { hasAmbiguousScalars } = origin;
+  const object = hasAmbiguousScalars ? withStringScalars(given, metadataFields, written) : given;
   checkMetadata(object, { place, written });
-  return [{ object: object as AnyObject, hasDoubts, place, written }];
+  return [{ object: object as AnyObject, hasAmbiguousScalars, place, written }];
 }
 
 /**
@@ -102,12 +102,12 @@ interface Found {
   value: unknown;
 }
 
-function placeOfPath(origin: Origin, segments: readonly string[]): Place {
+function placeOfPath(origin: SourceDocument, segments: readonly string[]): Place {
   const found = [...nodesOn(origin, segments)].at(-1)?.mark;
   return found ? placeOf(found, origin.source) : origin.source.placeAt(0);
 }
 
-function writtenAt(origin: Origin, segments: readonly string[]): string | undefined {
+function writtenAt(origin: SourceDocument, segments: readonly string[]): string | undefined {
   const found = [...nodesOn(origin, segments)];
   const node = found.length > segments.length ? found.at(-1)?.value : undefined;
   return isScalar(node) && node.type === Scalar.PLAIN && !node.tag ? node.source : undefined;
@@ -116,7 +116,7 @@ function writtenAt(origin: Origin, segments: readonly string[]): string | undefi
 /**
  * Yields the root node and then the node for each path segment, stopping at the first one that is missing.
  */
-function* nodesOn({ document }: Origin, segments: readonly string[]): Generator<Found> {
+function* nodesOn({ document }: SourceDocument, segments: readonly string[]): Generator<Found> {
   const { contents } = document;
   let found: Found | undefined = contents ? { mark: contents, value: contents } : undefined;
   if (found) yield found;

@@ -24,16 +24,16 @@ export function drainEventMessages(event: DrainEvent): DrainMessages {
     case 'blocked':
       return { lines: [`${event.task} cannot be evicted yet: ${event.reason}`], isWarning: true };
     case 'forecast':
-      return { lines: forecastLines(event.troubles), isWarning: true };
+      return { lines: forecastLines(event.forecast), isWarning: true };
     case 'warning':
       return { lines: [`warning: ${event.message}`], isWarning: true };
   }
 }
 
-function forecastLines({ homeless, gaps }: DrainForecast): string[] {
-  const [moreTasks, moreJobs] = [homeless.length - namedAtMost, gaps.length - namedAtMost];
+function forecastLines({ unplaceable, gaps }: DrainForecast): string[] {
+  const [moreTasks, moreJobs] = [unplaceable.length - namedAtMost, gaps.length - namedAtMost];
   return [
-    ...homeless.slice(0, namedAtMost).map(({ task, why }) => `${task} fits on no other node: ${why}`),
+    ...unplaceable.slice(0, namedAtMost).map(({ task, why }) => `${task} fits on no other node: ${why}`),
     ...(moreTasks > 0 ? [`${moreTasks} more tasks fit on no other node`] : []),
     ...gaps.slice(0, namedAtMost),
     ...(moreJobs > 0 ? [`${moreJobs} more jobs are affected in the same way`] : []),

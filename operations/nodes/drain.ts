@@ -37,7 +37,7 @@ export interface DrainRequest {
 export type DrainEvent =
   | { type: 'cordoned'; result: CordonResult }
   /** A prediction of the disruption that the drain will cause. Emitted before the first eviction. */
-  | { type: 'forecast'; troubles: DrainForecast }
+  | { type: 'forecast'; forecast: DrainForecast }
   | { type: 'warning'; message: string }
   /**
    * The drain acted on a task. `deleted` means that the deadline left no time for an eviction, so the task
@@ -85,8 +85,8 @@ export async function drainNode(
   if (!force) refuseBareTasks(tasks);
   onEvent({ type: 'cordoned', result: await setUnschedulable(client, name, true) });
   const staying = await perNodeJobs(client);
-  const troubles = await forecastDrain(client, name, (message) => onEvent({ type: 'warning', message }));
-  onEvent({ type: 'forecast', troubles });
+  const forecast = await forecastDrain(client, name, (message) => onEvent({ type: 'warning', message }));
+  onEvent({ type: 'forecast', forecast });
   await new Drain(context, {
     name,
     staying,

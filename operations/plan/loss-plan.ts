@@ -71,7 +71,7 @@ export async function planLoss(options: LossOptions): Promise<LossPlan> {
 
 export interface DrainForecast {
   /** The tasks that fit on no other node, each with the reason. */
-  homeless: { task: string; why: string }[];
+  unplaceable: { task: string; why: string }[];
   /** One sentence for each service that would have downtime. */
   gaps: string[];
 }
@@ -86,14 +86,14 @@ export async function forecastDrain(
   onWarning: WarningHandler,
 ): Promise<DrainForecast> {
   const cell = await ifReadable(readClusterSnapshot(client), onWarning);
-  if (!cell) return { homeless: [], gaps: [] };
+  if (!cell) return { unplaceable: [], gaps: [] };
   const profile = await profileOfScheduler(client, {}, onWarning);
   const gone = new Set([node]);
   const { ours } = withoutNodes({ ...cell, profile }, gone);
-  const homeless = ours.flatMap((one) =>
+  const unplaceable = ours.flatMap((one) =>
     one.node === undefined ? [{ task: keyOf(one.task), why: one.explanation.message }] : [],
   );
-  return { homeless, gaps: downtimeWarnings(cell, gone, ours) };
+  return { unplaceable, gaps: downtimeWarnings(cell, gone, ours) };
 }
 
 /**

@@ -63,7 +63,7 @@ export interface RebalanceResult {
 }
 
 const pauseMs = 500;
-const lookedAtMost = 50;
+const maxExamined = 50;
 
 async function movesNow(
   { client, objectives, ...request }: RebalanceRequest,
@@ -91,10 +91,7 @@ async function heldBack(request: RebalanceRequest): Promise<SkippedJob[]> {
   if (request.allowGaps) return [];
   // Plan again with downtime allowed. Discard the warnings, because the first planning run has already
   // reported them.
-  const moves = await movesNow(
-    { ...request, allowGaps: true, onWarning: () => {} },
-    { atMost: lookedAtMost },
-  );
+  const moves = await movesNow({ ...request, allowGaps: true, onWarning: () => {} }, { atMost: maxExamined });
   const gapped = moves.filter(({ standIn }) => !standIn);
   if (gapped.length === 0) return [];
   const { items: jobs } = await request.client.list(Job);

@@ -100,11 +100,11 @@ export async function explainTask(key: ObjectKey, options: ExplainOptions): Prom
   const answer = task.spec.gang
     ? whyGangPending(live, task, gangOf(live.tasks, task))
     : whyPending(cell, task);
-  const toComeLastsMs = longestCompetingDeadlineMs(task, {
+  const futureTaskDurationMs = longestCompetingDeadlineMs(task, {
     waiting: waitingTasks(live.tasks),
     jobs: live.jobs,
   });
-  const times = { nowMs: clock.now(), movesAfterMs, toComeLastsMs };
+  const times = { nowMs: clock.now(), movesAfterMs, futureTaskDurationMs };
   const outlook = answer.fits
     ? undefined
     : task.spec.gang

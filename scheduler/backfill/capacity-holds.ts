@@ -69,14 +69,14 @@ export class CapacityHolds {
    */
   isReady(uid: string): boolean {
     const room = this.#holds.get(uid);
-    return room !== undefined && this.#fitsWithout(room, this.lesserThan(uid));
+    return room !== undefined && this.#fitsWithout(room, this.lowerPriorityThan(uid));
   }
 
   /**
    * Returns the lower-priority holds on the same node that must be released for this task to fit, lowest
    * priority first.
    */
-  lesserThan(uid: string): readonly Resident[] {
+  lowerPriorityThan(uid: string): readonly Resident[] {
     const room = this.#holds.get(uid);
     if (!room) return [];
     const lesser = this.#lowerPriorityHolds(room);
@@ -85,7 +85,7 @@ export class CapacityHolds {
   }
 
   #lowerPriorityHolds({ node, task }: CapacityHold): Resident[] {
-    return this.keepersOn(this.#table.slotOf(node))
+    return this.holdsOn(this.#table.slotOf(node))
       .filter(({ priority }) => priority < task.priority)
       .sort((left, right) => left.priority - right.priority);
   }
@@ -157,13 +157,13 @@ export class CapacityHolds {
   }
 
   /** Returns the holds that wait for running tasks to reach their deadlines. */
-  byEnds(): readonly CapacityHold[] {
+  awaitingDeadlines(): readonly CapacityHold[] {
     if (this.#holds.size === 0) return [];
     return [...this.#holds.values()].filter(({ endsByMs }) => endsByMs !== undefined);
   }
 
   /** Returns the capacity holds on a node. `slot` is the node's row in the node table. */
-  keepersOn(slot = -1): Resident[] {
+  holdsOn(slot = -1): Resident[] {
     if (this.#holds.size === 0) return [];
     return this.#residents.on(slot).filter(({ isReservation }) => isReservation);
   }

@@ -42,7 +42,7 @@ export interface Candidate {
 export function holdUntilDeadlines(tools: SimulationContext, task: SchedulingTask): Preemption | undefined {
   const { rooms, snapshot } = tools.state;
   if (rooms.nowMs === undefined || !rooms.isOvertaken(task)) return undefined;
-  if (!task.gang && rooms.byEnds().length >= maxHolds) return undefined;
+  if (!task.gang && rooms.awaitingDeadlines().length >= maxHolds) return undefined;
   const soonest = soonestFreeNode(tools, task);
   if (!soonest) return undefined;
   const { slot, endsByMs } = soonest;
@@ -102,11 +102,11 @@ export function backfill({ state, schedule }: SimulationContext, task: Schedulin
   if (nowMs === undefined) return undefined;
   const endMs = state.rooms.endIfStarted(task, nowMs + startMs);
   if (!Number.isFinite(endMs)) return undefined;
-  for (const room of state.rooms.byEnds()) {
+  for (const room of state.rooms.awaitingDeadlines()) {
     if (room.endsByMs! < endMs) continue;
     let decision: Decision | undefined;
     state.attempt(() => {
-      state.giveUpRoom(room.task.uid);
+      state.takeHold(room.task.uid);
       decision = schedule(task);
       return false;
     });

@@ -64,7 +64,7 @@ function holdWithinDomain(
 
 /** Holds capacity for each member in turn. Returns undefined as soon as a member cannot be placed. */
 function placesWithin(
-  { schedule, preempt, keepRoom }: GangTools,
+  { schedule, preempt, addHold }: GangTools,
   { members, needed }: WaitingGang,
   domain: Domain | undefined,
 ): GangPlaces<Preemption> | undefined {
@@ -77,7 +77,7 @@ function placesWithin(
         ? preempt(constrained)
         : { node: decision.node, slot: decision.slot, victims: [], overridesBudgets: false };
     if (!place) return undefined;
-    keepRoom(task, place);
+    addHold(task, place);
     places.set(task.uid, place);
   }
   return places;

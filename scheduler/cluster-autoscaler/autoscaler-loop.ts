@@ -101,7 +101,7 @@ export class AutoscalerLoop {
   }
 
   /** Schedules an early iteration. Called when tasks are unschedulable. */
-  lookSoon(): void {
+  runSoon(): void {
     if (this.#copy) this.#wakeSoon();
   }
 

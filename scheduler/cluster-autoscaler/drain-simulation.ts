@@ -81,7 +81,7 @@ export class DrainSimulation {
     state.setNode({ ...facts, unschedulable: true });
     for (const { uid } of toReschedule) state.removeTask(uid);
     const refused = this.#trial.place(toReschedule);
-    if (refused.length === 0 && toReschedule.every(({ uid }) => this.#isThere(this.#trial.nodeOf(uid)))) {
+    if (refused.length === 0 && toReschedule.every(({ uid }) => this.#nodeExists(this.#trial.nodeOf(uid)))) {
       this.#closed.set(node, facts);
       this.#moved.push(...tasks);
       return true;
@@ -96,7 +96,7 @@ export class DrainSimulation {
    * Reports whether the node already exists. Tasks are never moved to a machine that is still being
    * provisioned.
    */
-  #isThere(node: string | undefined): boolean {
+  #nodeExists(node: string | undefined): boolean {
     return node !== undefined && this.#fork.facts(node) !== undefined;
   }
 

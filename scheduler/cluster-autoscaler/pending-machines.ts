@@ -14,7 +14,7 @@ interface Expected {
   /** The time at which each pending machine was requested, oldest first. */
   sinceMs: number[];
   failures: number;
-  restsUntilMs: number;
+  backoffUntilMs: number;
   /** A human-readable description of the failure that the last update found. */
   late?: string;
 }
@@ -33,7 +33,7 @@ export class PendingMachines {
     if (sinceMs.length > missing) {
       // A machine joined, so the pool works: reset its backoff.
       expected.failures = 0;
-      expected.restsUntilMs = Number.NEGATIVE_INFINITY;
+      expected.backoffUntilMs = Number.NEGATIVE_INFINITY;
       sinceMs.splice(0, sinceMs.length - missing);
     }
     while (sinceMs.length < missing) sinceMs.push(nowMs);
@@ -41,11 +41,11 @@ export class PendingMachines {
     // Do not count a provider outage as a new failure while the node pool is already in backoff. During
     // backoff, the pool is used only for tasks that no other pool can run. The node pool controller also
     // pauses between provisioning attempts, so no further delay is needed.
-    const hasFailed = outage !== undefined && sinceMs.length > 0 && nowMs >= expected.restsUntilMs;
+    const hasFailed = outage !== undefined && sinceMs.length > 0 && nowMs >= expected.backoffUntilMs;
     if (!isLate && !hasFailed) return;
     expected.late = `${sinceMs.length} ${sinceMs.length === 1 ? 'machine' : 'machines'} did not join (${outage ?? 'timed out'}); backing off, and using this pool only for tasks that no other pool can run`;
     sinceMs.length = 0;
-    expected.restsUntilMs = nowMs + Math.min(maxBackoffMs, initialBackoffMs * 2 ** expected.failures++);
+    expected.backoffUntilMs = nowMs + Math.min(maxBackoffMs, initialBackoffMs * 2 ** expected.failures++);
   }
 
   /** Records that `count` more machines were requested from the pool. */
@@ -61,8 +61,8 @@ export class PendingMachines {
    * Returns when the pool's backoff expires. Until then other pools are preferred, because its last machines
    * failed to join.
    */
-  restsUntil(pool: string): number {
-    return this.#of(pool).restsUntilMs;
+  backoffUntil(pool: string): number {
+    return this.#of(pool).backoffUntilMs;
   }
 
   /** Returns a human-readable description of the machines that the last `update` gave up on. */
@@ -79,7 +79,7 @@ export class PendingMachines {
     if (!expected)
       this.#pools.set(
         pool,
-        (expected = { sinceMs: [], failures: 0, restsUntilMs: Number.NEGATIVE_INFINITY }),
+        (expected = { sinceMs: [], failures: 0, backoffUntilMs: Number.NEGATIVE_INFINITY }),
       );
     return expected;
   }

@@ -80,7 +80,7 @@ export class PoolScaler {
    * are tried last, and only for tasks that the other pools cannot run.
    */
   #grow({ pools, waiting, nowMs }: ScalingInput, coming: Map<string, string>): ScaleUpPlan {
-    const isInBackoff = ({ name }: Pool): boolean => nowMs < this.#arrivals.restsUntil(name);
+    const isInBackoff = ({ name }: Pool): boolean => nowMs < this.#arrivals.backoffUntil(name);
     const turns = [
       pools.filter((pool) => !isInBackoff(pool)),
       ...(pools.some(isInBackoff) ? [pools.filter(isInBackoff)] : []),

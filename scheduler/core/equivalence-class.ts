@@ -123,7 +123,7 @@ export class EquivalenceClass {
     );
     if (this.#ledgers.length + domains.length > 0) {
       const keyOf = partKeys(this.#ledgers, domains);
-      const judge: GroupRules['judge'] = (slots, raises) => this.#judge(slots, raises);
+      const judge: GroupRules['judge'] = (slots, raises) => this.#evaluate(slots, raises);
       this.#parts = new GroupRanking(capacity, { keyOf, judge });
     }
     this.#ranking = this.#parts ?? new ScoreTree(capacity);
@@ -156,7 +156,7 @@ export class EquivalenceClass {
     const jobScorers = rules.filter(({ plugin }) => plugin.exceptions);
     this.#domainRules = rules.filter(({ plugin }) => plugin.ledgerOf || plugin.domainsFor);
     const slot = this.#ranking.bestWith(
-      jobScorers.length === 0 ? undefined : this.#handicapOf(jobScorers),
+      jobScorers.length === 0 ? undefined : this.#penaltyOf(jobScorers),
       rank,
     );
     if (slot < 0) return undefined;
@@ -189,7 +189,7 @@ export class EquivalenceClass {
    * Runs the plugins whose result for a node depends on other nodes, such as topology spread. They run once
    * for each group of equivalent nodes. `slots` holds one representative node from each group.
    */
-  #judge(slots: readonly number[], raises: number[]): void {
+  #evaluate(slots: readonly number[], raises: number[]): void {
     const snapshot = this.#snapshot;
     for (const { plugin, state } of this.#domainFilters)
       for (let at = 0; at < slots.length; at++)
@@ -212,7 +212,7 @@ export class EquivalenceClass {
     }
   }
 
-  #handicapOf(jobScorers: readonly ScoreRule[]): ScorePenalty {
+  #penaltyOf(jobScorers: readonly ScoreRule[]): ScorePenalty {
     return (slot) => {
       let handicap = 0;
       for (const { plugin, weight, state } of jobScorers) {

@@ -102,9 +102,9 @@ export class PreemptionIndex {
   }
 
   /** Reports whether evictions could still make the task fit on the node. */
-  canMakeRoom(task: SchedulingTask, node: string): boolean {
+  canFitByEviction(task: SchedulingTask, node: string): boolean {
     const { snapshot } = this.#state;
-    return isOpen(this.#lastingFor(task), snapshot, snapshot.names.indexOf(node));
+    return isOpen(this.#unresolvableFiltersFor(task), snapshot, snapshot.names.indexOf(node));
   }
 
   #caughtUp(task: SchedulingTask): PreemptorClass {
@@ -135,7 +135,7 @@ export class PreemptionIndex {
   #classFor(task: SchedulingTask): PreemptorClass {
     const { snapshot } = this.#state;
     const filters = this.#profile.slotForms?.filters ?? [];
-    const lasting = this.#lastingFor(task);
+    const lasting = this.#unresolvableFiltersFor(task);
     const domainFilters = DomainFilter.of(filters, task, snapshot);
     const budgetChanges = this.#state.budgets.changes;
     return {
@@ -149,7 +149,7 @@ export class PreemptionIndex {
     };
   }
 
-  #lastingFor(task: SchedulingTask): PreemptorClass['lasting'] {
+  #unresolvableFiltersFor(task: SchedulingTask): PreemptorClass['lasting'] {
     const { snapshot } = this.#state;
     return (this.#profile.slotForms?.filters ?? []).flatMap((plugin) => {
       const initialState = plugin.ledgerOf ? undefined : plugin.preFilter(task, snapshot);

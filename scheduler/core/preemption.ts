@@ -205,7 +205,7 @@ class PreemptorFit {
   readonly #returned = new Set<DeviceShares>();
   /** The topology filters that currently reject the node. Filters that already pass are ignored. */
   readonly #refusing: readonly DomainFilter[];
-  readonly #takenOff = new Set<Resident>();
+  readonly #removedResidents = new Set<Resident>();
 
   constructor(task: SchedulingTask, slot: number, { snapshot, domainFilters = [] }: PreemptionState) {
     const { requests, ports } = withVolumes(task, snapshot);
@@ -230,7 +230,7 @@ class PreemptorFit {
   release(resident: Resident): void {
     const { requests } = resident;
     for (const resource in this.#left) this.#left[resource]! += requests[resource] ?? 0;
-    this.#takeOff(resident);
+    this.#removeResident(resident);
   }
 
   /**
@@ -243,7 +243,7 @@ class PreemptorFit {
     for (const resource in this.#left) if (this.#left[resource]! < (requests[resource] ?? 0)) return false;
     this.#putBack(resident);
     if (!this.#isAdmitted) {
-      this.#takeOff(resident);
+      this.#removeResident(resident);
       return false;
     }
     for (const resource in this.#left) this.#left[resource]! -= requests[resource] ?? 0;
@@ -252,7 +252,7 @@ class PreemptorFit {
 
   /** Restores the shared topology counts. The object must not be used afterwards. */
   restore(): void {
-    for (const resident of this.#takenOff) this.#putBack(resident);
+    for (const resident of this.#removedResidents) this.#putBack(resident);
   }
 
   get #isAdmitted(): boolean {
@@ -269,14 +269,14 @@ class PreemptorFit {
     return chooseDevices(free, this.#gpuMilli) !== undefined;
   }
 
-  #takeOff(resident: Resident): void {
-    this.#takenOff.add(resident);
+  #removeResident(resident: Resident): void {
+    this.#removedResidents.add(resident);
     if (resident.devices) this.#returned.add(resident.devices);
     for (const filter of this.#refusing) filter.takeOff(this.#slot, resident);
   }
 
   #putBack(resident: Resident): void {
-    this.#takenOff.delete(resident);
+    this.#removedResidents.delete(resident);
     if (resident.devices) this.#returned.delete(resident.devices);
     for (const filter of this.#refusing) filter.putBack(this.#slot, resident);
   }

@@ -161,7 +161,7 @@ class OfferScheduler implements TaskScheduler {
     const batch = this.#decider.decideBatch(tasks.length);
     for (const one of tasks) this.#queue.remove(one.asked.key);
     // A plugin that threw may have left the cached results half updated, so invalidate them.
-    if (batch.failed.length > 0) this.#state.voidAnswers();
+    if (batch.failed.length > 0) this.#state.invalidateResults();
     return batch;
   }
 

@@ -30,13 +30,13 @@ export class MoveSimulation {
   readonly #places = new Map<string, string>();
   readonly #nodes: ReadonlyMap<string, { node: Node; room: ResourceAmounts; used: ResourceAmounts }>;
   readonly #moved: Set<Task>;
-  readonly #cell: WhatIfCluster;
+  readonly #cluster: WhatIfCluster;
   /** The movable tasks of each job, by the job's `namespace/name`. */
   readonly jobs = new Map<string, Movable[]>();
 
   /** `staying` lists the tasks that must not be moved. */
   constructor(cell: WhatIfCluster, movables: readonly Movable[], staying: Iterable<Task>) {
-    this.#cell = cell;
+    this.#cluster = cell;
     this.#moved = new Set(staying);
     this.movables = [...movables].sort((left, right) => (keyOf(left.task) < keyOf(right.task) ? -1 : 1));
     for (const movable of this.movables) {
@@ -55,7 +55,7 @@ export class MoveSimulation {
   }
 
   get nodes(): readonly Node[] {
-    return this.#cell.nodes;
+    return this.#cluster.nodes;
   }
 
   labelsOf(node: string): Readonly<Record<string, string>> {
@@ -80,11 +80,11 @@ export class MoveSimulation {
 
   /** Returns the node on which a pending task would be scheduled now. */
   nodeFor(task: Task): string | undefined {
-    return this.#cell.decide(task).node;
+    return this.#cluster.decide(task).node;
   }
 
   place(task: Task, node: string): void {
-    this.#cell.place(task, node);
+    this.#cluster.place(task, node);
     this.#count(task, node, 1);
   }
 
@@ -97,12 +97,12 @@ export class MoveSimulation {
     const from = this.placeOf(task);
     const fresh = unbound(task);
     const to = standIn
-      ? this.#cell.decide({
+      ? this.#cluster.decide({
           ...fresh,
           metadata: { ...fresh.metadata, uid: `stand-in/${task.metadata.uid}` },
           spec: withNodeExclusion(from, fresh.spec),
         }).node
-      : this.#cell.decide(fresh, [{ ended: [task] }]).node;
+      : this.#cluster.decide(fresh, [{ ended: [task] }]).node;
     if (to === undefined || to === from) return undefined;
     this.#moved.add(task);
     this.#relocate(task, to);
@@ -112,14 +112,14 @@ export class MoveSimulation {
   takeBack({ movable: { task } }: Relocation): void {
     this.#moved.delete(task);
     this.#count(task, this.placeOf(task), -1);
-    this.#cell.restore(task);
+    this.#cluster.restore(task);
     this.#places.set(task.metadata.uid ?? '', task.spec.nodeName ?? '');
     this.#count(task, task.spec.nodeName ?? '', 1);
   }
 
   #relocate(task: Task, to: string): void {
     this.#count(task, this.placeOf(task), -1);
-    this.#cell.relocate(task, to);
+    this.#cluster.relocate(task, to);
     this.#places.set(task.metadata.uid ?? '', to);
     this.#count(task, to, 1);
   }

@@ -104,28 +104,28 @@ export function renamed(nodes: readonly GpuNode[], random: Random): GpuNode[] {
 }
 
 export class PolicyScheduler implements GpuScheduler {
-  readonly #cell: GpuCluster;
+  readonly #cluster: GpuCluster;
   readonly #policy: GpuPolicy;
   readonly #known = new Map<GpuShape, ShapeScores>();
 
   constructor(nodes: readonly GpuNode[], policy: GpuPolicy) {
-    this.#cell = new GpuCluster(nodes);
+    this.#cluster = new GpuCluster(nodes);
     this.#policy = policy;
   }
 
   get capacity(): number {
-    return this.#cell.capacity;
+    return this.#cluster.capacity;
   }
 
   get allocated(): number {
-    return this.#cell.allocated;
+    return this.#cluster.allocated;
   }
 
   schedule(shape: GpuShape): number | undefined {
     const scores = this.#scoresOf(shape);
     const node = this.#policy.pick ? this.#pick(scores) : bestOf(scores);
     if (node === undefined) return undefined;
-    this.#cell.place(node, shape, isShared(shape) ? this.#policy.device(this.#cell, node, shape) : 0);
+    this.#cluster.place(node, shape, isShared(shape) ? this.#policy.device(this.#cluster, node, shape) : 0);
     return node;
   }
 
@@ -136,7 +136,7 @@ export class PolicyScheduler implements GpuScheduler {
   }
 
   #scoresOf(shape: GpuShape): Int16Array {
-    const { changes, size } = this.#cell;
+    const { changes, size } = this.#cluster;
     let known = this.#known.get(shape);
     if (known) {
       const changed = new Set(changes.slice(known.seen));
@@ -151,7 +151,7 @@ export class PolicyScheduler implements GpuScheduler {
   }
 
   #score(node: number, shape: GpuShape): number {
-    return this.#cell.fits(node, shape) ? this.#policy.score(this.#cell, node, shape) : unfit;
+    return this.#cluster.fits(node, shape) ? this.#policy.score(this.#cluster, node, shape) : unfit;
   }
 }
 

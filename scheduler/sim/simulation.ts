@@ -47,7 +47,7 @@ export function simulate(
   const until = trace.reduce((last, { arrival, duration = 0 }) => Math.max(last, arrival + duration), from);
   meter = new ClusterMeter(core.state.snapshot, { startsAt: from, interval: (until - from) / wantedSamples });
   const counts = () => ({ running: meter.running, waiting: core.queue.size });
-  for (let at = from; Number.isFinite(at); at = work.nextMoment()) {
+  for (let at = from; Number.isFinite(at); at = work.nextEventTime()) {
     meter.pass(at, counts());
     work.passTo(at);
   }

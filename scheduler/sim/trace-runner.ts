@@ -90,7 +90,7 @@ export class TraceRunner {
   }
 
   /** Returns the time of the next arrival, completion or backoff expiry, or infinity if there is none. */
-  nextMoment(): number {
+  nextEventTime(): number {
     return Math.min(
       this.#trace[this.#next]?.arrival ?? Number.POSITIVE_INFINITY,
       this.#ends.peek()?.endsAt ?? Number.POSITIVE_INFINITY,

@@ -35,11 +35,11 @@ export interface StartEstimateTimes {
    * the longest `activeDeadlineSeconds` among those tasks, in milliseconds. Unset if no such task is
    * expected. See longestCompetingDeadlineMs.
    */
-  toComeLastsMs?: number | undefined;
+  futureTaskDurationMs?: number | undefined;
 }
 
 /** A start estimate for one task, with the tasks that must leave its node. */
-interface Prospect extends Omit<StartEstimate, 'event'> {
+interface NodeEstimate extends Omit<StartEstimate, 'event'> {
   leaving: readonly PlacedTask[];
   how: 'move' | 'end';
 }
@@ -78,13 +78,13 @@ export function estimateStart(
   task: Task,
   times: StartEstimateTimes,
 ): StartEstimate | undefined {
-  const prospect = prospectOf(cell, schedulingTask(task), times);
+  const prospect = nodeEstimateOf(cell, schedulingTask(task), times);
   return prospect && combinedEstimate([prospect]);
 }
 
 /** Combines the estimates for several tasks into the time at which all of them can start. */
-function combinedEstimate(prospects: readonly Prospect[]): StartEstimate {
-  const tasksLeavingBy = (how: Prospect['how']): readonly PlacedTask[] =>
+function combinedEstimate(prospects: readonly NodeEstimate[]): StartEstimate {
+  const tasksLeavingBy = (how: NodeEstimate['how']): readonly PlacedTask[] =>
     prospects.filter((one) => one.how === how).flatMap(({ leaving }) => leaving);
   const ending = tasksLeavingBy('end').map(({ job, key }) =>
     job === undefined ? `task/${nameOf(key)}` : `job/${nameOf(job)}`,
@@ -150,13 +150,13 @@ function togetherIn(
   }: { asked: readonly SchedulingTask[]; domain: Domain | undefined; times: StartEstimateTimes },
 ): StartEstimate | undefined {
   const { state, schedule } = cell.tools;
-  const prospects: Prospect[] = [];
+  const prospects: NodeEstimate[] = [];
   let isWhole = false;
   state.attempt(() => {
     isWhole = asked.every((member) => {
       const task = withinDomain(member, domain);
       const free = schedule(task)?.node;
-      const prospect = free === undefined ? prospectOf(cell, task, times) : undefined;
+      const prospect = free === undefined ? nodeEstimateOf(cell, task, times) : undefined;
       const node = free ?? prospect?.node;
       if (node === undefined) return false;
       if (prospect) prospects.push(prospect);
@@ -169,19 +169,19 @@ function togetherIn(
   return isWhole && prospects.length > 0 ? combinedEstimate(prospects) : undefined;
 }
 
-function prospectOf(
+function nodeEstimateOf(
   cell: WhatIfCluster,
   task: SchedulingTask,
   times: StartEstimateTimes,
-): Prospect | undefined {
-  return byMoves(cell, task, times) ?? byEnds(cell, task, times);
+): NodeEstimate | undefined {
+  return byMoves(cell, task, times) ?? awaitingDeadlines(cell, task, times);
 }
 
 function byMoves(
   cell: WhatIfCluster,
   task: SchedulingTask,
   { nowMs, movesAfterMs }: StartEstimateTimes,
-): Prospect | undefined {
+): NodeEstimate | undefined {
   const room = findMoves(cell.tools, task);
   if (!room) return undefined;
   const createdMs = Date.parse(task.created) || nowMs;
@@ -197,7 +197,11 @@ function byMoves(
   return { fromMs, toMs, node: room.node, how: 'move', leaving };
 }
 
-function byEnds(cell: WhatIfCluster, task: SchedulingTask, times: StartEstimateTimes): Prospect | undefined {
+function awaitingDeadlines(
+  cell: WhatIfCluster,
+  task: SchedulingTask,
+  times: StartEstimateTimes,
+): NodeEstimate | undefined {
   const soonest = soonestFreeNode(cell.tools, task);
   if (!soonest) return undefined;
   const { leaving, endsByMs, slot } = soonest;
@@ -213,10 +217,10 @@ function byEnds(cell: WhatIfCluster, task: SchedulingTask, times: StartEstimateT
  */
 function overtakenForMs(
   { created }: SchedulingTask,
-  { nowMs, movesAfterMs, toComeLastsMs }: StartEstimateTimes,
+  { nowMs, movesAfterMs, futureTaskDurationMs }: StartEstimateTimes,
 ): number {
   const keptInMs = (Date.parse(created) || nowMs) + 2 * movesAfterMs - nowMs;
-  return toComeLastsMs === undefined || keptInMs <= 0 ? 0 : keptInMs + toComeLastsMs;
+  return futureTaskDurationMs === undefined || keptInMs <= 0 ? 0 : keptInMs + futureTaskDurationMs;
 }
 
 function nameOf(key: string): string {

@@ -73,7 +73,7 @@ export async function commandLine(options: TestClusterOptions = {}): Promise<Com
         stdout: new PassThrough(),
         stderr: new PassThrough(),
       }),
-      endsWithin: () => {},
+      setExitTimeout: () => {},
       connect: async (_context, { namespace = 'default' }) => ({
         client: withLogs(options.user ? cluster.clientAs(options.user) : cluster.client, logs),
         namespace,

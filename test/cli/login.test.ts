@@ -90,7 +90,7 @@ async function gantry(words: string[], follow?: (address: string, text: string) 
     signal: new AbortController().signal,
     stdin: async () => Buffer.alloc(0),
     terminal: processTerminal(process),
-    endsWithin: () => {},
+    setExitTimeout: () => {},
     connect: openSession,
   });
   return ran;

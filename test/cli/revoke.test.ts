@@ -118,7 +118,7 @@ async function gantry(...words: string[]): Promise<{ code: number; text: string 
     signal: new AbortController().signal,
     stdin: async () => Buffer.alloc(0),
     terminal: processTerminal({ stdin: nothing, stdout: nothing, stderr: nothing }),
-    endsWithin: () => {},
+    setExitTimeout: () => {},
     connect: async (context, options) => {
       const session = await openSession(context, options);
       cleanups.push(() => (session.client as HttpClient).close());

@@ -12,7 +12,7 @@ async function runScript(story: string): Promise<string> {
   const answers: string[] = [];
   for (const word of story.split(' ')) {
     if (word.startsWith('+')) await clock.advance(Number(word) * 1000);
-    else answers.push(similar.areMany(word.slice(0, 1), word.slice(1)) ? 'many' : word);
+    else answers.push(similar.shouldAggregate(word.slice(0, 1), word.slice(1)) ? 'many' : word);
   }
   return answers.join(' ');
 }

@@ -38,7 +38,7 @@ describe('a machine with systemd', needs(program('systemctl'), program('linux.um
     [...(await machine.run(gantry, 'get', 'tasks', '-o', 'json')).matchAll(/"pid": \d+/g)].map(
       ([pid]) => pid,
     );
-  const isWell = (): Promise<unknown> =>
+  const isHealthy = (): Promise<unknown> =>
     eventually('the node is ready', async () => {
       const wait = ['wait', 'node/s1', '--for=condition=Ready', '--timeout=1s'];
       return (await machine.try(gantry, ...wait)) === 0;
@@ -54,7 +54,7 @@ describe('a machine with systemd', needs(program('systemctl'), program('linux.um
     const before = await tasks();
     expect(before).toHaveLength(3);
     await machine.run('systemctl', 'restart', 'gantry');
-    await isWell();
+    await isHealthy();
     expect(await tasks()).toEqual(before);
   });
 
@@ -74,7 +74,7 @@ describe('a machine with systemd', needs(program('systemctl'), program('linux.um
     expect(await property('ActiveState')).toBe('active');
     expect(await tasks()).toEqual(before);
     await machine.run('systemctl', 'restart', 'gantry');
-    await isWell();
+    await isHealthy();
     expect(await machine.run(gantry, 'version')).toContain('.ccccccc');
   });
 

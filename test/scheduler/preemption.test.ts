@@ -65,12 +65,12 @@ describe('preemption', () => {
   it('does not give capacity held for one preemptor to another of the same priority', () => {
     const cell = new CoreCluster({ n1: full, n2: full }).run('a', 'n1', cpu('2')).run('b', 'n2', cpu('2'));
     const first = schedulingTask(taskOf('first', cpu('2', 100_000)));
-    cell.state.keepRoom({ node: 'n1', task: first, awaited: ['uid-of-a'] });
+    cell.state.addHold({ node: 'n1', task: first, awaited: ['uid-of-a'] });
     cell.state.setEnding('uid-of-a', true);
     expect(find(cell, cpu('2', 100_000))).toEqual(['n2', 'b']);
     expect(cell.answer(cpu('1'))).toContain('insufficient cpu');
     cell.state.setEnding('uid-of-b', true);
-    cell.state.keepRoom({
+    cell.state.addHold({
       node: 'n2',
       task: schedulingTask(taskOf('second', cpu('2', 100_000))),
       awaited: ['uid-of-b'],
@@ -106,11 +106,11 @@ describe('preemption', () => {
       .run('a', 'n1', onGpu('gpu0', 600))
       .run('b', 'n1', onGpu('gpu1', 600));
     const first = schedulingTask(taskOf('first', gpus(700, 100_000)));
-    cell.state.keepRoom({ node: 'n1', task: first, awaited: ['uid-of-a'] });
+    cell.state.addHold({ node: 'n1', task: first, awaited: ['uid-of-a'] });
     expect(find(cell, gpus(700, 100_000))).toEqual(['n1', 'b']);
     cell.state.removeTask('uid-of-a');
     expect(cell.state.snapshot.deviceFree(0)).toEqual([300, 400]);
-    cell.state.giveUpRoom('uid-of-first');
+    cell.state.takeHold('uid-of-first');
     expect(cell.decide(gpus(700)).node).toBe('n1');
   });
 
@@ -206,7 +206,7 @@ describe('preemption', () => {
       hint: () => false,
     });
     const { profile, state } = cell;
-    state.keepRoom({ node: 'n1', task: schedulingTask(taskOf('first', cpu('2', 100_000))), awaited: [] });
+    state.addHold({ node: 'n1', task: schedulingTask(taskOf('first', cpu('2', 100_000))), awaited: [] });
     const decider = new Decider({ profile, state, queue, mayPreempt: () => true });
     queue.add(schedulingTask(taskOf('urgent', cpu('2', 200_000))));
     expect(decider.decideBatch(1).displacements.map(({ preemption }) => namesOf(preemption.victims))).toEqual(

@@ -136,7 +136,7 @@ describe('parked tasks', () => {
     const parked = (): number => queue.depths().parked;
     const before = parked();
     const [placed] = [...Array(100).keys()].map((at) => queue.find(`default/t${at}`, `uid-of-t${at}`)!);
-    queue.wakeAlike(placed!);
+    queue.wakeEquivalent(placed!);
     expect(parked()).toBeLessThan(before);
     for (let index = 0; index < 100; index++)
       if (queue.placeOf(`default/t${index}`) !== 'parked') queue.remove(`default/t${index}`);

@@ -139,7 +139,7 @@ interface Shape {
   /** Whether the expression calls `split`, which can produce a list as long as a string. */
   splits: boolean;
   /** Whether the expression can produce strings longer than any in the input. */
-  makesText: boolean;
+  canGrowStrings: boolean;
   names: Set<string>;
 }
 
@@ -152,7 +152,7 @@ function readShape(root: unknown, schemas: Schemas): Shape {
     literal: 0,
     additions: 0,
     splits: false,
-    makesText: false,
+    canGrowStrings: false,
     names: new Set(),
   };
   visit(root, 0, shape);
@@ -181,7 +181,7 @@ function visitMethod(args: unknown[], depth: number, shape: Shape): void {
   const [name, receiver, given] = args;
   if (name === 'matches') args[0] = linearMatch;
   if (name === 'split') shape.splits = true;
-  if (name === 'replace' || name === 'join' || name === 'format') shape.makesText = true;
+  if (name === 'replace' || name === 'join' || name === 'format') shape.canGrowStrings = true;
   const inside = loops.has(String(name)) ? depth + 1 : depth;
   shape.depth = Math.max(shape.depth, inside);
   visit(receiver, depth, shape);
@@ -189,10 +189,10 @@ function visitMethod(args: unknown[], depth: number, shape: Shape): void {
 }
 
 function costOf(
-  { nodes, depth, literal, additions, splits, makesText }: Shape,
+  { nodes, depth, literal, additions, splits, canGrowStrings }: Shape,
   { members, text: given }: ValueSize,
 ): number {
-  const text = makesText ? Math.max(given, maxResultLength) : given;
+  const text = canGrowStrings ? Math.max(given, maxResultLength) : given;
   const longest = Math.max(members, literal, splits ? text : 1, 1) * (additions + 1);
   return nodes * longest ** depth * (1 + (text * (additions + 1)) / 1024);
 }

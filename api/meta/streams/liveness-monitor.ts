@@ -16,7 +16,7 @@ export interface LivenessMonitorOptions {
   /** Returns how long the peer may be idle before it is probed. */
   quietMs: () => number;
   /** Called when the peer fails a probe. It should abort the work in flight. */
-  onSilent: () => void;
+  onUnresponsive: () => void;
 }
 
 /**
@@ -33,7 +33,7 @@ const stallGraceMs = 1_000;
 export class LivenessMonitor {
   readonly #options: LivenessMonitorOptions;
   #inFlight = 0;
-  #heardMs = 0;
+  #lastContactMs = 0;
   #timer: Timer | undefined;
 
   constructor(options: LivenessMonitorOptions) {
@@ -46,7 +46,7 @@ export class LivenessMonitor {
   }
 
   heard(): void {
-    this.#heardMs = this.#options.clock.monotonicMs();
+    this.#lastContactMs = this.#options.clock.monotonicMs();
   }
 
   end(): void {
@@ -55,7 +55,7 @@ export class LivenessMonitor {
 
   readonly #check = (): void => {
     const { clock, quietMs } = this.#options;
-    const isDue = this.#inFlight > 0 && clock.monotonicMs() - this.#heardMs >= quietMs();
+    const isDue = this.#inFlight > 0 && clock.monotonicMs() - this.#lastContactMs >= quietMs();
     void (isDue ? this.#probe() : Promise.resolve()).then(() => {
       this.#timer = this.#inFlight > 0 ? this.#nextCheck() : undefined;
     });
@@ -63,12 +63,12 @@ export class LivenessMonitor {
 
   #nextCheck(): Timer {
     const { clock, quietMs } = this.#options;
-    const leftMs = this.#heardMs + quietMs() - clock.monotonicMs();
+    const leftMs = this.#lastContactMs + quietMs() - clock.monotonicMs();
     return clock.after(leftMs > 0 ? Math.min(leftMs, checkEveryMs) : checkEveryMs, this.#check);
   }
 
   async #probe(): Promise<void> {
-    const { clock, ask, onSilent } = this.#options;
+    const { clock, ask, onUnresponsive } = this.#options;
     const askedMs = clock.monotonicMs();
     const asking = new AbortController();
     const [isThere, isNot] = [() => true, () => false];
@@ -78,7 +78,7 @@ export class LivenessMonitor {
     ]);
     asking.abort();
     if (answers) this.heard();
-    else if (this.#heardMs <= askedMs) onSilent();
+    else if (this.#lastContactMs <= askedMs) onUnresponsive();
   }
 
   /**

@@ -111,7 +111,7 @@ export interface TaskClaims {
 export class ClaimPlan {
   readonly #snapshots: ClaimSnapshots;
   readonly #used = new Set<string>();
-  readonly #made = new Map<string, PersistentVolume>();
+  readonly #newVolumes = new Map<string, PersistentVolume>();
 
   constructor(sights: ClaimSnapshots) {
     this.#snapshots = sights;
@@ -127,7 +127,7 @@ export class ClaimPlan {
       const { claim, volume: bound } = this.#snapshots.of(key);
       const name = key.slice(key.indexOf('/') + 1);
       if (!claim) return `persistentvolumeclaim ${JSON.stringify(name)} not found`;
-      const known = this.#made.get(key) ?? bound;
+      const known = this.#newVolumes.get(key) ?? bound;
       const volume = known ?? this.#make(claim, { node, space });
       const problem = typeof volume === 'string' ? volume : claimProblem(claim, volume, { node, key, space });
       if (typeof volume === 'string' || problem !== undefined)
@@ -148,7 +148,7 @@ export class ClaimPlan {
     for (const key of keys) this.#used.add(key);
     for (const [key, volume] of made) {
       const bytes = bytesOf(volume);
-      this.#made.set(key, volume);
+      this.#newVolumes.set(key, volume);
       allocation.volumes = { ...allocation.volumes, [volume.metadata.name]: bytes };
       used[diskResource] = (used[diskResource] ?? 0) + bytes;
     }
@@ -165,7 +165,7 @@ export class ClaimPlan {
         key: storeKey(names.PersistentVolumeClaim, key),
         modRevision: this.#snapshots.of(key).revision,
       })),
-      ...[...this.#made.values()].map(({ metadata }) => ({
+      ...[...this.#newVolumes.values()].map(({ metadata }) => ({
         key: storeKey(names.PersistentVolume, metadata.name),
         modRevision: 0,
       })),
@@ -173,7 +173,7 @@ export class ClaimPlan {
   }
 
   get operations(): Operation[] {
-    return [...this.#made].flatMap(([key, volume]): Operation[] => {
+    return [...this.#newVolumes].flatMap(([key, volume]): Operation[] => {
       const claim = this.#snapshots.of(key).claim!;
       const bound = { ...claim, spec: { ...claim.spec, volumeName: volume.metadata.name } };
       return [

@@ -52,7 +52,7 @@ export class EncryptedStore implements Store {
    * Whether encryption is enabled. Until it is, Secrets are written as plaintext, because API servers of
    * earlier releases may still need to read them.
    */
-  isSealing = false;
+  isEncrypting = false;
   /**
    * The store keys of Secrets that could not be decrypted. For each of them, reads returned a placeholder
    * Secret with only its name and the error. Watch caches keep that placeholder until the Secret is written
@@ -176,7 +176,7 @@ export class EncryptedStore implements Store {
    */
   #encrypt(operation: Operation): Operation {
     if (operation.type !== 'put' || !isSecretStoreKey(operation.key)) return operation;
-    if (!this.isSealing) {
+    if (!this.isEncrypting) {
       // Encryption is not enabled yet, so Secrets are written as plaintext. For an entry in a Secret's
       // history, write a placeholder instead of the contents. History entries are never re-encrypted, so
       // their plaintext would stay in the store for 30 days.

@@ -31,8 +31,8 @@ export class KeyRing {
   /** The keys, sorted newest first. */
   #keys: readonly SecretKey[] = [];
   #changing: Promise<unknown> = Promise.resolve();
-  readonly #asked = new Map<string, { atMs: number; answer: Promise<void> }>();
-  askOthers: FetchPeerKeys = async () => [];
+  readonly #keyRequests = new Map<string, { atMs: number; answer: Promise<void> }>();
+  fetchFromPeers: FetchPeerKeys = async () => [];
 
   constructor({ file, clock = systemClock }: KeyRingOptions = {}) {
     this.#file = file;
@@ -92,21 +92,21 @@ export class KeyRing {
     const nowMs = this.#clock.monotonicMs();
     const missing = ids.filter((id) => !this.get(id));
     const unasked = missing.filter((id) => {
-      const asked = this.#asked.get(id);
+      const asked = this.#keyRequests.get(id);
       return !asked || nowMs - asked.atMs >= refetchIntervalMs;
     });
     if (unasked.length > 0) {
       const answer = this.#fetch(unasked);
-      for (const id of unasked) this.#asked.set(id, { atMs: nowMs, answer });
+      for (const id of unasked) this.#keyRequests.set(id, { atMs: nowMs, answer });
     }
     // Concurrent callers share the same in-flight lookup.
-    await Promise.all(missing.map((id) => this.#asked.get(id)?.answer));
+    await Promise.all(missing.map((id) => this.#keyRequests.get(id)?.answer));
   }
 
   async #fetch(missing: readonly string[]): Promise<void> {
     await this.read().catch(() => {});
     if (missing.every((id) => this.get(id))) return;
-    const found = await this.askOthers();
+    const found = await this.fetchFromPeers();
     if (!found.some(({ id }) => missing.includes(id))) return;
     // Add the keys in memory first. They are already durable on the other servers, so they are safe to use
     // even if the local file cannot be written.

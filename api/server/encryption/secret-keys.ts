@@ -74,7 +74,7 @@ export class SecretKeys {
     const { clock, logger, keys } = parts;
     this.#parts = parts;
     this.#startedMs = clock.monotonicMs();
-    keys.askOthers = () => this.#fetchPeerKeys();
+    keys.fetchFromPeers = () => this.#fetchPeerKeys();
     this.#loop = new Loop({ name: 'secret-keys', intervalMs, clock, logger, step: () => this.#reconcile() });
     parts.store.onClosed = () => this.#loop.wake();
   }
@@ -117,7 +117,7 @@ export class SecretKeys {
    * background.
    */
   async rotate(): Promise<SecretKey> {
-    if (!this.#parts.store.isSealing)
+    if (!this.#parts.store.isEncrypting)
       throw new ApiError(
         'Conflict',
         this.problem ?? 'Secrets are not encrypted yet; try again in a few minutes',
@@ -142,7 +142,7 @@ export class SecretKeys {
   async #reconcile(): Promise<number | undefined> {
     const { keys, store } = this.#parts;
     await this.#begin();
-    if (!store.isSealing) return retryMs;
+    if (!store.isEncrypting) return retryMs;
     await keys.read();
     await this.#rewrite();
     const pauseMs = this.unreadable.length > 0 ? retryMs : undefined;
@@ -164,7 +164,7 @@ export class SecretKeys {
 
   async #begin(): Promise<void> {
     const { keys, store } = this.#parts;
-    if (store.isSealing && keys.newest) return;
+    if (store.isEncrypting && keys.newest) return;
     if (!(await this.#mayBegin())) return;
     try {
       if (!keys.newest) await keys.read();
@@ -175,7 +175,7 @@ export class SecretKeys {
       this.problem = `Secrets cannot be encrypted: ${(error as Error).message}`;
       throw error;
     }
-    store.isSealing = true;
+    store.isEncrypting = true;
   }
 
   /**
@@ -190,7 +190,7 @@ export class SecretKeys {
       if (encryptionKeyIdOf(value) !== undefined) {
         // Encrypted Secrets already exist, so enable encryption even without a key. Writes then fail instead
         // of storing plaintext.
-        store.isSealing = true;
+        store.isEncrypting = true;
         return true;
       }
       hasPlain = true;
@@ -255,14 +255,14 @@ export class SecretKeys {
     const limit = new AbortController();
     const timer = clock.after(askMs, () => limit.abort());
     const answers = (await this.#servers()).map(({ address, port }) =>
-      this.#ask(`https://${hostAndPort(address, port)}${secretKeysPath}/content`, limit.signal).catch(
+      this.#requestPeer(`https://${hostAndPort(address, port)}${secretKeysPath}/content`, limit.signal).catch(
         () => [],
       ),
     );
     return (await Promise.all(answers).finally(() => timer.cancel())).flat();
   }
 
-  async #ask(url: string, signal: AbortSignal): Promise<SecretKey[]> {
+  async #requestPeer(url: string, signal: AbortSignal): Promise<SecretKey[]> {
     const chunks: Buffer[] = [];
     for await (const chunk of await this.#parts.ask(new URL(url), signal)) chunks.push(chunk);
     return parseKeys(Buffer.concat(chunks).toString(), url);

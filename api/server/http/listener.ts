@@ -28,7 +28,7 @@ export interface ListenOptions {
   tls: ServerIdentity;
   /** Called for each connection whose client presents a certificate signed by the cluster CA. */
   onClient?: (user: string, validity: Validity) => void;
-  patience?: ClientTimeouts;
+  clientTimeouts?: ClientTimeouts;
   streams?: StreamLimits;
 }
 
@@ -144,7 +144,7 @@ function contextOf({ cert, key, clientCa }: ServerIdentity): SecureContextOption
 function createServer(
   handle: Handle,
   clock: Clock,
-  { tls, onClient, patience = defaultClientTimeouts }: ListenOptions,
+  { tls, onClient, clientTimeouts = defaultClientTimeouts }: ListenOptions,
 ): Server {
   const server = createHttpsServer({
     ...contextOf(tls),
@@ -153,12 +153,12 @@ function createServer(
     rejectUnauthorized: false,
     ALPNProtocols: ['http/1.1'],
     handshakeTimeout: 10_000,
-    headersTimeout: patience.headersMs,
-    requestTimeout: patience.requestMs,
+    headersTimeout: clientTimeouts.headersMs,
+    requestTimeout: clientTimeouts.requestMs,
     keepAliveTimeout: 75_000,
     // How often Node checks the header and request timeouts. Its default of 30 s is longer than the header
     // timeout.
-    connectionsCheckingInterval: patience.headersMs / 10,
+    connectionsCheckingInterval: clientTimeouts.headersMs / 10,
     maxHeaderSize: 16 * 1024,
   });
   const connections = new ConnectionTable(maxConnections);
@@ -177,7 +177,7 @@ function createServer(
   server.on('request', (raw, response) => {
     // Disable keep-alive during shutdown, because closing the server waits for all connections to close.
     if (!server.listening) response.shouldKeepAlive = false;
-    void answer(handle, raw, new ResponseWriter(response, { clock, chunks, readMs: patience.readMs }));
+    void answer(handle, raw, new ResponseWriter(response, { clock, chunks, readMs: clientTimeouts.readMs }));
   });
   return server;
 }

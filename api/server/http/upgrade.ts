@@ -111,7 +111,7 @@ export class UpgradeHandler {
       throw new ApiError('Forbidden', 'cross-origin streaming requests from a browser are not allowed');
     const response = await this.#handle(request);
     const { headers, stream, onStreamEnd } = response;
-    if (!stream) return this.#answer(upgrade, response);
+    if (!stream) return this.#sendResponse(upgrade, response);
     try {
       await this.#join(upgrade, headers, stream);
     } finally {
@@ -123,7 +123,7 @@ export class UpgradeHandler {
    * Sends a one-way response, such as a watch, to a client that requested an upgrade. Uses WebSocket messages
    * if the client asked for a WebSocket and the body can be split into messages. Otherwise uses plain HTTP.
    */
-  async #answer(upgrade: Upgrade, response: ApiResponse): Promise<void> {
+  async #sendResponse(upgrade: Upgrade, response: ApiResponse): Promise<void> {
     const { headers } = upgrade.request;
     const { messages, body } = response;
     if (!messages || Buffer.isBuffer(body) || headers['upgrade']?.toLowerCase() !== 'websocket')

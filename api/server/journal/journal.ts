@@ -51,7 +51,7 @@ export class Journal implements WriteObserver {
   readonly #trimmer: Loop;
   #addedBytes = 0;
   /** Serializes flushes, because concurrent flushes would store the same entries twice. */
-  readonly #turns = new InFlightLimit(1);
+  readonly #flushLock = new InFlightLimit(1);
   #waiting: JournalEntry[] = [];
 
   constructor(parts: JournalDependencies) {
@@ -92,7 +92,7 @@ export class Journal implements WriteObserver {
 
   /** Flushes the buffered entries to the store. */
   write(): Promise<void> {
-    return this.#turns.run(() => this.#writeWaiting());
+    return this.#flushLock.run(() => this.#writeWaiting());
   }
 
   async #writeWaiting(): Promise<void> {

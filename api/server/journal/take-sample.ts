@@ -75,11 +75,11 @@ export async function takeSample(
 
 /** Sums metric values per object, identified by its type (such as `node` or `job`) and key. */
 class Sums {
-  readonly #things = new Map<MeasurementScope, Map<string, Measured>>();
+  readonly #objects = new Map<MeasurementScope, Map<string, Measured>>();
 
   add(thing: MeasurementScope, key: string, measured: Measured): void {
-    const keys = this.#things.get(thing) ?? new Map<string, Measured>();
-    this.#things.set(thing, keys);
+    const keys = this.#objects.get(thing) ?? new Map<string, Measured>();
+    this.#objects.set(thing, keys);
     const sum = keys.get(key) ?? {};
     keys.set(key, sum);
     for (const [name, value] of Object.entries(measured) as [keyof Measured, number][])
@@ -87,7 +87,7 @@ class Sums {
   }
 
   samples(): Map<MeasurementScope, Sample> {
-    for (const keys of this.#things.values())
+    for (const keys of this.#objects.values())
       for (const sum of keys.values()) {
         // If any container has no limit, the total has no limit either.
         if (sum.cpuLimits === Number.POSITIVE_INFINITY) delete sum.cpuLimits;
@@ -95,7 +95,7 @@ class Sums {
         if (sum.cpu !== undefined) sum.cpu = rounded(sum.cpu);
         if (sum.memory !== undefined) sum.memory = rounded(sum.memory);
       }
-    return this.#things;
+    return this.#objects;
   }
 }
 

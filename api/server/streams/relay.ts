@@ -33,7 +33,7 @@ export async function relay(
       code: closeCode.goingAway,
       reason: 'idle for too long',
       clock,
-      patienceMs: closeTimeoutMs,
+      timeoutMs: closeTimeoutMs,
     };
     for (const side of [client, agent]) passClose(side, word);
   };
@@ -46,10 +46,10 @@ export async function relay(
   // If the client's connection breaks, terminate the agent's stream immediately, because the agent may not be
   // reading.
   client.listen({ message() {}, closed: (code) => void (code === closeCode.broken && agent.terminate()) });
-  forward(client, agent, { clock, onMessage, patienceMs: closeTimeoutMs });
+  forward(client, agent, { clock, onMessage, timeoutMs: closeTimeoutMs });
   // A command may exit long before the client has read all of its output. After the agent's stream closes,
   // give the client the long idle timeout to finish reading, instead of the short close timeout.
-  forward(agent, client, { clock, onMessage, patienceMs: idleMs });
+  forward(agent, client, { clock, onMessage, timeoutMs: idleMs });
   await Promise.all(closed);
   idle.cancel();
 }
@@ -57,7 +57,7 @@ export async function relay(
 function forward(
   from: MessageStream,
   to: MessageStream,
-  { clock, onMessage, patienceMs }: { clock: Clock; onMessage: () => void; patienceMs: number },
+  { clock, onMessage, timeoutMs }: { clock: Clock; onMessage: () => void; timeoutMs: number },
 ): void {
   let unsentBytes = 0;
   from.listen({
@@ -71,23 +71,23 @@ function forward(
         if (unsentBytes <= lowWaterBytes) from.resume();
       });
     },
-    closed: (code, reason) => passClose(to, { code, reason, clock, patienceMs }),
+    closed: (code, reason) => passClose(to, { code, reason, clock, timeoutMs }),
   });
   from.resume();
 }
 
 function passClose(
   to: MessageStream,
-  { code, reason, clock, patienceMs }: { code: number; reason: string; clock: Clock; patienceMs: number },
+  { code, reason, clock, timeoutMs }: { code: number; reason: string; clock: Clock; timeoutMs: number },
 ): void {
   if (code === closeCode.broken) to.close(closeCode.internalError, 'the other side of the stream was lost');
   else if (code === closeCode.none) to.close();
   else to.close(code, reason);
   // Resume reading, so that unread messages do not block the close handshake.
   to.resume();
-  const patience = clock.after(patienceMs, () => to.terminate());
-  if (to.isClosed) patience.cancel();
-  else to.listen({ message() {}, closed: () => patience.cancel() });
+  const closeTimer = clock.after(timeoutMs, () => to.terminate());
+  if (to.isClosed) closeTimer.cancel();
+  else to.listen({ message() {}, closed: () => closeTimer.cancel() });
 }
 
 function closedWith(stream: MessageStream): Promise<void> {

@@ -55,7 +55,7 @@ export class SpdySession implements SpdyConnection {
   readonly #paused = new Set<SpdyStream>();
   readonly #window = new SendWindow();
   #hasWindows = false;
-  #goOn: () => void = () => {};
+  #resumeReading: () => void = () => {};
   #lastStreamId = 0;
   #pingId = 0;
   #initialWindowBytes = initialWindowBytes;
@@ -66,7 +66,7 @@ export class SpdySession implements SpdyConnection {
     this.#socket = socket;
     this.#options = options;
     socket.on('error', () => {});
-    for (const event of ['drain', 'close']) socket.on(event, () => this.#goOn());
+    for (const event of ['drain', 'close']) socket.on(event, () => this.#resumeReading());
   }
 
   /** Resolves when the connection is closed; never rejects. */
@@ -124,7 +124,7 @@ export class SpdySession implements SpdyConnection {
   setPaused(stream: SpdyStream, paused: boolean): void {
     if (paused) this.#paused.add(stream);
     else this.#paused.delete(stream);
-    this.#goOn();
+    this.#resumeReading();
   }
 
   forget(stream: SpdyStream): void {
@@ -218,7 +218,7 @@ export class SpdySession implements SpdyConnection {
     const socket = this.#socket;
     while (!socket.destroyed && (this.#paused.size > 0 || socket.writableLength > maxUnsentBytes))
       await new Promise<void>((resolve) => {
-        this.#goOn = resolve;
+        this.#resumeReading = resolve;
       });
   }
 

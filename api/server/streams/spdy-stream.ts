@@ -40,9 +40,9 @@ export class SpdyStream {
   readonly window = new SendWindow();
   readonly #connection: SpdyConnection;
   readonly #waiting: Waiting[] = [];
-  #isReadOver = false;
+  #isReadClosed = false;
   #isEnding = false;
-  #isWriteOver = false;
+  #isWriteClosed = false;
 
   constructor(connection: SpdyConnection, id: number, headers: ReadonlyMap<string, string>) {
     this.#connection = connection;
@@ -78,14 +78,14 @@ export class SpdyStream {
 
   /** Aborts the stream in both directions with RST_STREAM. */
   reset(): void {
-    if (this.#isReadOver && this.#isWriteOver) return;
+    if (this.#isReadClosed && this.#isWriteClosed) return;
     this.#connection.write(encodeReset(this.id, resetStatus.cancel));
     this.lose();
   }
 
   /** Called by the connection with data received from the client. */
   take(bytes: Buffer, fin: boolean): void {
-    if (this.#isReadOver) {
+    if (this.#isReadClosed) {
       this.#connection.write(encodeReset(this.id, resetStatus.streamAlreadyClosed));
       return;
     }
@@ -94,15 +94,15 @@ export class SpdyStream {
       this.listener?.data(bytes);
     }
     if (!fin) return;
-    this.#isReadOver = true;
+    this.#isReadClosed = true;
     this.listener?.end();
     this.#settle();
   }
 
   /** Marks the stream as aborted, after a reset or when the connection closes. */
   lose(): void {
-    const isNews = !(this.#isReadOver && this.#isWriteOver);
-    [this.#isReadOver, this.#isEnding, this.#isWriteOver] = [true, true, true];
+    const isNews = !(this.#isReadClosed && this.#isWriteClosed);
+    [this.#isReadClosed, this.#isEnding, this.#isWriteClosed] = [true, true, true];
     for (const { done } of this.#waiting.splice(0)) done();
     this.#connection.forget(this);
     if (isNews) this.listener?.lost();
@@ -120,8 +120,8 @@ export class SpdyStream {
       if (isWhole) this.#waiting.shift();
       else first.bytes = first.bytes.subarray(bytes.length);
     }
-    if (!this.#isEnding || this.#isWriteOver) return;
-    this.#isWriteOver = true;
+    if (!this.#isEnding || this.#isWriteClosed) return;
+    this.#isWriteClosed = true;
     this.#connection.write(encodeData(this.id, Buffer.alloc(0), true));
     this.#settle();
   }
@@ -132,6 +132,6 @@ export class SpdyStream {
   }
 
   #settle(): void {
-    if (this.#isReadOver && this.#isWriteOver) this.#connection.forget(this);
+    if (this.#isReadClosed && this.#isWriteClosed) this.#connection.forget(this);
   }
 }

@@ -34,9 +34,9 @@ export class KeyedLock {
   }
 
   async #runAfter<T>(before: Promise<boolean>, act: () => Promise<T>): Promise<T> {
-    const cameAtMs = this.#clock.monotonicMs();
+    const arrivedAtMs = this.#clock.monotonicMs();
     const wasUnavailable = await before;
-    if (wasUnavailable && this.#clock.monotonicMs() - cameAtMs >= maxQueuedMs) throw notSentError();
+    if (wasUnavailable && this.#clock.monotonicMs() - arrivedAtMs >= maxQueuedMs) throw notSentError();
     return act();
   }
 

@@ -46,7 +46,7 @@ interface Member {
   transaction: Transaction;
   bytes: number;
   attempts: number;
-  cameAtMs: number;
+  arrivedAtMs: number;
   resolve: (result: TransactionResult) => void;
   reject: (error: unknown) => void;
 }
@@ -65,8 +65,8 @@ export class TransactionBatcher {
   transact(transaction: Transaction): Promise<TransactionResult> {
     return new Promise((resolve, reject) => {
       const bytes = transaction.operations.reduce((sum, operation) => sum + sizeOf(operation), 0);
-      const cameAtMs = this.#clock.monotonicMs();
-      this.#waiting.push({ transaction, bytes, attempts: 0, cameAtMs, resolve, reject });
+      const arrivedAtMs = this.#clock.monotonicMs();
+      this.#waiting.push({ transaction, bytes, attempts: 0, arrivedAtMs, resolve, reject });
       this.#sendMore();
     });
   }
@@ -103,8 +103,8 @@ export class TransactionBatcher {
   /** Rejects the transactions that were already queued while a store call timed out. */
   #refuseWaiting(): void {
     const latestMs = this.#clock.monotonicMs() - maxQueuedMs;
-    for (const { cameAtMs, reject } of this.#waiting) if (cameAtMs <= latestMs) reject(notSentError());
-    this.#waiting = this.#waiting.filter(({ cameAtMs }) => cameAtMs > latestMs);
+    for (const { arrivedAtMs, reject } of this.#waiting) if (arrivedAtMs <= latestMs) reject(notSentError());
+    this.#waiting = this.#waiting.filter(({ arrivedAtMs }) => arrivedAtMs > latestMs);
   }
 
   #settleFailed(members: readonly Member[], keys: readonly string[], { revision, current }: Failed): void {

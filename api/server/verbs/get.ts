@@ -49,8 +49,8 @@ export async function readObject(call: Call): Promise<CachedObject> {
       : found?.inVersion(kind);
   // For ConfigMaps, Namespaces and Secrets, check access before reporting NotFound, so that a node or an
   // ingress proxy cannot learn whether an object exists.
-  const mayTell = kind.group !== '' || !['configmaps', 'namespaces', 'secrets'].includes(kind.plural);
-  if (!object && mayTell) throw notFound(kind, path.name ?? '');
+  const mayDisclose = kind.group !== '' || !['configmaps', 'namespaces', 'secrets'].includes(kind.plural);
+  if (!object && mayDisclose) throw notFound(kind, path.name ?? '');
   if (nodeNameOf(user) !== undefined) {
     const { namespace, name = '' } = path;
     const refusal = nodeDenialReason(user, kind, {

@@ -33,7 +33,7 @@ export async function watchObjects(call: Call): Promise<ApiResponse> {
     countOf(query, 'timeoutSeconds') || defaultTimeoutSeconds * (1 + backend.random.next());
   if (revision === undefined) await cache.waitUntilCurrent();
   else if (revision > 0) {
-    if (cache.isOfAnotherHistory(revision, Number(query.get('heldMs'))))
+    if (cache.predatesRestore(revision, Number(query.get('heldMs'))))
       throw tooLargeVersion(
         `resource version ${revision} is no longer valid because the store was restored from a backup`,
       );

@@ -182,7 +182,7 @@ export class WatchCache {
    * the cache last listed the store, yet it is higher than the revision of that list. The store's revision
    * must then have gone back, which indicates a restore.
    */
-  isOfAnotherHistory(revision: Revision, heldMs: number): boolean {
+  predatesRestore(revision: Revision, heldMs: number): boolean {
     return revision > this.#fillRevision && heldMs > this.#clock.monotonicMs() - this.#fillMs;
   }
 

@@ -75,10 +75,10 @@ export const diskResource = 'ephemeral-storage';
  * termination.
  */
 interface WrittenAllocation extends Partial<Allocation> {
-  alike?: Alike[];
+  alike?: AllocationGroup[];
 }
 
-interface Alike {
+interface AllocationGroup {
   held: TaskAllocation;
   tasks: string[];
 }
@@ -99,7 +99,7 @@ function writtenAllocation({ tasks, ...rest }: Allocation): WrittenAllocation {
    * object itself, a fast lookup for tasks decoded from the store, which share one object. The second is the
    * allocation's JSON text, which matches newly added tasks.
    */
-  const groups = new Map<TaskAllocation | string, Alike>();
+  const groups = new Map<TaskAllocation | string, AllocationGroup>();
   for (const [key, held] of Object.entries(tasks)) {
     let group = groups.get(held);
     if (!group) {

@@ -184,7 +184,7 @@ export class ObjectStore {
     if (sized) this.#checkCreation(sized);
     describeValue(value, object, [kind]);
     const claims = claimChange(kind, undefined, object);
-    const past = dryRun ? [] : await this.#past(kind, { next: object }, author);
+    const past = dryRun ? [] : await this.#historyOperations(kind, { next: object }, author);
     let namespace = this.#cachedNamespace(object);
     for (let attempt = 0; attempt < maxAttempts; attempt++) {
       if (kind.namespaced) namespace = await this.#openNamespace(kind, object, namespace);
@@ -324,7 +324,7 @@ export class ObjectStore {
     if (value && object && !kind.view) describeValue(value, object, current.kinds);
     const edit = allocationEdit(kind, current, object);
     const claims = claimChange(kind, current, object);
-    const past = await this.#past(kind, { current, old, next: object }, author);
+    const past = await this.#historyOperations(kind, { current, old, next: object }, author);
     const transaction = fitTransaction({
       compares: [...compareObject(kind, current), ...claims.compares, ...(guarded?.compares ?? [])],
       operations: [operation, ...claims.operations, ...past, ...(guarded?.operations ?? [])],
@@ -383,7 +383,11 @@ export class ObjectStore {
     return { type: 'put', key: storeKey(kind, key), value, ...lease };
   }
 
-  async #past(kind: AnyKind, change: ObjectChange, author: Author | undefined): Promise<Operation[]> {
+  async #historyOperations(
+    kind: AnyKind,
+    change: ObjectChange,
+    author: Author | undefined,
+  ): Promise<Operation[]> {
     const operation = author && versionOperation(kind, change, author);
     if (operation) this.#history.noteVersion(operation.value.length);
     return operation ? [{ ...operation, leaseId: await this.#expiry.lease(historyRetentionSeconds) }] : [];

@@ -39,7 +39,7 @@ export interface OrderOptions {
   known?: string | undefined;
   /** Called with the URL of a new order, before any challenge is attempted. */
   onOrder: (url: string) => Promise<void>;
-  prover: ChallengeSolver;
+  solver: ChallengeSolver;
   clock: Clock;
   signal: AbortSignal;
 }
@@ -103,14 +103,14 @@ async function beginOrder(work: OrderOptions): Promise<{ url: string; order: Ord
 }
 
 async function solveChallenges({ authorizations }: Order, work: OrderOptions): Promise<void> {
-  const { client, prover } = work;
+  const { client, solver } = work;
   const thumbprint = await client.thumbprint();
   const open: { url: string; at: string; challenge: Challenge }[] = [];
   for (const url of authorizations) {
     const { body } = await client.read<Authorization>(url);
     if (body.status !== 'pending') continue;
     const host = body.identifier.value;
-    const type = prover.typeFor({ host, isWildcard: body.wildcard === true });
+    const type = solver.typeFor({ host, isWildcard: body.wildcard === true });
     const offered = body.challenges.find((each) => each.type === type);
     if (!offered)
       throw new AcmeError({ detail: `the ACME server does not offer the ${type} challenge for ${host}` });
@@ -119,7 +119,7 @@ async function solveChallenges({ authorizations }: Order, work: OrderOptions): P
   }
   const challenges = open.map(({ challenge }) => challenge);
   try {
-    await prover.prepare(challenges);
+    await solver.prepare(challenges);
     for (const { at } of open) await client.tell(at, {});
     for (const { url } of open) {
       const { status, identifier, challenges } = await pollWhile<Authorization>(url, ['pending'], work);
@@ -128,7 +128,7 @@ async function solveChallenges({ authorizations }: Order, work: OrderOptions): P
       throw new AcmeError({ ...problem, detail: `${identifier.value}: ${problem?.detail ?? status}` });
     }
   } finally {
-    await prover.remove(challenges);
+    await solver.remove(challenges);
   }
 }
 

@@ -69,7 +69,7 @@ export class Driver {
    * Whether any Service is using one of HAProxy's preconfigured spare backends. Such a Service gets a backend
    * under its own name only at the next reload.
    */
-  get isMakeshift(): boolean {
+  get usesSpareBackends(): boolean {
     return (this.#running?.aliases.size ?? 0) > 0;
   }
 

@@ -45,7 +45,7 @@ export type InformerDependencies = Pick<RouteSyncerOptions, 'client' | 'clock' |
 
 export interface RouteSyncerOptions {
   client: Client;
-  driver: Pick<Driver, 'apply' | 'removeLeft' | 'isMakeshift' | 'backends' | 'requests'>;
+  driver: Pick<Driver, 'apply' | 'removeLeft' | 'usesSpareBackends' | 'backends' | 'requests'>;
   clock: Clock;
   logger: Logger;
   source: RouteSource;
@@ -75,7 +75,7 @@ export class RouteSyncer {
   readonly #loop: Loop;
   readonly #demand: Loop;
   #isChanged = true;
-  #tidiedMs = 0;
+  #lastCleanupMs = 0;
   #authority: string | undefined;
 
   constructor(options: RouteSyncerOptions) {
@@ -134,7 +134,7 @@ export class RouteSyncer {
    * the certificate again. This is necessary because the CA does not exist until it issues its first
    * certificate, and it may be rotated later.
    */
-  async #authorityFor({ backends }: Routes): Promise<string | undefined> {
+  async #serviceCaFor({ backends }: Routes): Promise<string | undefined> {
     const isVerified = [...backends.values()].some((servers) =>
       [...servers.values()].some(({ verified }) => verified !== undefined),
     );
@@ -149,7 +149,7 @@ export class RouteSyncer {
 
   async #step(): Promise<void> {
     const { driver, clock, source } = this.#options;
-    const isDue = driver.isMakeshift && clock.monotonicMs() - this.#tidiedMs > maxSpareBackendMs;
+    const isDue = driver.usesSpareBackends && clock.monotonicMs() - this.#lastCleanupMs > maxSpareBackendMs;
     if (!this.#isChanged && !isDue) return driver.removeLeft();
     await sleep(clock, gatherMs);
     this.#isChanged = false;
@@ -160,11 +160,11 @@ export class RouteSyncer {
         secret: (key) => this.#secrets.get(key),
         slices: (key) => this.#slices.cache.by('service', key),
       });
-      const authority = await this.#authorityFor(routes);
+      const authority = await this.#serviceCaFor(routes);
       const trusting = authority === undefined ? routes : { ...routes, serviceAuthority: authority };
       const digest = metricsTokenDigest(this.#secrets.get(metricsSecretKey));
       await driver.apply({ ...trusting, metricsTokenDigest: digest }, { tidily: isDue });
-      if (isDue || !driver.isMakeshift) this.#tidiedMs = clock.monotonicMs();
+      if (isDue || !driver.usesSpareBackends) this.#lastCleanupMs = clock.monotonicMs();
     } catch (error) {
       this.#isChanged = true;
       throw error;

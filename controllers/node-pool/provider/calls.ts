@@ -66,7 +66,7 @@ export class ProviderCalls {
 
   start(pool: NodePool, { verb, machine, client }: { verb: Verb; machine: Machine; client: Client }): void {
     const key = keyOf(pool, machine);
-    if (this.isCalled(pool, machine)) return;
+    if (this.isCallInFlight(pool, machine)) return;
     const call: { about: string; answer?: ProviderResult } = { about: phaseOf(machine) };
     this.#calls.set(key, call);
     const { name } = pool.metadata;
@@ -89,7 +89,7 @@ export class ProviderCalls {
     return own;
   }
 
-  isCalled(pool: NodePool, machine: Machine): boolean {
+  isCallInFlight(pool: NodePool, machine: Machine): boolean {
     const call = this.#calls.get(keyOf(pool, machine));
     return call !== undefined && call.answer === undefined;
   }

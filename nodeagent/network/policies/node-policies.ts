@@ -56,7 +56,7 @@ export class NodePolicies {
    * The pending IP addresses of tasks that are starting. The agent assigns these addresses to a task only
    * after it has installed their network policy rules.
    */
-  readonly #coming = new WeakMap<Addressed, Addresses>();
+  readonly #pendingAddresses = new WeakMap<Addressed, Addresses>();
   #started: Promise<void> | undefined;
   #running: Promise<void> = Promise.resolve();
   #next: Promise<void> | undefined;
@@ -116,10 +116,10 @@ export class NodePolicies {
           'the node has not yet received the network policies from the API server',
         );
     }
-    this.#coming.set(record, addresses);
+    this.#pendingAddresses.set(record, addresses);
     await this.#apply();
     Object.assign(record, addresses);
-    this.#coming.delete(record);
+    this.#pendingAddresses.delete(record);
   }
 
   /**
@@ -147,7 +147,7 @@ export class NodePolicies {
   #local(): LocalTask[] {
     return this.#options.tasks().flatMap((record) => {
       const { task, cleaned } = record;
-      const addresses = this.#coming.get(record) ?? record;
+      const addresses = this.#pendingAddresses.get(record) ?? record;
       return cleaned || task.spec.offline
         ? []
         : allAddresses(addresses).map((address) => ({ address, task }));

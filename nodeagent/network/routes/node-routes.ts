@@ -48,7 +48,7 @@ const usualMtu = 1500;
 
 export class NodeRoutes {
   readonly #options: NodeRoutesOptions;
-  readonly #words: FamilySyntax;
+  readonly #syntax: FamilySyntax;
   readonly #loop: Loop;
   readonly #listeners: (() => void)[] = [];
   #range: string | undefined;
@@ -63,7 +63,7 @@ export class NodeRoutes {
   constructor(options: NodeRoutesOptions) {
     const { clock, logger } = options;
     this.#options = options;
-    this.#words = familySyntax(options.address);
+    this.#syntax = familySyntax(options.address);
     this.#loop = new Loop({ name: 'node-routes', step: () => this.#step(), intervalMs, clock, logger });
   }
 
@@ -110,7 +110,7 @@ export class NodeRoutes {
   async #step(): Promise<void> {
     const { ranges } = this.#options;
     const { isLive } = ranges;
-    const [own] = ofFamily(ranges.own, this.#words.family);
+    const [own] = ofFamily(ranges.own, this.#syntax.family);
     let problem: string | undefined;
     try {
       if (own !== undefined) await this.#apply(own);
@@ -129,7 +129,7 @@ export class NodeRoutes {
 
   async #apply(own: string): Promise<void> {
     const { ranges, mode } = this.#options;
-    const { family, option } = this.#words;
+    const { family, option } = this.#syntax;
     // Enable IPv6 forwarding here. For IPv4, the CNI bridge plugin enables forwarding. If the plugin did so
     // for IPv6 too, the machine would ignore router advertisements and could lose its default route.
     if (family === 6) await allowForwarding(family);
@@ -151,7 +151,7 @@ export class NodeRoutes {
   }
 
   async #ipBatch(lines: readonly string[]): Promise<void> {
-    await batch('ip', lines, this.#words.option);
+    await batch('ip', lines, this.#syntax.option);
   }
 
   async #putRules(text: string): Promise<void> {
@@ -163,7 +163,7 @@ export class NodeRoutes {
 
   async #ensureTunnel(own: string, ways: readonly NodeRoute[]): Promise<void> {
     const { address } = this.#options;
-    const { family, option, bits } = this.#words;
+    const { family, option, bits } = this.#syntax;
     const device = tunnelDevices[family];
     const wanted = {
       mtu: ((await linkMtu(address)) ?? usualMtu) - tunnelHeaderBytes[family],

@@ -40,7 +40,7 @@ export class EngineImages {
    * The repository name of imported images. It is unique per image store, because agents may share an engine.
    */
   readonly #repository: string;
-  readonly #underWay = new Map<string, Promise<void>>();
+  readonly #inFlight = new Map<string, Promise<void>>();
   #pruning: Loop | undefined;
 
   constructor(options: EngineImagesOptions) {
@@ -115,12 +115,12 @@ export class EngineImages {
 
   /** Calls `make` unless the engine already has the image. Concurrent calls for one image share the work. */
   #once(name: string, make: () => Promise<void>): Promise<void> {
-    const underWay = this.#underWay.get(name);
+    const underWay = this.#inFlight.get(name);
     if (underWay) return underWay;
     const made = this.#has(name)
       .then((isThere) => (isThere ? undefined : make()))
-      .finally(() => this.#underWay.delete(name));
-    this.#underWay.set(name, made);
+      .finally(() => this.#inFlight.delete(name));
+    this.#inFlight.set(name, made);
     return made;
   }
 

@@ -42,7 +42,7 @@ export interface OciConfigInputs {
    */
   sysfs?: string | undefined;
   /** Whether runc needs UID and GID mappings in the config even when joining an existing user namespace. */
-  tellsJoinedIds?: boolean;
+  needsIdMappings?: boolean;
   devices?: DeviceParts;
   /** The seccomp profile. If unset, system calls are not filtered. */
   seccomp?: SeccompProfile | undefined;
@@ -50,7 +50,7 @@ export interface OciConfigInputs {
 
 export function configJson(
   spec: ContainerSpec,
-  { host, rootPath, sysfs, tellsJoinedIds = false, devices = noDevices, seccomp }: OciConfigInputs,
+  { host, rootPath, sysfs, needsIdMappings = false, devices = noDevices, seccomp }: OciConfigInputs,
 ): object {
   const security = spec.security ?? defaultSecurity;
   const { privileged, masked } = security;
@@ -83,7 +83,7 @@ export function configJson(
     hooks: devices.hooks,
     linux: {
       cgroupsPath: `${spec.cgroupPath}/${spec.cid}`,
-      ...namespacesOf(spec, tellsJoinedIds),
+      ...namespacesOf(spec, needsIdMappings),
       devices: devices.devices,
       resources: {
         ...linuxResources(spec.limits, host),
@@ -97,7 +97,7 @@ export function configJson(
 
 function namespacesOf(
   { userRange, processesOf, sharedProcesses, networkNamespace }: ContainerSpec,
-  tellsJoinedIds: boolean,
+  needsIdMappings: boolean,
 ): object {
   const shared = processesOf === undefined ? {} : { path: `/proc/${processesOf}/ns/pid` };
   const types = ['ipc', 'uts', 'mount', 'cgroup'];
@@ -106,7 +106,7 @@ function namespacesOf(
   const network = path === undefined ? [] : [{ type: 'network', path }];
   const user = userRange ? [{ type: 'user', ...(users === undefined ? {} : { path: users }) }] : [];
   const namespaces = [{ type: 'pid', ...shared }, ...types.map((type) => ({ type })), ...user, ...network];
-  if (!userRange || (users !== undefined && !tellsJoinedIds)) return { namespaces };
+  if (!userRange || (users !== undefined && !needsIdMappings)) return { namespaces };
   const mappings = [{ containerID: 0, hostID: userRange.base, size: userRangeSize }];
   return { namespaces, uidMappings: mappings, gidMappings: mappings };
 }

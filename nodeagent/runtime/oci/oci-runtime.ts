@@ -109,8 +109,8 @@ export class OciRuntime implements Runtime {
     if (seccomp && 'reason' in seccomp) return seccomp;
     const devices = await deviceParts(spec.deviceEdits ?? []);
     const processes = holder ? { processesOf: holder.pid } : {};
-    const tellsJoinedIds = await this.#runc.wantsJoinedIds();
-    const surroundings = { ...files, host, devices, seccomp, tellsJoinedIds };
+    const needsIdMappings = await this.#runc.wantsJoinedIds();
+    const surroundings = { ...files, host, devices, seccomp, needsIdMappings };
     const config = JSON.stringify(configJson({ ...spec, ...processes, mounts }, surroundings));
     // Restrict the file's mode, because the environment may contain secrets.
     writeFileSync(join(bundle, 'config.json'), config, { mode: 0o600 });

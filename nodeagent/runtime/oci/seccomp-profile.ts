@@ -104,9 +104,9 @@ export function defaultSeccomp(
   capabilities: readonly string[],
   { architecture }: Pick<HostFacts, 'architecture'>,
 ): SeccompProfile {
-  const extra = capabilities.flatMap((name) => wordsOf(withCapability[name] ?? ''));
+  const extra = capabilities.flatMap((name) => splitWords(withCapability[name] ?? ''));
   const syscalls: Rule[] = [
-    { names: [...wordsOf(allowed), ...extra], action: 'SCMP_ACT_ALLOW' },
+    { names: [...splitWords(allowed), ...extra], action: 'SCMP_ACT_ALLOW' },
     ...openSockets.map((arg): Rule => {
       const args = [{ index: 0, ...arg }];
       return { names: ['socket'], action: 'SCMP_ACT_ALLOW', args };
@@ -149,6 +149,6 @@ export function parseSeccomp(text: string): SeccompProfile {
   };
 }
 
-function wordsOf(text: string): string[] {
+function splitWords(text: string): string[] {
   return text.split(/\s+/).filter(Boolean);
 }

@@ -32,7 +32,7 @@ export const domainSpreading = {
     if (job === undefined || snapshot.tasksOfJob(job).most === 0) return undefined;
     const levels = levelsFor(task, snapshot).map((topology): Level => {
       const holders = snapshot.tasksOfJobIn(job, topology);
-      return { topology, holders, room: roomIn(topology, holders) };
+      return { topology, holders, room: domainScoresOf(topology, holders) };
     });
     return levels.length === 0 ? undefined : levels;
   },
@@ -64,7 +64,7 @@ function levelsFor({ job, gang }: SchedulingTask, snapshot: Snapshot): readonly 
     .filter(({ members }) => members.length > 1);
 }
 
-function roomIn({ members }: Topology, { counts, most }: Tally): Float64Array {
+function domainScoresOf({ members }: Topology, { counts, most }: Tally): Float64Array {
   const room = new Float64Array(members.length + 1).fill(1);
   for (const [domain, count] of counts) room[domain + 1] = (most - count) / most;
   return room;

@@ -31,7 +31,7 @@ interface FilterState {
   near: number;
   far: number;
   /** Whether the task matches all of its own required affinity terms. */
-  isOfItsKind: boolean;
+  matchesOwnTerms: boolean;
 }
 
 interface ScoreState {
@@ -48,7 +48,7 @@ export const interTaskAffinity = {
     const refusing = snapshot.termsSelecting(task.identity).filter(({ refuses }) => refuses);
     if (near.length + far.length + refusing.length === 0) return undefined;
     const { namespaces } = snapshot;
-    const isOfItsKind = near.every(({ selector }) =>
+    const matchesOwnTerms = near.every(({ selector }) =>
       selectsItself(selector, task.identity.namespace, namespaces),
     );
     const dimensions = [
@@ -64,7 +64,7 @@ export const interTaskAffinity = {
       ledger: new DomainLedger(snapshot, dimensions),
       near: near.length,
       far: far.length,
-      isOfItsKind,
+      matchesOwnTerms,
     };
   },
 
@@ -175,7 +175,10 @@ function selectedByAll(
   return terms.every(({ selector }) => selects(selector, other, namespaces));
 }
 
-function rejectionReason({ ledger, near, far, isOfItsKind }: FilterState, slot: number): string | undefined {
+function rejectionReason(
+  { ledger, near, far, matchesOwnTerms }: FilterState,
+  slot: number,
+): string | undefined {
   const { counts } = ledger;
   for (let at = near; at < counts.length; at++) {
     if ((counts[at]!.sumAt(slot) ?? 0) === 0) continue;
@@ -191,7 +194,9 @@ function rejectionReason({ ledger, near, far, isOfItsKind }: FilterState, slot: 
     if (sum === undefined) return `missing topology label ${key}`;
     if (sum === 0) missing ??= `not matching pod affinity (topologyKey ${key})`;
   }
-  return missing !== undefined && !(isOfItsKind && hasNoMatchingTasks(counts, near)) ? missing : undefined;
+  return missing !== undefined && !(matchesOwnTerms && hasNoMatchingTasks(counts, near))
+    ? missing
+    : undefined;
 }
 
 function hasNoMatchingTasks(counts: DomainLedger['counts'], near: number): boolean {

@@ -16,7 +16,7 @@ interface FilterState {
   /** The node of each existing volume, with the name of its claim. */
   places: readonly { node: string; claim: string }[];
   /** Whether any volume must be provisioned. `bytes` is the disk space that the new volumes need. */
-  makesVolumes: boolean;
+  needsProvisioning: boolean;
   bytes: number;
   /** The task's own ephemeral-storage request, in addition to the new volumes. */
   requested: number;
@@ -67,7 +67,7 @@ function stateOf(task: SchedulingTask, snapshot: Snapshot): FilterState | undefi
   return {
     problem: bad && `PersistentVolumeClaim "${bad.claim}" ${bad.problem}`,
     places: states.flatMap(({ claim, node }) => (node === undefined ? [] : [{ claim, node }])),
-    makesVolumes: states.some((state) => state.bytes !== undefined),
+    needsProvisioning: states.some((state) => state.bytes !== undefined),
     bytes: bytesToProvision(task, snapshot),
     requested: requests[diskResource] ?? 0,
     disk: snapshot.resource(diskResource),
@@ -80,14 +80,14 @@ export function bytesToProvision({ claims = [] }: SchedulingTask, snapshot: Snap
 }
 
 function rejectionOf(
-  { problem, places, makesVolumes, bytes, requested, disk }: FilterState,
+  { problem, places, needsProvisioning, bytes, requested, disk }: FilterState,
   { names, givesVolumes }: Snapshot,
   slot: number,
 ): Rejection | undefined {
   if (problem !== undefined) return { reason: `excluded (${problem})` };
   const elsewhere = places.find(({ node }) => node !== names[slot]);
   if (elsewhere) return { reason: `without the volume of PersistentVolumeClaim "${elsewhere.claim}"` };
-  if (!makesVolumes) return undefined;
+  if (!needsProvisioning) return undefined;
   if (givesVolumes[slot] !== 1) return { reason: 'unable to provision local volumes' };
   const missing = requested + bytes - Math.max(0, disk?.free[slot] ?? 0);
   if (missing <= 0) return undefined;

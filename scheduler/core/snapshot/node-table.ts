@@ -301,7 +301,7 @@ export class NodeTable implements Snapshot {
   }
 
   /** Invalidates all cached filter results and scores after a plugin has been disabled. */
-  voidAnswers(): void {
+  invalidateResults(): void {
     this.layout++;
     this.reliefs++;
   }

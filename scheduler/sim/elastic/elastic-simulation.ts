@@ -111,7 +111,7 @@ class ElasticSimulation {
   readonly #pools: ElasticPool[];
   readonly #machines = new Map<string, Machine>();
   readonly #moves: Move[] = [];
-  readonly #deaths: Move[] = [];
+  readonly #interruptions: Move[] = [];
   #machineSeconds = 0;
   #fetched = 0;
   #most = 0;
@@ -157,13 +157,13 @@ class ElasticSimulation {
     const work = this.#work;
     const { untilSeconds } = this.#options;
     let looked = Number.NEGATIVE_INFINITY;
-    for (let at = work.seconds; at <= untilSeconds; at = this.#nextMoment(looked)) {
+    for (let at = work.seconds; at <= untilSeconds; at = this.#nextEventTime(looked)) {
       for (let next = this.#events.peek(); next && next.at <= at; next = this.#events.peek()) {
         this.#events.pop();
         next.act();
       }
       work.passTo(at);
-      if (at < this.#lookDue(looked)) continue;
+      if (at < this.#nextEvaluationTime(looked)) continue;
       looked = at;
       this.#quietSeconds = this.#hasChanges
         ? policyIntervalSeconds
@@ -178,18 +178,18 @@ class ElasticSimulation {
       fetched: this.#fetched,
       mostMachines: this.#most,
       moves: this.#moves,
-      deaths: this.#deaths,
+      deaths: this.#interruptions,
     };
   }
 
-  #lookDue(looked: number): number {
+  #nextEvaluationTime(looked: number): number {
     const isAwaiting = this.#pools.some(({ coming }) => coming.size > 0);
     return looked + (this.#hasChanges || isAwaiting ? policyIntervalSeconds : this.#quietSeconds);
   }
 
-  #nextMoment(looked: number): number {
+  #nextEventTime(looked: number): number {
     const next = this.#events.peek()?.at ?? Number.POSITIVE_INFINITY;
-    return Math.min(this.#work.nextMoment(), next, this.#lookDue(looked));
+    return Math.min(this.#work.nextEventTime(), next, this.#nextEvaluationTime(looked));
   }
 
   #runPolicy(): void {
@@ -282,7 +282,7 @@ class ElasticSimulation {
     if (!machine) return;
     this.#hasChanges = true;
     this.#remove(name, this.#work.seconds);
-    for (const uid of machine.tasks) this.#deaths.push(this.#displace(uid));
+    for (const uid of machine.tasks) this.#interruptions.push(this.#displace(uid));
   }
 
   #remove(name: string, at: number): void {

@@ -49,7 +49,7 @@ export function leastMachineSeconds(
 /** Tracks the minimum cost of machines for the currently running tasks. */
 class RunningCosts {
   readonly #kinds: readonly MachineKind[];
-  readonly #room: CheapestCapacity;
+  readonly #capacity: CheapestCapacity;
   readonly #used: ResourceAmounts = {};
   /**
    * A histogram of the running tasks. Each task is counted under the cost of the cheapest machine that could
@@ -59,7 +59,7 @@ class RunningCosts {
 
   constructor(kinds: readonly MachineKind[]) {
     this.#kinds = kinds;
-    this.#room = new CheapestCapacity(kinds);
+    this.#capacity = new CheapestCapacity(kinds);
   }
 
   change({ pods: _pods, ...requests }: ResourceAmounts, sign: number): void {
@@ -78,7 +78,7 @@ class RunningCosts {
    */
   least(): number {
     const singles = [...this.#singles.keys()].filter(Number.isFinite);
-    return Math.max(this.#room.costFor(this.#used), ...singles);
+    return Math.max(this.#capacity.costFor(this.#used), ...singles);
   }
 }
 

@@ -23,10 +23,13 @@ class ProbeTimeline {
   notify = rules(1);
   notifications: Notification[] = [];
 
-  pass(troubles: readonly Omit<ActiveAlert, 'since'>[], state?: 'Sent'): AlertingObject {
+  pass(activeAlerts: readonly Omit<ActiveAlert, 'since'>[], state?: 'Sent'): AlertingObject {
     const nowMs = startMs + this.minute++ * 60_000;
     const since = timestamp(nowMs);
-    const standing = { troubles: troubles.map((each) => ({ ...each, since })), isWell: !isDown(troubles) };
+    const standing = {
+      activeAlerts: activeAlerts.map((each) => ({ ...each, since })),
+      isHealthy: !isDown(activeAlerts),
+    };
     this.notifications = decideNotifications(this.object, () => standing, nowMs);
     const decided = this.object;
     if (state) this.notifications = this.notifications.map((each) => ({ ...each, state }));
@@ -46,8 +49,8 @@ class ProbeTimeline {
   }
 }
 
-const isDown = (troubles: readonly Omit<ActiveAlert, 'since'>[]): boolean =>
-  troubles.some(({ on }) => on === 'Failed');
+const isDown = (activeAlerts: readonly Omit<ActiveAlert, 'since'>[]): boolean =>
+  activeAlerts.some(({ on }) => on === 'Failed');
 const down = { on: 'Failed', reason: 'Down', message: 'answered with 500' } as const;
 const certificate = { on: 'AtRisk', reason: 'CertificateEnds', message: 'its certificate ends' } as const;
 const budget = { on: 'AtRisk', reason: 'BudgetBurns', message: 'fails too often' } as const;

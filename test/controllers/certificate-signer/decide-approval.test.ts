@@ -39,7 +39,7 @@ function decide(
     spec: { request: '', signerName, usages: usages[signerName] ?? [], ...who },
     status: {},
   };
-  return decideApproval({ request, asked, isLiving: (name) => name === living });
+  return decideApproval({ request, asked, isNodeAlive: (name) => name === living });
 }
 
 interface Case {

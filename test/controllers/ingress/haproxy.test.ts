@@ -467,7 +467,7 @@ describe('without a reload', () => {
       { 'shop.example/new/': 'default:new:80' },
     );
     await proxy.driver.apply(grown);
-    expect(proxy.driver.isMakeshift).toBe(true);
+    expect(proxy.driver.usesSpareBackends).toBe(true);
     let isOver = false;
     const answers: number[] = [];
     const asking = (async () => {
@@ -477,7 +477,7 @@ describe('without a reload', () => {
     isOver = true;
     await asking;
     expect(new Set(answers)).toEqual(new Set([200]));
-    expect(proxy.driver.isMakeshift).toBe(false);
+    expect(proxy.driver.usesSpareBackends).toBe(false);
   });
 });
 

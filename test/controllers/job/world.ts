@@ -118,7 +118,7 @@ export class World {
       status: { phase: 'Pending' },
     } as Task;
     this.put(task);
-    const away = action.awayFrom === undefined ? '' : ` away from ${action.awayFrom}`;
+    const away = action.avoidNode === undefined ? '' : ` away from ${action.avoidNode}`;
     const where = action.node === undefined ? away : ` on ${action.node}`;
     this.journal.push(`create ${name}${where}${action.failures > 0 ? ` (failures ${action.failures})` : ''}`);
   }

@@ -74,13 +74,13 @@ export class PoolWorld {
         const known = this.#answers.get(machine.id);
         return known?.about === phaseOf(machine) ? known.answer : undefined;
       },
-      isCalled: () => false,
+      isCallInFlight: () => false,
       problem: this.problem,
     });
     this.pool = { ...this.pool, status: decision.status };
     for (const step of decision.steps.slice(0, steps)) this.#do(step);
     if (steps < decision.steps.length) this.#answers.clear();
-    return decision.happenings.map(({ reason }) => reason);
+    return decision.poolEvents.map(({ reason }) => reason);
   }
 
   /** Reconciles until nothing changes, without advancing the clock. */
@@ -144,7 +144,7 @@ export class PoolWorld {
         this.#answers.set(machine.id, { about: phaseOf(machine), answer });
         return;
       }
-      case 'furnish':
+      case 'configureNode':
         return;
       case 'cordon':
         this.#change(step.node, { unschedulable: true }, { [leavingAnnotation]: 'big' });

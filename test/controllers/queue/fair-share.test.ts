@@ -347,7 +347,7 @@ function expectFair(queues: readonly QueueTerms[], jobs: readonly Applicant[]): 
     expect(ledger.room(own, one.requests)).toBeLessThan(portion);
     for (const other of lesser) ledger.charge(own, other.requests, other.tasks);
     expect(
-      Math.min(ledger.roomInGuarantee(own, one.requests), ledger.roomInLimit(own, one.requests)),
+      Math.min(ledger.headroomInGuarantee(own, one.requests), ledger.headroomInLimit(own, one.requests)),
     ).toBeLessThan(portion);
   }
 }

@@ -56,8 +56,8 @@ beforeEach(async () => {
     };
     return { ...createViewer(connection, lifetime), id };
   };
-  const door = { originOf: () => origin, requireKey: () => {}, viewerOf };
-  server = dashboardServer({ door, files: '', ...lifetime });
+  const authenticator = { originOf: () => origin, requireKey: () => {}, viewerOf };
+  server = dashboardServer({ authenticator, files: '', ...lifetime });
   port = await listenOn(server, { host: '127.0.0.1', port: 0 });
   await cluster.client.create(Node, { metadata: { name: 'n1' } });
 });

@@ -181,24 +181,24 @@ const answering = {
   ],
 };
 /** Starts the announcer once, and reports for each contested address whether this node took it. */
-async function answer({ isHeard }: { isHeard: boolean }): Promise<string> {
+async function answer({ hasApiContact }: { hasApiContact: boolean }): Promise<string> {
   const answered = new L2Announcer({ ...options, data: answering, clock: systemClock });
-  if (isHeard) answered.heard();
+  if (hasApiContact) answered.heard();
   await answered.start();
   const had = await ip('address', 'show');
   await answered.stop();
   return contested.map((address) => (had.includes(`${address}/`) ? 'answers' : 'gives way')).join(', ');
 }
 await rival('add');
-answers['cut off, beside another'] = await answer({ isHeard: false });
-answers['told to'] = await answer({ isHeard: true });
+answers['cut off, beside another'] = await answer({ hasApiContact: false });
+answers['told to'] = await answer({ hasApiContact: true });
 await rival('delete');
-answers['cut off, alone'] = await answer({ isHeard: false });
+answers['cut off, alone'] = await answer({ hasApiContact: false });
 // Give the neighbour a stale cache entry that points to a dead machine, so that only an announcement corrects
 // it.
 const lost = '02:00:00:00:00:99';
 await far('neighbour', 'replace', contested[1], 'dev', 'far', 'lladdr', lost, 'nud', 'stale');
-await answer({ isHeard: true });
+await answer({ hasApiContact: true });
 answers['own source'] = await ip('route', 'get', '2001:db8::211');
 await eventually('the neighbour drops the stale MAC address', async () =>
   (await far('neighbour', 'show', contested[1])).includes(lost) ? undefined : true,

@@ -127,7 +127,7 @@ describe('a framework', () => {
     for (let turn = 0; turn < 5; turn++) {
       rows.push(cell.allocator.allocate().length);
       cell.wait(minute);
-      cell.allocator.takeVoid();
+      cell.allocator.takeRescinded();
     }
     expect(rows).toEqual([8, 4, 2, 1, 1]);
     cell.allocator.suppress('hoarder');
@@ -144,7 +144,7 @@ describe('a framework', () => {
     cell.addFramework('worker *');
     cell.allocator.setUsed('worker', '*', amountsOf('1/1024'));
     cell.wait(1000);
-    expect(cell.allocator.takeVoid()).toHaveLength(1);
+    expect(cell.allocator.takeRescinded()).toHaveLength(1);
     expect(cell.offer()).toBe('worker n');
   });
 });
@@ -181,8 +181,8 @@ describe('offer invalidation', () => {
   ])('when %s', (_, change, count) => {
     const cell = offered();
     change(cell);
-    expect(cell.allocator.takeVoid()).toHaveLength(count);
-    expect(cell.allocator.takeVoid()).toEqual([]);
+    expect(cell.allocator.takeRescinded()).toHaveLength(count);
+    expect(cell.allocator.takeRescinded()).toEqual([]);
   });
 });
 

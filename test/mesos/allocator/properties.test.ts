@@ -45,7 +45,7 @@ class RandomMaster {
     ];
     acts[this.below(acts.length)]!();
     this.cell.wait(this.below(1000));
-    for (const gone of allocator.takeVoid()) this.out.delete(gone);
+    for (const gone of allocator.takeRescinded()) this.out.delete(gone);
     for (const made of allocator.allocate()) this.out.add(made);
   }
 
@@ -97,7 +97,7 @@ describe('the allocator under random conditions', () => {
     cell.allocator.setUsed('hungry', 'batch', amountsOf('10/10240'));
     let wasAsked = false;
     for (let second = 0; second < 60 && !wasAsked; second++) {
-      cell.allocator.takeVoid();
+      cell.allocator.takeRescinded();
       for (const offer of cell.allocator.allocate()) {
         wasAsked ||= offer.framework === 'hungry';
         // Idle frameworks decline with no filter, decline with a 5-second filter, or never respond.

@@ -16,7 +16,7 @@ class Agent {
   readonly log: string[] = [];
   readonly records: TaskRecord[] = [];
   readonly shutdown: NodeShutdown;
-  hasReportedEnds = true;
+  hasReportedTerminalStatuses = true;
   readonly #lives = new Map<string, number>();
 
   constructor(graceSeconds: number) {
@@ -82,7 +82,7 @@ describe('a node that shuts down', () => {
 
   it('finishes after the deadline even if a task cannot be killed and the API server does not respond', async () => {
     const agent = new Agent(10);
-    agent.hasReportedEnds = false;
+    agent.hasReportedTerminalStatuses = false;
     agent.add('web', 200_000, 100);
     agent.endForShutdown = () => {};
     let isDone = false;

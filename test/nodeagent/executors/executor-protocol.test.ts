@@ -3,11 +3,11 @@ import { type AddressInfo, connect } from 'node:net';
 import { describe, expect, it } from 'vitest';
 import { endText, isHeldBy } from '../../../client/transport/socket-owner.ts';
 import { callProblem } from '../../../nodeagent/executors/call-checks.ts';
+import { delegatedStatus } from '../../../nodeagent/executors/delegated-status.ts';
+import { newDelegatedTask } from '../../../nodeagent/executors/delegated-task.ts';
 import { endpointFor } from '../../../nodeagent/executors/endpoint.ts';
 import { executorVariables } from '../../../nodeagent/executors/executor-environment.ts';
 import { withTaskResources } from '../../../nodeagent/executors/executor-resources.ts';
-import { handedStatus } from '../../../nodeagent/executors/handed-status.ts';
-import { newHandedTask } from '../../../nodeagent/executors/handed-task.ts';
 import { MessageBox } from '../../../nodeagent/executors/message-box.ts';
 import { container, record, task } from '../../kit/nodeagent-objects.ts';
 import { linux, needs } from '../../kit/prerequisites.ts';
@@ -93,9 +93,9 @@ it("only executors get the agent's endpoint in their environment", () => {
 });
 
 it("an executor's status updates determine its task's status", () => {
-  const handed = newHandedTask(task({ spec: { executor: { task: 'e', info: '{}' } } }), 0);
+  const handed = newDelegatedTask(task({ spec: { executor: { task: 'e', info: '{}' } } }), 0);
   const of = (said: object[]) =>
-    handedStatus({ ...handed, said: said as never }, { phase: 'Pending' }, { address: 'a', nowMs: 0 });
+    delegatedStatus({ ...handed, said: said as never }, { phase: 'Pending' }, { address: 'a', nowMs: 0 });
   expect(of([])).toMatchObject({ phase: 'Pending' });
   expect(of([status])).toMatchObject({ phase: 'Running', containerStatuses: [{ ready: true }] });
   expect(of([{ ...status, state: 'TASK_FINISHED' }])).toMatchObject({ phase: 'Succeeded' });

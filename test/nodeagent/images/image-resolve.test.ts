@@ -35,7 +35,7 @@ async function resolve(index: object, registries: Registries = noRegistries, hos
     connections: new Connections(registries),
     logins: [],
     signal,
-    mayBeHere: false,
+    mayBeCached: false,
   };
   return (await manifestOf(await resolveImage(name, options), signal)).digest;
 }

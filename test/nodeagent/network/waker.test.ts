@@ -104,7 +104,7 @@ test('rules stay unchanged for UDP, for services with endpoints and for those th
 
 test('a held connection is reset if network policies deny it access to the new task', async () => {
   const asked = vi.fn(() => false);
-  start({ isAllowed: asked, unheardMs: 1 });
+  start({ isAllowed: asked, deniedRetryMs: 1 });
   const { answer } = client(await wakerPort());
   const target = await startTask();
   await waker.lead([rule([target])]);

@@ -52,7 +52,7 @@ describe('runHandler', () => {
         address: '127.0.0.1',
         hostNetwork: true,
         ...place,
-        wordsOf: () => new Map([['WORD', 'ok']]),
+        variablesOf: () => new Map([['WORD', 'ok']]),
         runtime: {
           run: async (_cid, command) => {
             seen.push(command.join(' '));
@@ -210,7 +210,7 @@ describe('runHandler', () => {
   it('leaves no timer behind', async () => {
     const clock = new VirtualClock();
     const place = { address: '127.0.0.1', hostNetwork: true };
-    const target = { container: container(), cid: 'c', ...place, wordsOf: () => new Map() };
+    const target = { container: container(), cid: 'c', ...place, variablesOf: () => new Map() };
     const runtime = { run: async () => ({ exitCode: 0, output: '' }) };
     await runHandler({ exec: { command: ['true'] } }, { ...target, runtime }, { timeoutMs: 1000, clock });
     expect(clock.pendingTimers).toBe(0);

@@ -8,8 +8,8 @@ const stop = { sinceMs: 3000, graceSeconds: 10 };
 const failed: Termination = { cid: 'c', exitCode: 1, reason: 'Error', finishedAtMs: 5000 };
 const done: Termination = { ...failed, exitCode: 0, reason: 'Completed' };
 
-function endOf(own: ReturnType<typeof record>, end: Termination, lastWords?: string) {
-  return decideAfterExit(own, own.containers[0]!, { end, lastWords, nowMs: 6000 });
+function endOf(own: ReturnType<typeof record>, end: Termination, terminationText?: string) {
+  return decideAfterExit(own, own.containers[0]!, { end, terminationText, nowMs: 6000 });
 }
 
 describe('a container that has exited', () => {

@@ -17,7 +17,11 @@ describe('a container whose image is changed', () => {
     expect(stopForNewImage(own, own.containers[0]!, 5000)).toBe(true);
     expect(own.containers[0]!.life).toMatchObject({ stop: { sinceMs: 5000, isInterruption: true } });
     const end = { cid: 'c', exitCode: 0, reason: 'Completed', finishedAtMs: 6000 };
-    const { changes } = decideAfterExit(own, own.containers[0]!, { end, lastWords: undefined, nowMs: 6000 });
+    const { changes } = decideAfterExit(own, own.containers[0]!, {
+      end,
+      terminationText: undefined,
+      nowMs: 6000,
+    });
     expect(changes).toMatchObject({ life: { state: 'waiting', retryAtMs: 6000 }, failures: 0 });
   });
 

@@ -135,9 +135,9 @@ it('in any cluster, a gang is placed whole in one rack or not at all, and every 
     fc.property(anyNodes, fc.array(anyGang, { minLength: 2, maxLength: 4 }), (nodes, gangs) => {
       const named = Object.fromEntries(nodes.map((node, at) => [`n${at}`, inRack(node.rack, node.cpu)]));
       const running = nodes.map(({ cpu }, at) => runs(`old-${at}`, `n${at}`, { requests: { cpu } }));
-      const roomIn = (name: string): number =>
+      const freeCapacityIn = (name: string): number =>
         nodes.filter((node) => node.rack === name).reduce((sum, node) => sum + Number(node.cpu) / 2, 0);
-      const most = Math.max(...['a', 'b', 'c'].map(roomIn));
+      const most = Math.max(...['a', 'b', 'c'].map(freeCapacityIn));
       const waiting = new Map(gangs.map(({ size, priority }, at) => [at, gangOf(`g${at}`, size, priority)]));
       // Each round assumes that the gangs placed in earlier rounds have finished.
       for (const _round of gangs) {

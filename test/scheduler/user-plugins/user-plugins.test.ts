@@ -21,7 +21,7 @@ function cellWith(plugins: UserPlugins, cell: CoreCluster) {
   const failures: string[] = [];
   plugins.onFailure(({ plugin, message }) => {
     failures.push(`${plugin}: ${message}`);
-    cell.state.voidAnswers();
+    cell.state.invalidateResults();
   });
   const index = new ClassIndex(profile, cell.state.snapshot);
   const decide = (words: TestTaskOptions = {}): string => {

@@ -105,7 +105,7 @@ describe('before capacity is held for a task', () => {
     const task = taskOf('large', { requests: { memory: '6Gi' }, created });
     const outlook = estimateStart(cell, task, {
       ...times,
-      toComeLastsMs: longestCompetingDeadlineMs(task, toCome),
+      futureTaskDurationMs: longestCompetingDeadlineMs(task, toCome),
     });
     return outlook && formatStartEstimate(outlook);
   };

@@ -66,7 +66,7 @@ export class IssuerKeys {
       const known = remote.jwks();
       if (isBackingOff && known) return await createLocalJWKSet(known)(header, token);
       const key = await remote(header, token);
-      this.#renewSometimes(remote);
+      this.#refreshPeriodically(remote);
       return key;
     } catch (error) {
       if (error instanceof errors.JWKSNoMatchingKey || error instanceof errors.JWKSMultipleMatchingKeys)
@@ -94,7 +94,7 @@ export class IssuerKeys {
     });
   }
 
-  #renewSometimes(remote: RemoteKeys): void {
+  #refreshPeriodically(remote: RemoteKeys): void {
     const nowMs = this.#clock.monotonicMs();
     if (nowMs - this.#renewedMs < renewMs) return;
     this.#renewedMs = nowMs;

@@ -13,7 +13,7 @@ const pulseOf = (answers: boolean) => {
     },
     timeoutMs: 2_000,
     quietMs: () => 3_000,
-    onSilent: () => {
+    onUnresponsive: () => {
       told.silentMs.push(clock.monotonicMs());
       pulse.end();
     },
@@ -62,7 +62,7 @@ it.each([
     ask: () => new Promise<void>((resolve) => answer === 'late' && clock.after(2_100, resolve)),
     timeoutMs: 2_000,
     quietMs: () => 1_000,
-    onSilent: () => {
+    onUnresponsive: () => {
       silent++;
       pulse.end();
     },

@@ -10,7 +10,7 @@ import { WireServer } from './wire-server.ts';
 
 let server: WireServer;
 beforeAll(async () => {
-  server = await WireServer.start({ patience: { headersMs: 300, requestMs: 600, readMs: 300 } });
+  server = await WireServer.start({ clientTimeouts: { headersMs: 300, requestMs: 600, readMs: 300 } });
 });
 afterAll(() => server.close());
 

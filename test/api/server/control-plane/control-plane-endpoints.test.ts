@@ -36,8 +36,8 @@ afterAll(async () => {
 });
 
 const rows = async () => reportRows((await server.get('/control-plane')).body);
-const quorumBecomes = (words: string) =>
-  eventually(words, async () => (await rows()).at(-1)?.words.includes(words) === true);
+const quorumBecomes = (message: string) =>
+  eventually(message, async () => (await rows()).at(-1)?.message.includes(message) === true);
 
 test('only administrators get the report or remove a server', async () => {
   for (const user of [{ name: 'eve', groups: ['system:authenticated'] }, nodeUser('n1')]) {
@@ -58,8 +58,8 @@ test('the report follows the members from three to a lost quorum, and only a dea
   await quorumBecomes('2 of 3 voting members healthy; cannot tolerate a failure');
   expect(await rows()).toContainEqual({
     part: `etcd ${names[2]}`,
-    isWell: false,
-    words: expect.stringContaining('does not respond'),
+    isHealthy: false,
+    message: expect.stringContaining('does not respond'),
   });
   await eventually('the member is removed', async () => (await server.delete(last)).status === 200);
   await quorumBecomes('2 of 2 voting members healthy');

@@ -270,7 +270,7 @@ it('concurrent lookups of a missing key share one request', async () => {
   const ring = new KeyRing();
   const key = newSecretKey('2030-01-07T12:00:00Z');
   let calls = 0;
-  ring.askOthers = async () => {
+  ring.fetchFromPeers = async () => {
     calls++;
     return [key];
   };

@@ -66,7 +66,7 @@ it.each([
   await plane.client.create(Job, { metadata, spec: { scale: { min: 0, max: 1 }, template } as never });
   const port = await proxy.serve('any');
   await proxy.driver.apply(routesTo({ mill: port, shop: port }), { tidily });
-  expect(proxy.driver.isMakeshift).toBe(!tidily);
+  expect(proxy.driver.usesSpareBackends).toBe(!tidily);
   expect([await get('shop'), await look()]).toEqual([200, []]);
   expect([await get('mill'), await look()]).toEqual([200, ['mill']]);
   expect((await plane.client.get(Job, metadata)).status.scale?.lastDemandTime).toBeDefined();

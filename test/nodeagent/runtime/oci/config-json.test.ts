@@ -80,8 +80,8 @@ describe('the privileges of a container', () => {
   it('use the user namespace of the joined network, with explicit mappings if runc needs them', () => {
     const networkNamespace = { path: '/net', users: '/users' };
     const joining = { ...spec, userRange: { base: 1_048_576 }, networkNamespace };
-    const linuxOf = (tellsJoinedIds: boolean) =>
-      (configJson(joining, { host, rootPath: '/', tellsJoinedIds }) as Config).linux;
+    const linuxOf = (needsIdMappings: boolean) =>
+      (configJson(joining, { host, rootPath: '/', needsIdMappings }) as Config).linux;
     expect(linuxOf(false).namespaces).toContainEqual({ type: 'user', path: '/users' });
     expect(linuxOf(false)).not.toHaveProperty('uidMappings');
     expect(linuxOf(true)).toHaveProperty('uidMappings');

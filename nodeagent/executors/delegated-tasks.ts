@@ -5,14 +5,14 @@
 import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Logger } from '../../lib/logger.ts';
-import type { HandedTask } from './handed-task.ts';
+import type { DelegatedTask } from './delegated-task.ts';
 
 const suffix = '.json';
 
-export class HandedTasks {
+export class DelegatedTasks {
   readonly #directory: string;
   readonly #logger: Logger;
-  readonly #known = new Map<string, HandedTask>();
+  readonly #known = new Map<string, DelegatedTask>();
 
   constructor(rootDirectory: string, logger: Logger) {
     this.#directory = join(rootDirectory, 'handed');
@@ -25,7 +25,7 @@ export class HandedTasks {
     for (const name of readdirSync(this.#directory).filter((each) => each.endsWith(suffix))) {
       const path = join(this.#directory, name);
       try {
-        const handed: HandedTask = JSON.parse(readFileSync(path, 'utf8'));
+        const handed: DelegatedTask = JSON.parse(readFileSync(path, 'utf8'));
         this.#known.set(handed.uid, handed);
       } catch (error) {
         this.#logger.warn(
@@ -37,16 +37,16 @@ export class HandedTasks {
     }
   }
 
-  get(uid: string): HandedTask | undefined {
+  get(uid: string): DelegatedTask | undefined {
     return this.#known.get(uid);
   }
 
-  list(): HandedTask[] {
+  list(): DelegatedTask[] {
     return [...this.#known.values()];
   }
 
   /** Saves the task. Throws if the disk is full, in which case the caller must not report the change. */
-  save(handed: HandedTask): void {
+  save(handed: DelegatedTask): void {
     const path = this.#pathOf(handed.uid);
     writeFileSync(`${path}.part`, JSON.stringify(handed), { mode: 0o600 });
     renameSync(`${path}.part`, path);

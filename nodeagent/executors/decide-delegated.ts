@@ -6,7 +6,7 @@ import { controllerOf } from '../../api/meta/object-meta.ts';
 import type { TaskStatus } from '../../client/mesos/messages.ts';
 import { isInPlace } from '../task/resize.ts';
 import { allContainersTerminated, type TaskRecord } from '../task/task-record.ts';
-import { type HandedTask, isEnded } from './handed-task.ts';
+import { type DelegatedTask, isEnded } from './delegated-task.ts';
 import {
   afterExecutor,
   executorMissing,
@@ -16,14 +16,14 @@ import {
 
 export type Step =
   /** Launches one task, or all tasks of a task group together. */
-  | { do: 'launch'; executor: string; tasks: HandedTask[] }
-  | { do: 'kill'; executor: string; handed: HandedTask; within: number }
-  | { do: 'end'; handed: HandedTask; verdict: Pick<TaskStatus, 'state' | 'reason' | 'message'> }
+  | { do: 'launch'; executor: string; tasks: DelegatedTask[] }
+  | { do: 'kill'; executor: string; handed: DelegatedTask; within: number }
+  | { do: 'end'; handed: DelegatedTask; verdict: Pick<TaskStatus, 'state' | 'reason' | 'message'> }
   | { do: 'wait' };
 
 export interface ExecutorsState {
   /** All tasks on the node that Mesos executors run. */
-  handed: readonly HandedTask[];
+  handed: readonly DelegatedTask[];
   /** The records of the tasks that run in containers, including the executors themselves. */
   records: readonly TaskRecord[];
   /**
@@ -40,11 +40,11 @@ export interface ExecutorsState {
  */
 export const executorArrivalTimeoutMs = 30_000;
 
-export function decideHanded(situation: ExecutorsState): Step[] {
+export function decideDelegated(situation: ExecutorsState): Step[] {
   return situation.handed.filter((each) => !isEnded(each)).map((each) => decideOne(each, situation));
 }
 
-function decideOne(handed: HandedTask, situation: ExecutorsState): Step {
+function decideOne(handed: DelegatedTask, situation: ExecutorsState): Step {
   const { records, isListening, nowMs } = situation;
   const executor = executorOf(handed, records);
   if (!executor) {
@@ -64,7 +64,7 @@ function decideOne(handed: HandedTask, situation: ExecutorsState): Step {
   return { do: 'kill', executor: executor.uid, handed, within };
 }
 
-function decideLaunch(handed: HandedTask, executor: TaskRecord, situation: ExecutorsState): Step {
+function decideLaunch(handed: DelegatedTask, executor: TaskRecord, situation: ExecutorsState): Step {
   const tasks = groupOf(handed, situation.handed);
   if (tasks.some(({ stopWithin, said }) => stopWithin !== undefined || said.length > 0))
     return { do: 'end', handed, verdict: killedBeforeLaunch };
@@ -76,7 +76,7 @@ function decideLaunch(handed: HandedTask, executor: TaskRecord, situation: Execu
   return isComplete && canRun ? { do: 'launch', executor: executor.uid, tasks } : { do: 'wait' };
 }
 
-function groupOf(handed: HandedTask, all: readonly HandedTask[]): HandedTask[] {
+function groupOf(handed: DelegatedTask, all: readonly DelegatedTask[]): DelegatedTask[] {
   const { task: executor, group } = handed.task.spec.executor ?? {};
   if (!group) return [handed];
   return all.filter(({ task }) => {
@@ -95,7 +95,7 @@ function groupOf(handed: HandedTask, all: readonly HandedTask[]): HandedTask[] {
  * different executor may have reused the name.
  */
 export function executorOf(
-  { handedTo, task }: Pick<HandedTask, 'handedTo' | 'task'>,
+  { handedTo, task }: Pick<DelegatedTask, 'handedTo' | 'task'>,
   records: readonly TaskRecord[],
 ): TaskRecord | undefined {
   if (handedTo !== undefined) return records.find(({ uid }) => uid === handedTo);

@@ -7,7 +7,7 @@ import { isFinal } from '../../client/mesos/final-states.ts';
 import type { TaskState, TaskStatus } from '../../client/mesos/messages.ts';
 import { type Addresses, allAddresses } from '../network/ip-family.ts';
 import { hostStatus } from '../task/task-status.ts';
-import type { HandedTask } from './handed-task.ts';
+import type { DelegatedTask } from './delegated-task.ts';
 
 type Status = Task['status'];
 
@@ -23,8 +23,8 @@ const phases: Partial<Record<TaskState, TaskPhase>> = {
  * Converts the executor's oldest queued status update to a Task status. `known` is the task's current status
  * in the API server. Conditions that other components have set there are preserved.
  */
-export function handedStatus(
-  { task, said, sinceMs }: HandedTask,
+export function delegatedStatus(
+  { task, said, sinceMs }: DelegatedTask,
   known: Status,
   { nowMs, ...node }: Addresses & { nowMs: number },
 ): Status {

@@ -26,7 +26,7 @@ const gateways = {
   shortNames: [],
   categories: ['gateway-api'],
 } as const;
-export const foreignNames = {
+export const infrastructureNames = {
   GatewayClass: {
     ...gateways,
     kind: 'GatewayClass',

@@ -1,15 +1,15 @@
 import { describe, expect, it } from 'vitest';
 import type { Task } from '../../../api/kinds/resources.ts';
 import {
-  decideHanded,
+  decideDelegated,
   type ExecutorsState,
   executorArrivalTimeoutMs,
-} from '../../../nodeagent/executors/decide-handed.ts';
+} from '../../../nodeagent/executors/decide-delegated.ts';
 import {
-  type HandedTask,
-  newHandedTask,
+  type DelegatedTask,
+  newDelegatedTask,
   queueStatusUpdate,
-} from '../../../nodeagent/executors/handed-task.ts';
+} from '../../../nodeagent/executors/delegated-task.ts';
 import type { TaskRecord } from '../../../nodeagent/task/task-record.ts';
 import { record, task } from '../../kit/nodeagent-objects.ts';
 
@@ -21,14 +21,20 @@ const executorTask = task({
 const running = { life: { state: 'running' as const, cid: 'c', pid: 1, startedAtMs: 0 } };
 const executor = record(executorTask, {}, running);
 
-function handed(name: string, executor: Partial<Task['spec']['executor']> = {}): HandedTask {
+function handed(name: string, executor: Partial<Task['spec']['executor']> = {}): DelegatedTask {
   const info = JSON.stringify({ task_id: { value: `id-${name}` } });
   const spec = { executor: { task: 'executor', info, ...executor } };
-  return newHandedTask(task({ metadata: { name, uid: name }, spec }), 0);
+  return newDelegatedTask(task({ metadata: { name, uid: name }, spec }), 0);
 }
 
-function decide(tasks: HandedTask[], changes: Partial<ExecutorsState> = {}) {
-  return decideHanded({ handed: tasks, records: [executor], isListening: () => true, nowMs: 0, ...changes });
+function decide(tasks: DelegatedTask[], changes: Partial<ExecutorsState> = {}) {
+  return decideDelegated({
+    handed: tasks,
+    records: [executor],
+    isListening: () => true,
+    nowMs: 0,
+    ...changes,
+  });
 }
 
 const ended = (changes: Partial<TaskRecord>, termination: object): TaskRecord =>

@@ -7,9 +7,9 @@ import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import type { Client } from '../../client/client.ts';
 import type { Addresses } from '../network/ip-family.ts';
 import { statusPatch } from '../task/status-patch.ts';
+import { delegatedStatus } from './delegated-status.ts';
+import { type DelegatedTask, isEnded } from './delegated-task.ts';
 import type { Executors } from './executors.ts';
-import { handedStatus } from './handed-status.ts';
-import { type HandedTask, isEnded } from './handed-task.ts';
 
 /** The client, the current time and the node's addresses, as needed to report a status. */
 export interface Report extends Addresses {
@@ -21,7 +21,7 @@ export interface Report extends Addresses {
  * Reports the task's queued status updates. Returns true if the task is marked for deletion and the API
  * server can now remove it.
  */
-export async function reportHanded(
+export async function reportDelegated(
   executors: Pick<Executors, 'get' | 'told'>,
   task: Task,
   report: Report,
@@ -38,8 +38,8 @@ export async function reportHanded(
 }
 
 /** Writes the oldest queued status to the API server and returns the updated Task. */
-async function patchStatus(handed: HandedTask, known: Task, { client, ...facts }: Report): Promise<Task> {
-  const changes = statusPatch(known.status, handedStatus(handed, known.status, facts));
+async function patchStatus(handed: DelegatedTask, known: Task, { client, ...facts }: Report): Promise<Task> {
+  const changes = statusPatch(known.status, delegatedStatus(handed, known.status, facts));
   if (!changes || isTerminal(known.status.phase)) return known;
   const { namespace = '', name } = known.metadata;
   const patch = { type: 'merge' as const, body: { status: changes } };

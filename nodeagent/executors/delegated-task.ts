@@ -7,7 +7,7 @@ import type { Task } from '../../api/kinds/resources.ts';
 import { isFinal } from '../../client/mesos/final-states.ts';
 import type { TaskInfo, TaskStatus } from '../../client/mesos/messages.ts';
 
-export interface HandedTask {
+export interface DelegatedTask {
   uid: string;
   /** The most recently observed Task object. */
   task: Task;
@@ -35,7 +35,7 @@ export interface HandedTask {
 /** The number of recent update UUIDs to retain per task for detecting duplicates. */
 const rememberedUuids = 50;
 
-export function newHandedTask(task: Task, nowMs: number): HandedTask {
+export function newDelegatedTask(task: Task, nowMs: number): DelegatedTask {
   const { metadata } = task;
   const taskId = taskInfoOf(task).task_id?.value ?? metadata.name;
   return { uid: metadata.uid ?? '', task, taskId, sinceMs: nowMs, said: [], uuids: [] };
@@ -57,13 +57,13 @@ export function parsed<T>(text: string | undefined): Partial<T> {
   }
 }
 
-export function isEnded({ said }: Pick<HandedTask, 'said'>): boolean {
+export function isEnded({ said }: Pick<DelegatedTask, 'said'>): boolean {
   const last = said.at(-1);
   return last !== undefined && isFinal(last.state);
 }
 
 /** Queues a status update. Ignores duplicates and updates that arrive after a terminal status. */
-export function queueStatusUpdate(handed: Pick<HandedTask, 'said' | 'uuids'>, status: TaskStatus): void {
+export function queueStatusUpdate(handed: Pick<DelegatedTask, 'said' | 'uuids'>, status: TaskStatus): void {
   const { uuid } = status;
   if (isEnded(handed) || (uuid !== undefined && handed.uuids.includes(uuid))) return;
   handed.said.push(status);
