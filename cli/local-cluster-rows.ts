@@ -1,6 +1,6 @@
 /**
- * Command table rows for local clusters, and for managing this machine as a member of a multi-machine
- * cluster.
+ * The entries in the CLI's command table for two groups of commands: those that manage local clusters, and
+ * those that manage this machine as a member of a multi-machine cluster.
  */
 import type { CommandRow } from './command.ts';
 import { type CommandFlag, filename } from './command-flags.ts';

@@ -118,7 +118,8 @@ function addCommand(
   command.action(async () => {
     const options = command.optsWithGlobals<GlobalOptions>();
     const run = await row.load();
-    // The cast is unchecked: each row must declare the flags that its command function expects.
+    // The compiler does not check this cast. Each row of the command table must declare the flags that the
+    // row's command function expects.
     done(await run(commandContext(world, options), command.args, options as never));
   });
 }
@@ -155,9 +156,9 @@ function optionOf({ flags, description, default: value, choices, repeatable }: C
 }
 
 /**
- * Rewrites kubectl-style flags that commander does not support, such as `--wait=false`, `--watch=true` and
- * `-o=yaml`. A boolean flag with a value becomes the plain flag, its `--no-…` form, or nothing. The `=` after
- * a short flag is dropped.
+ * Rewrites kubectl-style flags that the `commander` library does not support, such as `--wait=false`,
+ * `--watch=true` and `-o=yaml`. A boolean flag with a value is replaced by the plain flag or its `--no-…`
+ * form, or is removed. The `=` after a short flag is dropped.
  */
 function plainFlags(words: readonly string[], rows: readonly CommandRow[]): string[] {
   const flags = rows.flatMap((row) => row.flags ?? []).map((flag) => flag.flags);

@@ -47,7 +47,7 @@ export function wireObject(resource: Resource<KubeObject>, value: unknown): Kube
   return object;
 }
 
-/** Fields whose values are user data, in which no key is renamed. */
+/** The fields whose values are user data. Keys inside these values are never renamed. */
 const userData = new Set(['default', 'enum', 'example']);
 
 /**
@@ -60,7 +60,8 @@ function withWireNames(value: unknown, parent?: string): unknown {
   if (typeof value !== 'object' || value === null || value instanceof Date) return value;
   return Object.fromEntries(
     Object.entries(value).map(([key, child]) => {
-      // The keys of a schema's `properties` are the user's own field names.
+      // Do not rename the keys under a JSON schema's `properties`, because they are field names that the user
+      // chose.
       if (parent === 'properties') return [key, withWireNames(child)];
       const name = wireName(key);
       return [name, userData.has(name) ? child : withWireNames(child, name)];

@@ -59,8 +59,8 @@ export interface WatchParameters
    */
   resourceVersion?: string | undefined;
   /**
-   * How long ago the caller received `resourceVersion`. The server uses this to reject a version that
-   * predates a restore from backup.
+   * The time since the caller received `resourceVersion`. The server uses it to detect and reject a version
+   * that was issued before the store was restored from a backup.
    */
   heldMs?: number | undefined;
   /**
@@ -138,8 +138,8 @@ export interface Eviction {
   reason: string;
   message: string;
   /**
-   * Whether to evict the task even if that violates its disruption budget, as a last resort for a
-   * higher-priority task.
+   * Whether to evict the task even if that violates its disruption budget. This is a last resort to free
+   * capacity for a higher-priority task.
    */
   overridesBudget?: boolean;
 }
@@ -155,8 +155,9 @@ export interface Plan {
    */
   mode: 'AllOrNothing' | 'Incremental';
   /**
-   * The resourceVersion on which the plan is based. If set, the API server rejects a bind if the resources
-   * allocated on its node have changed since this version. This applies even if the task would still fit.
+   * The resourceVersion of the cluster state on which the plan is based. If this is set, the API server
+   * rejects a bind when the resources allocated on the target node have changed since this version. The bind
+   * is rejected even if the task would still fit.
    */
   revision?: string;
   binds: readonly Bind[];
@@ -168,7 +169,10 @@ export interface Plan {
   evictions?: readonly Eviction[];
 }
 
-/** The result of one bind of a plan: an error, or `undefined` if the task was bound or nominated. */
+/**
+ * The result of one of the bind requests in a scheduler's plan. It is an error if the request failed, or
+ * `undefined` if the task was bound to or nominated for its node.
+ */
 export type BindResult = Error | undefined;
 
 /** A partial object to pass to `create`. The server fills in the defaults. */
@@ -255,8 +259,8 @@ export interface Client {
    */
   transact(writes: readonly Write[], parameters?: WriteParameters): Promise<KubeObject[]>;
   /**
-   * Binds tasks to nodes in bulk, and returns one result per bind, in order. Throws if the plan is invalid or
-   * its all-or-nothing evictions fail.
+   * Commits a plan, which binds many tasks to nodes in one request. Returns one result per bind, in order.
+   * Throws if the plan is invalid, or if the plan is all-or-nothing and its evictions fail.
    */
   commit(plan: Plan): Promise<BindResult[]>;
   /**

@@ -96,7 +96,10 @@ export type Predicate<T extends KubeObject> = (change: Change<T>) => boolean;
 /** Maps a watched object to the keys of the primary objects to reconcile. */
 export type KeyMapping<T extends KubeObject> = (object: T, caches: Caches) => Iterable<string>;
 
-/** Provides the shared informers that sources register with. Implemented by the runtime. */
+/**
+ * Provides shared informers. A controller's event sources (`Source`) register their handlers on these
+ * informers. The controller runtime implements this interface.
+ */
 export interface Informers {
   informer<T extends KubeObject>(resource: Resource<T>): Informer<T>;
 }

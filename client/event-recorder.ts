@@ -86,9 +86,9 @@ const similarPrefix = '(combined from similar events): ';
 const maxMessageLength = 1024;
 const maxTries = 8;
 /**
- * The batching interval. The first event of a burst is written immediately, and later ones in one request per
- * interval. This limits writes to 200 events per second, so that events do not slow down the cluster's real
- * work.
+ * The interval between batched writes of events. The first event of a burst is written immediately. Later
+ * events are written in batches, with one request per interval. This limits writes to 200 events per second,
+ * so that events do not slow down more important requests.
  */
 const batchIntervalMs = 500;
 const maxBatchSize = 100;
@@ -147,7 +147,8 @@ export class EventRecorder {
     entry.lastMs = this.#clock.now();
     const source =
       object.metadata.uid ?? `${object.kind}/${object.metadata.namespace}/${object.metadata.name}`;
-    // The rate-limited occurrence is still counted, and the next write includes it.
+    // If the rate limit is exceeded, do not write the Event now. This occurrence is still counted, and the
+    // next write of the Event includes it.
     if (!this.#buckets.take(source)) {
       this.dropped++;
       return;
@@ -195,9 +196,9 @@ export class EventRecorder {
   }
 
   /**
-   * Creates several Events in one transaction. Of the events in `ids`, it includes only the ones that have
-   * not been written to the server yet. Returns the entries that were written, or an empty list if the
-   * transaction fails. The caller writes the remaining Events one by one.
+   * Creates several Events in one transaction. Events in `ids` that were already written to the server are
+   * skipped. Returns the entries that were written, or an empty list if the transaction fails. The caller
+   * writes the remaining Events one by one.
    */
   async #createBatch(ids: readonly string[]): Promise<readonly Entry[]> {
     const entries = ids.flatMap((id) => this.#entries.get(id) ?? []).filter(({ written }) => written === 0);
@@ -223,8 +224,8 @@ export class EventRecorder {
       entry.written = await (entry.written === 0 ? this.#create(entry) : this.#raise(entry));
       this.#queue.forget(id);
     } catch (error) {
-      // Do not retry Forbidden (the namespace is over quota or terminating): it persists, and retries would
-      // delay other events.
+      // Do not retry after a Forbidden error, which means that the namespace is over quota or terminating.
+      // The error would occur again, and the retries would delay other events.
       if (this.#queue.failuresOf(id) < maxTries && !hasReason(error, 'Forbidden')) {
         this.#queue.retry(id);
         return;
@@ -244,8 +245,8 @@ export class EventRecorder {
   }
 
   /**
-   * Creates the Event and returns the occurrence count that is now stored on the server. That count may be
-   * lower than the local count.
+   * Creates the Event, and returns the number of occurrences that the Event on the server now shows. The
+   * recorder may have counted more occurrences locally.
    */
   async #create(entry: Entry): Promise<number> {
     const { count } = entry;
@@ -293,7 +294,7 @@ export class EventRecorder {
   #entryOf(object: KubeObject, { message, ...said }: Happening): Entry {
     const { type, reason } = said;
     const text = shortened(message);
-    // Include the node in the key, because a node may not update another node's Events.
+    // Include the node's name in the deduplication key, because a node may not update another node's Events.
     const source = this.#host ? [this.#component, this.#host] : [this.#component];
     const group = [...source, ...identityOf(object), type, reason].join('\0');
     const shouldAggregate = this.#similar.shouldAggregate(group, text);

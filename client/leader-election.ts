@@ -300,7 +300,7 @@ export class LeaderElection {
       const spec = { ...lease.spec, holderIdentity: '', leaseDurationSeconds: 1 };
       await this.#options.client.update(Lease, { ...lease, spec });
     } catch (error) {
-      // Not fatal: the next leader waits for the lease to expire instead.
+      // A failure to release the lease is not fatal. The next leader then waits for the lease to expire.
       this.#logger.debug({ err: error, lease: this.#options.lease.name }, 'failed to release the lease');
     }
   }

@@ -88,7 +88,10 @@ export class Reflector<T extends KubeObject> {
   #version: string | undefined;
   #versionMs = 0;
   #isRestored = false;
-  /** The number of slow failures since the server last sent data. */
+  /**
+   * The number of requests that took at least `slowFailureMs` to fail. The count is reset whenever the server
+   * sends data.
+   */
   #slowFailures = 0;
 
   constructor(options: ReflectorOptions<T>) {
@@ -175,8 +178,8 @@ export class Reflector<T extends KubeObject> {
     } catch (error) {
       this.#isRestored = isRestoreError(error);
       if (this.#isRestored || !isResumable(error)) this.#version = undefined;
-      // Treat a watch that failed without receiving any data as a failure to back off from. A long duration
-      // does not make it healthy, because that time may have been spent connecting.
+      // If the watch failed without receiving any data, rethrow the error so that the reflector backs off. Do
+      // this even if the watch lasted a long time, because that time may have been spent connecting.
       const isUnanswered = this.#versionMs <= startMs && !connection.signal.aborted;
       if (isUnanswered || this.#clock.monotonicMs() - startMs < healthyMs) throw error;
     } finally {
@@ -219,8 +222,8 @@ function isRestoreError(error: unknown): boolean {
 }
 
 /**
- * Returns whether the watch can resume from the same resourceVersion, because only the request failed. Other
- * errors require a relist.
+ * Returns whether the watch can resume from the same resourceVersion after this error. It can if the request
+ * failed for a reason unrelated to that version. Other errors require a relist.
  */
 function isResumable(error: unknown): boolean {
   return hasReason(error, 'ServiceUnavailable', 'Timeout', 'TooManyRequests', 'Unauthorized', 'Forbidden');

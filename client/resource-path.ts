@@ -25,8 +25,8 @@ export function objectPath(
 }
 
 /**
- * Escapes only the characters that a path segment requires, because the API server accepts names such as
- * `system:viewer` only unescaped.
+ * Escapes a name for use as a path segment. Only characters that are not allowed in a segment are escaped,
+ * because the API server accepts names such as `system:viewer` only unescaped.
  */
 function escaped(name: string): string {
   return encodeURI(name).replace(/[/?#]/g, encodeURIComponent);

@@ -42,6 +42,9 @@ export interface PluginNode {
   taints: readonly { key: string; value?: string; effect: string }[];
   /** The node's resources that are available to tasks. Unlimited resources are omitted. */
   allocatable: PluginAmounts;
-  /** The allocatable resources that no task has requested. Set only for plugins with `readsFree`. */
+  /**
+   * The node's allocatable resources that no task has requested. This field is present only if the plugin
+   * sets its `readsFree` option.
+   */
   free?: PluginAmounts;
 }

@@ -10,7 +10,8 @@ export interface SimilarEventsOptions {
   clock: Clock;
   /**
    * The threshold for combining similar events into one Event. Combining starts when a group of similar
-   * events has this many distinct messages. Each message must arrive within `windowMs` of the previous one.
+   * events has this many distinct messages. The count restarts if more than `windowMs` passes between two
+   * messages.
    */
   most: number;
   windowMs: number;
@@ -31,7 +32,10 @@ export class SimilarEvents {
     this.#options = options;
   }
 
-  /** Records a message and returns whether it should be aggregated with the others in its group. */
+  /**
+   * Records an event's message. Returns whether the event should be aggregated with the similar events in
+   * `group`.
+   */
   shouldAggregate(group: string, message: string): boolean {
     const { clock, most, windowMs } = this.#options;
     const nowMs = clock.monotonicMs();

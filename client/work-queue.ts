@@ -47,7 +47,10 @@ export class WorkQueue {
   #order = this.#queued.values();
   /** The keys that have been taken but not yet marked `done`. */
   readonly #inFlight = new Set<string>();
-  /** The keys that were added while in flight, which `done` requeues. A subset of `#inFlight`. */
+  /**
+   * The keys that were added again while a worker was processing them. `done` requeues these keys. This set
+   * is a subset of `#inFlight`.
+   */
   readonly #dirty = new Set<string>();
   /**
    * The keys that `addAfter` has scheduled. Each key has one timer. If a key is scheduled several times, the

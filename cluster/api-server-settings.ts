@@ -44,8 +44,8 @@ export function apiServerSettingsArgs({ auditPolicyFile, apiServerFlags = [] }: 
 }
 
 /**
- * Validates the settings before the running API server is stopped. Throws ApiError BadRequest if the API
- * server could not start with them.
+ * Validates new API server settings. Call this before stopping the running API server. Throws ApiError
+ * BadRequest if the API server would fail to start with these settings.
  */
 export async function checkApiServerSettings({
   auditPolicyFile,

@@ -40,6 +40,7 @@ export async function boundLog(file: string, maxBytes: number): Promise<void> {
     // If the disk is full, truncate anyway: freeing space matters more than keeping old lines.
     if (error.code !== 'ENOSPC') throw error;
   });
-  // Components open their logs in append mode, so they continue at the start of the truncated file.
+  // Components open their log files in append mode. After the truncation, they therefore continue writing at
+  // the start of the file.
   await truncate(file);
 }

@@ -13,8 +13,9 @@ export interface Component {
   /** The component's log file. If unset, the component inherits the supervisor's output. */
   logFile?: string;
   /**
-   * The API server's port. Set this for components that read the port from their kubeconfig. A port change
-   * then counts as a configuration change, and the supervisor restarts the component.
+   * The API server's port. Set this field for components that read the port from their kubeconfig. The
+   * supervisor then treats a change of the port as a change of the component's configuration, and restarts
+   * the component.
    */
   apiPort?: number;
 }

@@ -57,7 +57,10 @@ export async function waitForApiServer(
   }
 }
 
-/** The expected state of the node agent that `gantry server` or `gantry join` waits for. */
+/**
+ * `gantry server` and `gantry join` wait for the node agent to become ready. This type describes the agent
+ * that they expect.
+ */
 export interface ExpectedAgent {
   address: string;
   /**
@@ -84,7 +87,7 @@ export function isReadyNow(
   if (!agent) return expected === undefined;
   if (!isAlive(agent) || agent.pid === expected?.replaces?.pid) return false;
   if (expected && !status.addresses?.some(({ address }) => address === expected.address)) return false;
-  // Allow one second, because heartbeat timestamps are truncated to whole seconds.
+  // Add a tolerance of one second, because heartbeat timestamps are truncated to whole seconds.
   return Date.parse(ready.lastHeartbeatTime ?? '') + 1000 > (agent.startedAtMs ?? 0);
 }
 

@@ -64,10 +64,13 @@ interface ComponentState {
   running?: RunningComponent;
   restarts: number;
   startedMs: number;
-  /** The number of consecutive exits since the component last ran for `healthyAfterMs`. */
+  /**
+   * The number of times in a row that the component has exited. The count is reset once the component has run
+   * for `healthyAfterMs`.
+   */
   failures: number;
   retryAtMs: number;
-  /** When the component was first observed to be suspended. */
+  /** The time at which the supervisor first saw that the component's process was suspended. */
   frozenSinceMs?: number | undefined;
 }
 
@@ -108,9 +111,9 @@ export class Supervisor {
   }
 
   /**
-   * Starts the components, adopting any that already run, and keeps them running until `stop` is called. The
-   * supervisor's PID and its components are written to the state file (parts.json) together, so readers never
-   * see a supervisor without components.
+   * Starts the components and keeps them running until `stop` is called. Components that are already running
+   * are adopted. The supervisor saves its own PID and the list of components to the state file (parts.json)
+   * in a single write. A reader of that file therefore never sees a supervisor without its components.
    */
   async start(parts: readonly Component[]): Promise<void> {
     const known = await readComponents(this.#home);
@@ -215,7 +218,10 @@ export class Supervisor {
     delete state.running;
   }
 
-  /** Starts a component. Returns true if it started, in which case parts.json must be updated. */
+  /**
+   * Starts a component, and returns whether it started. If it did, the caller must update the supervisor's
+   * state file, parts.json.
+   */
   #launch(state: ComponentState, nowMs: number, execa: ExecaMethod): boolean {
     const { part } = state;
     const log = part.logFile === undefined ? 'inherit' : openSync(part.logFile, 'a');

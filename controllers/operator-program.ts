@@ -115,7 +115,7 @@ export function runProgram({
       return;
     }
     child.once('close', onExit);
-    // The program's last output may arrive after the exit event.
+    // Wait briefly after the exit event, because the program's last output may arrive after that event.
     child.once('exit', (code, by) => void systemClock.after(outputDrainMs, () => onExit(code, by)));
   });
 }

@@ -124,7 +124,10 @@ export const controllerNames = [
 
 export interface RunOptions {
   client: Client;
-  /** Informers that outlive the leadership term. By default, the caches are discarded when the term ends. */
+  /**
+   * Shared informers that keep running after this process loses leadership. If unset, the controllers' caches
+   * are discarded when leadership is lost.
+   */
   shared?: SharedInformers;
   /** The source component of the events that the controllers record. */
   component: string;
@@ -158,7 +161,8 @@ export interface RunOptions {
 /** Runs the controllers. Resolves once `signal` has aborted and all of them have stopped. */
 export async function runControllers(options: RunOptions): Promise<void> {
   const { clock, random, logger, signal, machineProviders: directory } = options;
-  // Created outside the loop, so that machine provisioning continues when the controllers restart.
+  // Create this object outside the loop that restarts the controllers, so that a restart does not interrupt
+  // machine provisioning.
   const calls = new ProviderCalls({ directory, signal });
   const restartLoop = new Loop({
     name: 'controllers',

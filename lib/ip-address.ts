@@ -57,7 +57,7 @@ function ipv4Number(text: string): number {
 }
 
 function ipv6Number(text: string): bigint {
-  // The last two groups may be written as an IPv4 address.
+  // The last two groups of an IPv6 address may be written as an IPv4 address, as in `::ffff:10.0.0.1`.
   const plain = text.replace(/[\d.]+\.\d+$/, (end) => {
     const number = ipv4Number(end);
     return `${Math.floor(number / 65_536).toString(16)}:${(number % 65_536).toString(16)}`;

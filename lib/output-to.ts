@@ -4,6 +4,7 @@
  */
 
 export function outputTo(file: number | 'inherit'): readonly ['ignore', 'inherit', 'inherit'] {
-  // execa passes any file descriptor on to Node.js, but its types accept only the literals up to 9.
+  // The casts are needed because execa's types accept only the file descriptors up to 9, as literals. At run
+  // time, execa passes any file descriptor on to Node.js.
   return ['ignore', file as 'inherit', file as 'inherit'];
 }

@@ -19,7 +19,10 @@ export class ProviderUnavailableError extends Error {}
 
 export type ProviderFetch = (url: string, options?: FetchOptions) => Promise<Response>;
 
-/** Returns a fetch function that trusts the PEM-encoded `ca`, or by default the CAs of Node.js. */
+/**
+ * Returns a fetch function that trusts the PEM-encoded CA certificate `ca`. If `ca` is unset, the function
+ * trusts the default CAs of Node.js.
+ */
 export function providerFetch({
   ca,
   timeoutMs = defaultTimeoutMs,

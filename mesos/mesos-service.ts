@@ -44,8 +44,8 @@ export interface MesosServiceOptions {
 }
 
 /**
- * The leader election timeouts. They are twice as long as those of other components, because a busy master
- * that loses its lease disconnects every scheduler.
+ * The leader election timeouts. They are twice as long as those of other components, so that a busy Mesos
+ * master does not lose its lease. Losing the lease would disconnect every framework's scheduler.
  */
 const leaseTimes = { leaseDurationMs: 30_000, renewDeadlineMs: 20_000 };
 

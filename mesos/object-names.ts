@@ -4,7 +4,10 @@
  */
 import { createHash } from 'node:crypto';
 
-/** Short enough that task names, which start with the framework name, are valid host names. */
+/**
+ * The maximum length of a framework name. Task names start with the framework name, and must stay short
+ * enough to be valid host names.
+ */
 const maxFrameworkLength = 30;
 const maxTaskLength = 63;
 
@@ -13,8 +16,8 @@ export function frameworkName(given: string): string {
 }
 
 /**
- * Returns the object name for a task ID. An ID that has to be altered or truncated gets a hash suffix, so
- * that names stay unique within a framework.
+ * Returns the Task object's name for a Mesos task ID. If the ID has to be altered or truncated, the name gets
+ * a hash suffix. The suffix keeps names unique within a framework.
  */
 export function taskName(framework: string, taskId: string): string {
   const name = `${framework}-${taskId}`;

@@ -37,7 +37,7 @@ import { removeStrayDirectories } from './volumes/task-directory.ts';
 export interface AgentOptions extends ReportOptions {
   runtime: Runtime;
   records: TaskRecords;
-  /** Defaults to a puller that uses only the node's local image directory. */
+  /** The image puller. The default puller uses only the node's local image directory. */
   images?: ImagePuller;
   /** Verifies that the API server belongs to this node's cluster. If unset, every API server is trusted. */
   cluster?: KnownCluster;
@@ -48,8 +48,8 @@ const parallelStarts = 4;
 /** The retry interval for a task resize that is deferred until the node has enough free resources. */
 const retryResizesMs = 10_000;
 /**
- * The agent checks that the API server belongs to this node's cluster. If it belongs to a different cluster,
- * the agent repeats the check with this backoff.
+ * The backoff for repeating the check that the API server belongs to this node's cluster. The agent repeats
+ * the check if the server belongs to a different cluster.
  */
 const confirmMs = { baseMs: 1000, maxMs: 30_000 };
 /** How often the agent looks for orphaned containers and files. Failed removals are retried with backoff. */
@@ -159,7 +159,7 @@ export class NodeAgent {
     this.#reports.halt();
   }
 
-  /** Stops managing the tasks, which keep running. */
+  /** Stops the agent's management of its tasks. The tasks themselves keep running. */
   async stop(): Promise<void> {
     await this.#halt();
     await this.#reports.stop();
@@ -180,7 +180,10 @@ export class NodeAgent {
     this.#refusal = refusal;
   }
 
-  /** Stops a task because the node shuts down. A task that is already stopping gets no additional time. */
+  /**
+   * Stops a task because the node is shutting down. If the task is already stopping, its grace period is not
+   * extended.
+   */
   endForShutdown(uid: string, withinSeconds: number, eviction: Eviction): void {
     const runner = this.#runners.get(uid);
     if (!runner) return;
@@ -218,8 +221,8 @@ export class NodeAgent {
   }
 
   /**
-   * Loads the task records that the previous agent process left, and creates their runners without starting
-   * them. Runs only once.
+   * Loads the task state that the previous agent process saved on disk. Creates a runner for each task, but
+   * does not start the runners. The work is done only once, even if this method is called again.
    */
   #adopt(): Promise<void> {
     this.#adopting ??= this.#options.records.load().then((known) => {
@@ -229,8 +232,8 @@ export class NodeAgent {
   }
 
   /**
-   * Removes containers and files that have no task record. They are left by a start or deletion that failed
-   * or was interrupted.
+   * Removes containers and files that belong to no task in the agent's local state. They are left behind when
+   * the start or deletion of a task fails or is interrupted.
    */
   async #removeOrphans(): Promise<void> {
     const { node, runtime, logger } = this.#options;

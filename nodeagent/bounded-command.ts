@@ -1,6 +1,6 @@
 /**
- * Runs commands whose output a task controls. Only the start of the output is retained, and the command can
- * be aborted at any time.
+ * Runs commands whose output is controlled by a task and may therefore be arbitrarily long. Only the start of
+ * the output is retained. A command can be aborted at any time.
  */
 import { constants } from 'node:os';
 import { messageOf } from '../lib/errors.ts';

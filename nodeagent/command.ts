@@ -28,7 +28,7 @@ export interface CommandOptions {
   input?: string | Buffer;
   /** The encoding of the output. `latin1` preserves every byte. */
   encoding?: 'utf8' | 'latin1';
-  /** Defaults to one minute. 0 disables the timeout. */
+  /** The command's timeout. It defaults to one minute, and 0 disables it. */
   timeoutMs?: number;
   signal?: AbortSignal;
   /** The command's environment. Defaults to `toolEnvironment`. */
@@ -65,7 +65,8 @@ export async function tryCommand(
     maxBuffer: maxOutputBytes,
   });
   let stopReason: string | undefined;
-  // execa's own timeout waits for the pipes to close, and a child of the tool may hold them open.
+  // Do not use execa's timeout option. It waits for the pipes to close, and a child process of the tool may
+  // keep them open.
   const stop = (reason: string, killSignal: NodeJS.Signals): void => {
     if (child.pid !== undefined && child.kill(killSignal)) stopReason ??= reason;
     child.stdout.destroy();

@@ -21,10 +21,11 @@ import { removeStrayDirectories, unmountBelow, volumeDirectoryIn } from './volum
 export interface NodeRemains {
   rootDirectory: string;
   runDirectory: string;
-  /** `/gantry/<cluster>/<node>`. */
+  /** The parent cgroup of the node's tasks: `/gantry/<cluster>/<node>`. */
   cgroupParent: string;
   /**
-   * How long containers get to exit after SIGTERM. Defaults to 0, because their data is deleted with them.
+   * How long containers get to exit after SIGTERM. Defaults to 0, because a graceful exit is pointless when
+   * the containers' data is deleted along with them.
    */
   graceMs?: number;
 }

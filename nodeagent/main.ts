@@ -120,8 +120,8 @@ async function startComponents({
   for (const loop of loops) loop.start();
   if (setup.imageProblem === undefined) await images.start();
   setup.network.onChange(() => registration.wake());
-  // A node that was deleted gets a new task CIDR when it rejoins. Wait for it, so that no task starts with an
-  // address from the old one.
+  // If this node was deleted and is now rejoining, it gets a new task CIDR. Wait for the CIDR, so that no
+  // task starts with an address from the old CIDR.
   await setup.network.whenSettled();
   // Register last, so that tasks are scheduled to a new node only after its images are loaded.
   registration.start();
@@ -316,8 +316,8 @@ async function createRegistration(
 
 /**
  * Called just before the node sends a lease renewal. Records the current time, and returns a callback to run
- * when the renewal succeeds. Tasks with runPolicy AtMostOnce are killed when a deadline passes. The callback
- * extends that deadline, counting from the recorded time.
+ * when the renewal succeeds. If renewals stop, tasks with runPolicy AtMostOnce are killed at a deadline. The
+ * callback extends that deadline, counting from the recorded time.
  */
 function renewal(fence: Fence, agent: NodeAgent): () => Promise<void> {
   const sentAtSeconds = fence.now();

@@ -1,6 +1,6 @@
 /**
- * Watches a directory with inotify. The kernel allows few inotify instances, and all processes of a user
- * share that limit.
+ * Watches a directory with inotify. This can fail, because the kernel allows each user only a small number of
+ * inotify instances, shared by all of the user's processes.
  */
 import { type FSWatcher, watch } from 'node:fs';
 

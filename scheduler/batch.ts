@@ -8,7 +8,10 @@ export interface Placed {
   node: string;
   /** Whether the task runs on reclaimed resources, which other tasks on the node request but do not use. */
   lent?: boolean;
-  /** The job of the task's gang. All members of a gang are bound together or not at all. */
+  /**
+   * The task's job, if the task is a member of a gang. All members of a gang are bound together or not at
+   * all.
+   */
   gang?: string;
   /** The node's score at the time of the decision. Unset for gang members. */
   score?: number;
@@ -20,7 +23,10 @@ export interface UnschedulableTask {
   explanation: Explanation;
 }
 
-/** A preemption for which capacity is already held. The consumer of the batch must evict the victims. */
+/**
+ * A preemption that the scheduler has decided on. Capacity is already held for the preempting task. The code
+ * that processes the batch must evict the victims.
+ */
 export interface Displacement {
   queued: QueuedTask;
   preemption: Preemption;

@@ -83,8 +83,8 @@ export interface ClusterObjects {
 }
 
 /**
- * Returns the objects in an order in which they can be applied to the cluster state. Apply them before any
- * task.
+ * Returns the objects in an order in which they can be applied to the cluster state. The caller must apply
+ * these objects before it applies any task.
  */
 export function objectsOf({
   nodes,

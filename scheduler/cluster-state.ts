@@ -97,8 +97,8 @@ export class ClusterState {
       isCommitted = act();
     } finally {
       if (!isCommitted) {
-        // Running an undo step can itself record undo steps and events. Those are discarded with the
-        // transaction.
+        // An undo step can itself record new undo steps and events. These new steps and events are discarded
+        // together with the rolled-back transaction.
         for (const undo of attempt.undo.splice(0).reverse()) undo();
         this.#table.reliefs = reliefs;
       }
@@ -130,8 +130,8 @@ export class ClusterState {
     }
     const changes = helpfulChanges(before, facts);
     if (changes.size > 0) this.#onEvent({ type: 'NodeChanged', slot, changes });
-    // Capacity on this node may be held for pending tasks. The node may no longer suit those tasks after the
-    // change, so schedule them again.
+    // The scheduler may be holding capacity on this node for pending tasks. The node has changed and may no
+    // longer suit those tasks, so schedule them again.
     for (const { key } of this.rooms.holdsOn(slot)) this.#onHoldChange(key);
   }
 
@@ -205,7 +205,10 @@ export class ClusterState {
     return this.#placed.get(uid);
   }
 
-  /** Removes a task for the duration of the current `attempt` transaction. */
+  /**
+   * Temporarily removes a task from its node, inside a transaction that the `attempt` method started. Rolling
+   * back the transaction puts the task back.
+   */
   setAside(uid: string): void {
     const placed = this.#placed.get(uid);
     if (!placed || !this.#attempt) return;
@@ -213,7 +216,10 @@ export class ClusterState {
     this.#attempt.undo.push(() => this.#place(placed));
   }
 
-  /** Applies a bound task from the API server. Tasks on an unreachable node keep their resources. */
+  /**
+   * Updates the cluster state with a bound task that was received from the API server. A task on an
+   * unreachable node still counts against that node's resources.
+   */
   setTask(task: Task): void {
     const { uid = '' } = task.metadata;
     const { nodeName } = task.spec;
@@ -288,7 +294,10 @@ export class ClusterState {
     if (room) this.announceFree(room.node);
   }
 
-  /** Emits an event that resources on the node have become free, such as previously held capacity. */
+  /**
+   * Emits an event to signal that resources on the node have become free. For example, capacity that was held
+   * for a task may have been released.
+   */
   announceFree(node: string): void {
     const slot = this.#table.slotOf(node);
     if (slot !== undefined) this.#onEvent({ type: 'TaskReleased', slot });

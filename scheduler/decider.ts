@@ -41,7 +41,7 @@ interface ParkRequest {
   explanation: Explanation;
   /** The capacity that was held for these tasks before this decision. */
   rooms: readonly CapacityHold[];
-  /** The job of the gang, if the tasks are a gang. */
+  /** If the tasks form a gang, the job that they belong to. */
   gang?: string;
   /**
    * The queue groups equivalent unschedulable tasks and retries them together. This optional key splits those
@@ -64,8 +64,8 @@ export interface DeciderOptions {
   /** Reports whether a task may preempt lower-priority tasks. If unset, no task may. */
   mayPreempt?: (task: SchedulingTask) => boolean;
   /**
-   * Whether tasks may be placed on reclaimed resources, which other tasks request but do not use. Defaults to
-   * true.
+   * Whether tasks may be placed on reclaimed resources. These are resources that other tasks have requested
+   * but are not using. Defaults to true.
    */
   lends?: boolean;
 }
@@ -163,8 +163,8 @@ export class Decider {
     }
     const { assumed, bound, succeeded } = this.#state.gangs.count(job);
     if (assumed > 0) {
-      // The binds of other gang members are still in flight. Retry these members later, when the outcome of
-      // those binds is known.
+      // The binds of other members of this gang are still in flight. Retry the pending members later, when
+      // the outcome of those binds is known.
       for (const queued of together) this.#queue.retry(queued);
       return;
     }
@@ -187,7 +187,10 @@ export class Decider {
     }
   }
 
-  /** Sets aside tasks that a scheduling gate blocks. Only an update to the task itself can unblock it. */
+  /**
+   * Marks tasks as unschedulable because a scheduling gate blocks them. A blocked task can be unblocked only
+   * by an update to that task.
+   */
   #holdBack(
     together: readonly QueuedTask[],
     { plugin, reason: message }: { plugin: string; reason: string },
@@ -218,9 +221,9 @@ export class Decider {
   }
 
   /**
-   * Marks the tasks as unschedulable (parked) in the queue. Capacity may already be held for them from an
-   * earlier attempt. They keep that capacity if it can still become free. Otherwise this calls `makeRoom` to
-   * attempt preemption.
+   * Marks the tasks as unschedulable (parked) in the queue. An earlier scheduling attempt may have set aside
+   * capacity on nodes for these tasks, to be used once it becomes free. If that capacity can still become
+   * free, the tasks keep it. Otherwise this method calls `makeRoom` to attempt preemption.
    */
   #parkUnschedulable(
     together: readonly QueuedTask[],
@@ -251,8 +254,9 @@ export class Decider {
       batch.refused.push({ queued, explanation: told });
     }
     if (!made) return;
-    // A preemption may evict nothing and only take over capacity that was held for other pending tasks. No
-    // task termination will then trigger a retry, so requeue the preempting tasks now.
+    // A preemption may evict nothing, and only take over capacity that was held for other pending tasks.
+    // Normally the termination of a victim triggers the next scheduling attempt. Without victims that never
+    // happens, so requeue the preempting tasks now.
     const isReady = together.every(({ task }) => !made.has(task.uid) || this.#state.rooms.isReady(task.uid));
     if (isReady) for (const { task } of together) this.#queue.activate(task.key);
   }
@@ -278,7 +282,8 @@ export class Decider {
     const key = classKeyOf(task, this.#state.snapshot);
     const known = this.#refusals.of(task, key);
     const own = this.#choose(task, known);
-    // A task that has capacity held for it waits for that capacity instead of using reclaimed resources.
+    // If capacity is already being held for the task, let the task wait for it. Do not place the task on
+    // reclaimed resources, which other tasks have requested but are not using.
     const reclaimedTask = own.node === undefined && !room ? this.#reclaimedFormOf(task) : undefined;
     const reclaimedDecision = reclaimedTask && this.#decideOnReclaimed(reclaimedTask);
     const decision = reclaimedDecision?.node === undefined ? own : reclaimedDecision;
@@ -321,7 +326,10 @@ export class Decider {
     return this.#lends ? onReclaimedResources(task, this.#state.snapshot) : undefined;
   }
 
-  /** Schedules a task on reclaimed resources, caching a rejection for equivalent tasks. */
+  /**
+   * Schedules a task on reclaimed resources, which other tasks have requested but are not using. If the task
+   * does not fit, that result is cached and reused for equivalent tasks.
+   */
   #decideOnReclaimed(reclaimedTask: SchedulingTask): Decision {
     const { snapshot } = this.#state;
     const key = classKeyOf(reclaimedTask, snapshot);
@@ -333,8 +341,9 @@ export class Decider {
   }
 
   /**
-   * Releases the capacity that is held for this task, so that the task can be placed on it. If the task is
-   * then blocked only by capacity held for lower-priority tasks, releases that too.
+   * Releases the capacity that the scheduler holds for this pending task, so that the task can be placed
+   * there. Capacity held for lower-priority tasks on the same node is released too, if that is all that keeps
+   * this task from fitting.
    */
   #takeHold({ uid }: SchedulingTask): CapacityHold | undefined {
     const inTheWay = this.#state.rooms.isReady(uid) ? this.#state.rooms.lowerPriorityThan(uid) : [];

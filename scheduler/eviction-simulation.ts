@@ -9,7 +9,10 @@ import { type PlacedTask, unbound } from './placed-task.ts';
 
 export interface SimulationContext {
   state: ClusterState;
-  /** Runs the real scheduling algorithm for one task. Callers here need no explanation if no node fits. */
+  /**
+   * Runs the real scheduling algorithm for one task. If no node fits, the result does not have to explain
+   * why, because the eviction simulation does not use the explanation.
+   */
   schedule(task: SchedulingTask): Decision | undefined;
 }
 

@@ -1,11 +1,11 @@
 /**
  * Places a gang, which is a group of tasks that must be scheduled together. Members are placed one at a time,
- * taking earlier placements into account. If too few fit, all placements are rolled back.
- * The scheduler first tries to fit the gang in one rack, then in one zone, then in the whole cluster. No
- * capacity is held between attempts, so two gangs cannot deadlock by each holding half of the cluster.
+ * taking earlier placements into account. If too few fit, all placements are rolled back. The scheduler first
+ * tries to fit the gang in one rack, then in one zone, then in the whole cluster. No capacity is held between
+ * attempts, so two gangs cannot deadlock by each holding half of the cluster.
  *
- * Invariant: afterwards, either the cluster state is unchanged, or it counts at least `needed` members as
- * placed.
+ * Invariant: an attempt either places at least the required number of members (`needed`) or leaves the
+ * cluster state unchanged.
  */
 import type { ClusterState } from './cluster-state.ts';
 import type { Explanation, RejectedNodes } from './core/explain.ts';

@@ -44,7 +44,8 @@ const workers = 8;
 const refreshMs = 30_000;
 /**
  * The delay before writing a pending status for a task that is preempting others. If the task is bound within
- * this time, the write is skipped. The task's status names the nominated node in the meantime.
+ * this time, the write is skipped. During the delay, the task's status already shows the node for which the
+ * task was nominated.
  */
 const preemptionReportDelayMs = 1_000;
 /**

@@ -20,7 +20,10 @@ export function pendingOf(explanation: Explanation, before: Pending | undefined,
   return pending;
 }
 
-/** Reports whether two statuses list the same filters and reasons, ignoring node counts. */
+/**
+ * Reports whether two pending statuses list the same filters and rejection reasons. The number of nodes
+ * rejected for each reason is ignored.
+ */
 export function sameReasons(left: Pending, right: Pending): boolean {
   return reasonsOf(left) === reasonsOf(right);
 }
@@ -31,8 +34,8 @@ function reasonsOf({ reason, nodes }: Pending): string {
 }
 
 /**
- * Builds a merge patch for the task's status. It includes the resourceVersion, so it fails if the task has
- * changed.
+ * Builds a merge patch for the task's status. The patch includes the task's resourceVersion, so it is
+ * rejected if the task has changed.
  */
 export function pendingPatch(
   { metadata, status }: Task,

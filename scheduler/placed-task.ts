@@ -84,8 +84,9 @@ export function boundTo(node: string, task: Task): PlacedTask {
 }
 
 /**
- * Creates an entry in a node's task list that represents capacity held for a pending task. The entry has no
- * job or gang, because releasing held capacity stops no gang member.
+ * Creates an entry for a node's task list. The entry represents capacity that the scheduler holds on that
+ * node for a pending task. It names no job or gang, because releasing the held capacity does not stop any
+ * gang member.
  */
 export function holdEntryFor({
   key,
@@ -113,9 +114,10 @@ export function holdEntryFor({
 }
 
 /**
- * Returns the resources that terminating a task would free. The task is either a placeholder, which only
- * holds capacity for a Reservation, or a task that uses such capacity. `left` is the placeholder's unused
- * capacity, or undefined if the placeholder does not exist.
+ * Returns the resources that would be freed by terminating a task that is involved in a Reservation. The task
+ * is either a placeholder, which only holds capacity for the Reservation, or a task that runs in a
+ * placeholder's capacity. `left` is the placeholder's unused capacity, or undefined if the placeholder does
+ * not exist.
  */
 export function freedBy({ requests, unitUse }: Footprint, left: Footprint['requests'] | undefined) {
   if (!left) return requests;
@@ -127,9 +129,9 @@ export function startedMsOf({ metadata, status }: Task): number {
 }
 
 /**
- * Returns a version string that changes whenever the resources that the task occupies may have changed. For
- * an in-place resize, it changes again when the resize is admitted, because the new requests count only from
- * then on.
+ * Returns a version string that changes whenever the resources that the task occupies may have changed. An
+ * in-place resize changes the string twice: when the spec is updated, and when the resize is admitted. The
+ * second change is needed because the new requests count only after admission.
  */
 export function specVersionOf(task: Task): string {
   return `${task.metadata.generation ?? 0}${isAdmitted(task) ? '' : ' resizing'}`;

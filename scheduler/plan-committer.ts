@@ -1,7 +1,8 @@
 /**
- * Submits the scheduler's decisions to the API server as plans (batches of binds and evictions), several
- * concurrently, and reports the outcome. A decision takes effect only if the API server accepts it. It is
- * discarded if another scheduler won a race, the task was deleted or the request failed.
+ * Submits the scheduler's decisions to the API server, and reports the outcome. The decisions are sent as
+ * plans, which are batches of binds and evictions. Several plans can be in flight at the same time. A
+ * decision takes effect only if the API server accepts it. A decision is discarded if another scheduler won a
+ * race, the task was deleted, or the request failed.
  */
 import { victimLimit } from '../api/kinds/scheduling/priority-bands.ts';
 import { hasReason } from '../api/meta/api-error.ts';
@@ -66,7 +67,7 @@ export class PlanCommitter {
 
   /**
    * Resolves when another request to the API server may start. The scheduler waits for this before it makes
-   * decisions, so that they do not become stale before they are sent.
+   * placement decisions. Otherwise the decisions could become stale while they wait to be sent.
    */
   async whenReady(): Promise<void> {
     while (this.#inFlight.size >= maxInFlight) await Promise.race(this.#inFlight);
@@ -174,8 +175,9 @@ function bindOf({ queued, node, lent }: Placed): Bind {
 }
 
 /**
- * Returns the evictions to request for a preemption. A victim may be only capacity that was held for another
- * pending task. Such a victim is skipped, because there is no running task to evict.
+ * Returns the evictions to request for a preemption. Some of the preemption's victims may not be running
+ * tasks, but capacity that was set aside for another pending task. Those victims are skipped, because there
+ * is nothing to evict.
  */
 function evictionsOf({ queued, preemption }: Displacement): Eviction[] {
   const { node, victims, overridesBudgets, byMoves = false } = preemption;

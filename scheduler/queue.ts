@@ -2,20 +2,22 @@
  * The queue of pending tasks (kube-scheduler's PriorityQueue). An unschedulable task is called parked. A task
  * moves between these states:
  *
- *   add ──▶ active ──take──▶ deciding ──remove──▶ bound
- *   deciding ──retry──▶ backoff (1, 2, 4, 8, 10, 10… seconds) ──flush──▶ active
- *   deciding ──park──▶ parked ──wake──▶ active, or backoff if its backoff has not expired
- *   parked ──retry──▶ backoff, if the API server rejects its preemption
+ *    add ──▶ active ──take──▶ deciding ──remove──▶ bound
+ *    deciding ──retry──▶ backoff (1, 2, 4, 8, 10, 10… seconds) ──flush──▶ active
+ *    deciding ──park──▶ parked ──wake──▶ active, or backoff if its backoff has not expired
+ *    parked ──retry──▶ backoff, if the API server rejects its preemption
  *
  * Capacity is held for a preempting task while its victims terminate. When that capacity is free, `activate`
  * immediately moves the task from parked or backoff to active.
  *
- * Parked tasks cost nothing until a cluster event may help them. Equivalent parked tasks form a group, which
- * remembers the filters that rejected it. The group is retried only if the queueing hint of one of those
- * filters accepts the event. A hint can miss an event, so parked tasks are also retried after five minutes.
+ * The scheduler spends no time on parked tasks until a cluster event may help them. Equivalent parked tasks
+ * form a group, which records the filters that rejected its tasks. Each filter has a queueing hint, a
+ * function that decides whether an event may change the filter's result. An event causes a group to be
+ * retried only if the hint of one of the recorded filters accepts it. A hint can miss an event, so parked
+ * tasks are also retried after five minutes.
  *
- * At first, only a few tasks of a group are retried. Each task that is placed causes more to be retried. A
- * million equivalent tasks therefore cost no more than a few.
+ * At first, only a few tasks of a group are retried. Each task that is placed causes more to be retried. If
+ * none can be placed, a group of a million tasks therefore costs no more than a group of a few.
  *
  * Invariant: a task is in exactly one state, and `take` never returns a removed task.
  */
@@ -74,8 +76,9 @@ export interface QueueOptions {
 const maxBackoffMs = 10_000;
 const parkedForMs = 5 * 60_000;
 /**
- * Equivalent unschedulable tasks are retried gradually. When a cluster event may help them, the queue first
- * retries `wokenAtFirst` of them. Each time one is placed, it retries `wokenByOne` more.
+ * The queue retries a group of equivalent unschedulable tasks gradually. When a cluster event may make the
+ * tasks schedulable, the queue first retries `wokenAtFirst` of them. For each task that is then placed, the
+ * queue retries `wokenByOne` more tasks.
  */
 const wokenAtFirst = 32;
 const wokenByOne = 2;
@@ -209,8 +212,9 @@ export class SchedulingQueue {
     if (queued.place !== 'deciding') return;
     if (!alike) this.#countFailure(queued);
     queued.refusedMs = this.#clock.monotonicMs();
-    // The task's equivalence class has changed since it was last found unschedulable. The tasks in its
-    // previous group may no longer be equivalent to each other, so retry all of them.
+    // Unschedulable tasks are grouped by equivalence class. If this task's class has changed since the task
+    // was last found unschedulable, the tasks in its previous group may no longer be equivalent to each other
+    // either. Retry all of them in that case.
     if (queued.parkedAs !== undefined && queued.parkedAs !== key)
       this.#wakeClass(queued.parkedAs, Number.POSITIVE_INFINITY);
     const parked = this.#parked.get(key) ?? { filters: new Set(), tasks: new Set() };
@@ -221,7 +225,10 @@ export class SchedulingQueue {
     queued.place = 'parked';
   }
 
-  /** Returns a task that was taken but not scheduled to the active queue. */
+  /**
+   * Puts a task back into the active queue. Used if the scheduler took the task from the queue but did not
+   * schedule it.
+   */
   giveBack(queued: QueuedTask): void {
     if (queued.place === 'deciding') this.#toActive(queued);
   }
@@ -234,7 +241,10 @@ export class SchedulingQueue {
     this.#toBackoff(queued);
   }
 
-  /** Wakes the parked tasks that the event may help, and returns their number. */
+  /**
+   * Requeues the unschedulable tasks that might fit after this cluster event. Returns the number of requeued
+   * tasks.
+   */
   wake(event: ClusterEvent): number {
     let woken = 0;
     for (const [key, { filters, tasks }] of this.#parked) {
@@ -246,17 +256,18 @@ export class SchedulingQueue {
   }
 
   /**
-   * Retries a few more of the unschedulable tasks that are equivalent to this task. This is called when the
-   * task has been placed or has started a preemption. It is also called if the task is removed from the queue
-   * before it could be retried.
+   * Retries a few more of the unschedulable tasks that are equivalent to the given task. Call this method
+   * when the given task has been placed or has started a preemption. Also call it if the given task leaves
+   * the queue before it could be retried.
    */
   wakeEquivalent({ parkedAs }: QueuedTask): void {
     if (parkedAs !== undefined) this.#wakeClass(parkedAs, wokenByOne);
   }
 
   /**
-   * Retries equivalent unschedulable tasks until `count` of them are in the active queue or none is left. A
-   * task whose backoff has not expired moves to the backoff queue and does not count toward `count`.
+   * Retries the unschedulable tasks of one equivalence class. Stops when `count` tasks have moved to the
+   * active queue, or when the class has no tasks left. A task whose backoff has not expired moves to the
+   * backoff queue instead, and does not count toward `count`.
    */
   #wakeClass(key: string, count: number): number {
     const { tasks = new Set<QueuedTask>() } = this.#parked.get(key) ?? {};
@@ -272,8 +283,8 @@ export class SchedulingQueue {
   }
 
   /**
-   * Activates a task immediately because its held capacity is ready. Returns whether it was parked or in
-   * backoff.
+   * Moves a task to the active queue immediately, because the capacity that is held for the task has become
+   * free. Returns false if the task was neither marked unschedulable ("parked") nor in backoff.
    */
   activate(key: string): boolean {
     const queued = this.#tasks.get(key);
@@ -283,7 +294,10 @@ export class SchedulingQueue {
     return true;
   }
 
-  /** Activates the tasks whose backoff or maximum parking time has expired. */
+  /**
+   * Moves tasks to the active queue if their backoff has expired, or if they have been set aside as
+   * unschedulable for the maximum time.
+   */
   flush(): void {
     const nowMs = this.#clock.monotonicMs();
     for (let next = this.#backoff.peek(); next && next.dueMs <= nowMs; next = this.#backoff.peek()) {
@@ -292,7 +306,8 @@ export class SchedulingQueue {
     }
     for (const { tasks } of this.#parked.values()) {
       this.#retryLongWaiting(tasks);
-      // The tasks are ordered by when they were parked, so stop at the first that has not expired.
+      // The unschedulable tasks are ordered by when they were rejected. Stop at the first task that is not
+      // yet due for a retry.
       for (const queued of tasks) {
         if (queued.refusedMs + parkedForMs > nowMs) break;
         this.#unpark(queued);
@@ -317,7 +332,10 @@ export class SchedulingQueue {
     return this.#clock.monotonicMs() - sinceMs >= this.#longWaitMs;
   }
 
-  /** Returns the milliseconds until a task becomes active if no event arrives, at most `maxMs`. */
+  /**
+   * Returns the number of milliseconds until the next task is ready for a scheduling attempt, assuming that
+   * no cluster event arrives first. The result is at most `maxMs`.
+   */
   idleMs(maxMs: number): number {
     if (this.#active.size > 0) return 0;
     const next = this.#backoff.peek();
@@ -337,8 +355,8 @@ export class SchedulingQueue {
   #toActive(queued: QueuedTask): void {
     queued.place = 'active';
     this.#active.push(queued);
-    // Rebuild the heap if it is mostly stale entries. A standby scheduler never pops, so they would otherwise
-    // accumulate.
+    // Rebuild the heap if most of its entries are stale. A standby scheduler never pops from the heap, so
+    // stale entries would otherwise accumulate.
     if (this.#active.size <= 2 * this.#tasks.size + 1000) return;
     this.#active = this.#newHeap();
     for (const one of this.#tasks.values()) if (one.place === 'active') this.#active.push(one);

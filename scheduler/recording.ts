@@ -1,9 +1,10 @@
 /**
- * Records every input to the scheduler and replays it. Identical decisions on replay show that the scheduler
- * is deterministic, and differences show how another profile or version would have handled the same cluster.
+ * Records every input to the scheduler, and replays such recordings. If a replay makes the same decisions, it
+ * shows that the scheduler is deterministic. A replay with another profile or version shows how that one
+ * would have handled the same cluster.
  *
- * The format is JSON Lines: first the profile, then one `[milliseconds, method, …arguments]` per call. A
- * `decide` line ends with the placements that it made.
+ * The format is JSON Lines: first the profile, then one `[milliseconds, method, …arguments]` per call. The
+ * line for a `decide` call ends with the placements that the call made.
  */
 import { ApiError } from '../api/meta/api-error.ts';
 import { messageOf } from '../lib/errors.ts';
@@ -35,7 +36,10 @@ const inputs: ReadonlySet<string | symbol> = new Set<Input>([
   'pluginOff',
 ]);
 
-/** Creates a scheduler core that passes a line to `write` for every call that can affect a decision. */
+/**
+ * Creates a scheduler core that records every method call that can affect a decision. Each such call is
+ * passed to `write` as one line of JSON.
+ */
 export function recorded(options: SchedulerCoreOptions, write: (line: string) => void): SchedulerCore {
   let nowMs = 0;
   const core = new SchedulerCore({ ...options, clock: { monotonicMs: () => nowMs } });

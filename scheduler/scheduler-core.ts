@@ -37,8 +37,8 @@ export interface SchedulerCoreOptions {
    */
   movesAfterMs?: number;
   /**
-   * Whether tasks may be placed on reclaimed resources, which production tasks request but do not use.
-   * Defaults to true.
+   * Whether tasks may be placed on reclaimed resources. These are resources that production tasks have
+   * requested but are not using. Defaults to true.
    */
   lends?: boolean;
   /** Called when a task may have become ready to schedule. */
@@ -139,7 +139,10 @@ export class SchedulerCore {
     }
   }
 
-  /** Handles a pending task of another scheduler, by holding capacity for it on its nominated node. */
+  /**
+   * Handles a pending task that belongs to another scheduler. If the task has a nominated node, this
+   * scheduler holds capacity for the task on that node.
+   */
   #setForeign(task: Task): void {
     const { nominatedNodeName: node } = task.status;
     if (this.state.rooms.get(task.metadata.uid ?? '')?.node === node) return;
@@ -158,8 +161,8 @@ export class SchedulerCore {
   }
 
   /**
-   * Sets the current time in milliseconds since the epoch, which enables capacity holds based on task
-   * deadlines.
+   * Sets the current time, in milliseconds since the epoch. The scheduler needs this time in order to hold
+   * capacity that running tasks will free when they reach their deadlines.
    */
   setTime(nowMs: number): void {
     this.state.rooms.nowMs = nowMs;
@@ -174,7 +177,10 @@ export class SchedulerCore {
     return this.#decider.decideBatch(max);
   }
 
-  /** Returns the milliseconds until a task is ready to schedule if no event arrives, at most `maxMs`. */
+  /**
+   * Returns the number of milliseconds until the next task is ready to be scheduled, assuming that no event
+   * arrives first. The result is capped at `maxMs`.
+   */
   idleMs(maxMs: number): number {
     return this.queue.idleMs(maxMs);
   }
@@ -191,7 +197,10 @@ export class SchedulerCore {
     else if (queued) this.queue.retry(queued);
   }
 
-  /** Reverts a failed preemption. The victims, given by UID, keep running, so the task is retried. */
+  /**
+   * Reverts a preemption whose evictions failed, and retries the preempting task. `victims` holds the UIDs of
+   * the tasks that should have been evicted. They keep running.
+   */
   evictionFailed({ key, uid }: TaskReference, victims: readonly string[]): void {
     this.state.releaseHold(uid);
     for (const victim of victims) this.state.setEnding(victim, false);

@@ -66,7 +66,10 @@ export interface SchedulerOptions {
    * Defaults to true.
    */
   lends?: boolean;
-  /** Receives a line for every input that can affect a decision, for later replay (recording.ts). */
+  /**
+   * A callback that records the scheduler's inputs for later replay (recording.ts). It receives one line of
+   * text for every input that can affect a decision.
+   */
   record?: (line: string) => void;
   clock?: Clock;
   random?: Random;
@@ -75,7 +78,10 @@ export interface SchedulerOptions {
 
 /** The maximum number of tasks scheduled in one batch. */
 const maxBatch = 500;
-/** How often unschedulable tasks are checked for having waited too long without another attempt. */
+/**
+ * How often the scheduler looks for unschedulable tasks that have waited too long for another scheduling
+ * attempt.
+ */
 const flushMs = 30_000;
 
 interface Startable {
@@ -84,7 +90,10 @@ interface Startable {
   whenSynced(): Promise<void>;
 }
 
-/** How long a task must be pending before other tasks may be moved to free capacity for it. */
+/**
+ * The scheduler can move running tasks to other nodes in order to fit a pending task. It does so only after
+ * the task has been pending for this long.
+ */
 export const movesAfterMs = 60_000;
 
 /** The components that run only while this process is the leader. */
@@ -208,7 +217,10 @@ export class Scheduler {
     await Promise.all([...this.#informers, this.#pools].map((informer) => informer?.stop()));
   }
 
-  /** Schedules until `signal` aborts. Writes go through `client`, which refuses them when leadership is lost. */
+  /**
+   * Schedules tasks until `signal` aborts. All writes go through `client`, which rejects writes once this
+   * scheduler has lost leadership.
+   */
   async lead(client: Client, signal: AbortSignal): Promise<void> {
     const ended = aborted(signal);
     await Promise.race([Promise.all(this.#informers.map((informer) => informer.whenSynced())), ended]);
@@ -345,8 +357,8 @@ export class Scheduler {
 }
 
 /**
- * Returns the suffix of a Scheduled event: the task's gang, or the plugin scores of the chosen node, highest
- * first.
+ * Returns the text to append to the message of a Scheduled event. For a gang member, the text names the gang.
+ * For any other task, it lists each plugin's score for the chosen node, highest first.
  */
 function placementDetails({ gang, scores = [] }: Placed): string {
   if (gang !== undefined) return `, together with its gang ${gang}`;

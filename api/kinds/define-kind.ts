@@ -68,8 +68,8 @@ export interface Strategy<T> {
    */
   identify?: (draft: T) => void;
   /**
-   * Validates rules that span fields. On updates `old` is set, for checking immutability and allowed
-   * transitions.
+   * Checks the validation rules that involve several fields. On an update, `old` is the previous object, so
+   * that immutable fields and allowed transitions can be checked.
    */
   validate?: (object: T, old?: T) => Cause[];
   /** Returns warnings about likely mistakes in a valid object. Warnings do not prevent the write. */
@@ -107,8 +107,9 @@ export interface Strategy<T> {
 export interface View {
   show: (stored: AnyObject) => AnyObject;
   /**
-   * Converts a written object to the stored kind. Fields that the served kind lacks are copied from `before`,
-   * the stored object being replaced.
+   * Converts an object that a client wrote into the kind that is stored, for example a Pod into a Task.
+   * `before` is the stored object that the write replaces. Fields that exist only in the stored kind are
+   * copied from `before`.
    */
   store: (shown: AnyObject, before?: AnyObject) => AnyObject;
 }
@@ -138,8 +139,9 @@ export interface KindDefinition<T extends KubeObject = KubeObject> extends KindN
   /** For custom kinds, the conversion webhook. If unset, versions differ only in apiVersion. */
   conversion?: ConversionWebhook;
   /**
-   * The older API versions of a built-in kind that are still served, newest first. The versions differ only
-   * in apiVersion, and no CustomResourceDefinition is needed to serve them.
+   * The older API versions of a built-in kind that are still served, newest first. Objects in these versions
+   * differ only in their apiVersion field. The API server serves the versions without a
+   * CustomResourceDefinition.
    */
   earlierVersions?: readonly string[];
   strategy: Strategy<T>;

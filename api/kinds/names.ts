@@ -3,7 +3,7 @@
 import { infrastructureNames } from './infrastructure-names.ts';
 
 export interface KindNames {
-  /** '' for the core group. */
+  /** The API group, or '' for the core group. */
   group: string;
   version: string;
   kind: string;
@@ -324,8 +324,8 @@ export function apiVersionOf({ group, version }: Pick<KindNames, 'group' | 'vers
 }
 
 /**
- * Rewrites a reference to a Pod as a reference to its Task. Pods are served by converting Tasks, and stored
- * objects refer only to stored kinds.
+ * Rewrites a reference to a Pod as a reference to the corresponding Task. Pods are not stored: the API server
+ * converts them from Tasks. A stored object may refer only to kinds that are stored.
  */
 export function storedReference<T extends { apiVersion?: string; kind?: string }>(reference: T): T {
   const { apiVersion = apiVersionOf(names.Pod), kind } = reference;
@@ -337,7 +337,7 @@ export function storedReference<T extends { apiVersion?: string; kind?: string }
 export const defaultNamespace = 'default';
 /** The service account that every namespace has. */
 export const defaultAccount = 'default';
-/** The scheduler of tasks that do not specify one. */
+/** The name of the scheduler that places a task if the task does not specify a scheduler. */
 export const defaultScheduler = 'default-scheduler';
 /** The scheduler name of tasks placed by Mesos frameworks. The default scheduler ignores these tasks. */
 export const frameworkScheduler = 'frameworks';
@@ -377,13 +377,22 @@ export const taskNetworksCondition = 'TaskNetworks';
  */
 export const workloadAnnotation = 'gantry.dev/workload';
 
-/** The annotation on a Kubernetes workload that sets `spec.resources` of its Job, as JSON. */
+/**
+ * Annotation on a Kubernetes workload. Its value is JSON, and becomes `spec.resources` of the Gantry Job that
+ * runs the workload.
+ */
 export const resourcesAnnotation = 'gantry.dev/resources';
 
-/** The annotation on a Deployment or StatefulSet that sets `spec.update.follow` of its Job. */
+/**
+ * An annotation for a Deployment or StatefulSet. Its value sets `spec.update.follow` on the Gantry Job that
+ * runs the workload's pods.
+ */
 export const followAnnotation = 'gantry.dev/follow';
 
-/** The annotation on a StatefulSet that sets the runPolicy of its Job, for which Kubernetes has no field. */
+/**
+ * An annotation for a StatefulSet. Its value sets the runPolicy of the Gantry Job that runs the StatefulSet's
+ * pods. An annotation is needed because Kubernetes has no field for the run policy.
+ */
 export const runPolicyAnnotation = 'gantry.dev/run-policy';
 
 /**

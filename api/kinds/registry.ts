@@ -78,8 +78,8 @@ import { statefulSetKind } from './workloads/stateful-set.ts';
 import { podTemplateKind } from './workloads/stored-template.ts';
 
 export const builtinKinds: readonly AnyKind[] = [
-  // Listed before Gantry's Job and CronJob because kubectl resolves `jobs` to the first group in discovery
-  // that has them.
+  // The batch/v1 Job and CronJob kinds must come before Gantry's own Job and CronJob. kubectl resolves `jobs`
+  // to the first API group in discovery that has a resource of that name.
   anyKind(batchJobKind),
   anyKind(batchCronJobKind),
   anyKind(jobKind),

@@ -23,8 +23,8 @@ export type Job = import('./jobs/job.ts').Job;
 export const Task = resource<import('./tasks/task.ts').Task>(names.Task);
 export type Task = import('./tasks/task.ts').Task;
 /**
- * The handle for reading and writing tasks as Kubernetes Pods. It is not in `builtinResources`, because Task
- * already covers the same objects there.
+ * The handle for reading and writing tasks as Kubernetes Pods. The `builtinResources` list omits this handle,
+ * because the list's Task entry covers the same objects.
  */
 export const Pod = resource<import('./pods/pod-schema.ts').Pod>(names.Pod);
 export type Pod = import('./pods/pod-schema.ts').Pod;

@@ -1,7 +1,7 @@
 /**
- * Schema building blocks shared by the kinds. Objects are closed (`additionalProperties: false`), so an
- * unknown field is an error that names it. Quantities and durations carry a `format` that the server's
- * validator knows.
+ * Schema building blocks that the kinds share. Object schemas are closed (`additionalProperties: false`), so
+ * an unknown field causes an error that names the field. The schemas of quantities and durations have a
+ * `format` keyword that the API server's validator recognizes.
  */
 import Type, { type TOptional, type TSchema } from 'typebox';
 import type { Condition } from '../meta/conditions.ts';
@@ -79,7 +79,7 @@ export const unsetDiffersFromEmpty = <S extends TSchema>(schema: S): S => ({
   [absentMeans]: 'other',
 });
 
-/** Returns the schema of a boolean for which unset does not mean false. */
+/** Returns the schema of an optional boolean field whose absence is not equivalent to `false`. */
 export const choice = (description: string) => unsetDiffersFromEmpty(flag(description));
 
 /** Returns the schema of a string enum. */

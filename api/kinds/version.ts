@@ -3,7 +3,7 @@
  * build.mjs injects.
  */
 
-/** Undefined when running from source without a build. */
+/** The digest of this build's sources. Undefined if Gantry runs directly from source, without a build. */
 declare const GANTRY_BUILD: string | undefined;
 
 export const gantryVersion = '0.1.0';

@@ -19,8 +19,8 @@ export interface Condition {
 export type NewCondition = Omit<Condition, 'lastTransitionTime'>;
 
 /**
- * Returns the conditions with `next` added, or replacing the condition of the same type. `lastTransitionTime`
- * changes only if the status changes.
+ * Returns the conditions with `next` added. If a condition of the same type exists, `next` replaces it.
+ * `lastTransitionTime` changes only if the status changes.
  */
 export function withCondition(
   conditions: readonly Condition[] = [],

@@ -1,4 +1,7 @@
-/** Paths into objects, as users read them: `spec.template.spec.containers[0].image`, `metadata.labels[app.kubernetes.io/name]`. */
+/**
+ * Helpers for field paths in the form that is shown to users, such as
+ * `spec.template.spec.containers[0].image` or `metadata.labels[app.kubernetes.io/name]`.
+ */
 
 const plainName = /^[A-Za-z_$][\w$-]*$/;
 

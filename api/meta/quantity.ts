@@ -47,7 +47,10 @@ const scales = new Map<string, Scale>([
 
 const shape = /^([+-]?)(\d*)(?:\.(\d*))?([numkMGTPE]|[KMGTPE]i|[eE][+-]?\d{1,3})?$/;
 
-/** Limits the digits of a quantity. No real resource needs more, and longer numbers are slow to parse. */
+/**
+ * The maximum number of digits in a quantity. No real resource needs more, and longer numbers are slow to
+ * parse.
+ */
 const maxDigits = 40;
 /** The largest allowed quantity, 2^63-1 whole units as in Kubernetes, expressed in nano units. */
 const maxNano = (2n ** 63n - 1n) * NANO;

@@ -198,8 +198,8 @@ function splitUrl(url: string): { rawPath: string; query: URLSearchParams } {
 }
 
 /**
- * Authenticates a bearer token from an external issuer. Returns undefined for other requests, so that they
- * never wait for the issuer.
+ * Authenticates a request that carries a bearer token from an external issuer. For any other request, returns
+ * undefined immediately, so that the request never waits for the issuer.
  */
 function issuedUser({ issuers }: Pipeline, { certificate, headers }: ApiRequest): Promise<User> | undefined {
   return certificate ? undefined : issuers?.userOf(headers['authorization']);

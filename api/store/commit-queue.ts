@@ -35,8 +35,8 @@ export class CommitQueue {
   }
 
   /**
-   * Queues `evaluate` to run against the latest state in an upcoming batch. Resolves with its result once
-   * that batch is durable and published.
+   * Queues the `evaluate` callback for an upcoming batch of writes. The callback runs against the store's
+   * latest state. Resolves with the callback's result once that batch is durable and published.
    */
   submit<T>(sizeBytes: number, evaluate: (batch: CommitBatch) => T): Promise<T> {
     return new Promise<T>((resolve, reject) => {

@@ -5,7 +5,10 @@
 import type { IEvent, IKeyValue } from 'etcd3';
 import type { KeyValue, StoreEvent } from './store.ts';
 
-/** The keys of one store within an etcd cluster that may be shared. */
+/**
+ * The part of etcd's key space that belongs to one store. The keys have a common prefix, because the etcd
+ * cluster may be shared.
+ */
 export class KeySpace {
   readonly #prefix: string;
   readonly #prefixBytes: number;

@@ -1,10 +1,11 @@
 /**
  * Manages the connections to etcd members and sends calls over them.
  *
- * The etcd3 package is used only for RPC. Its retries duplicate writes and its circuit breaker fails
- * unrelated calls (both measured), so they are disabled. Calls use one member until it fails, then the next.
- * A write is retried only if it provably never left this process; a read is also retried after a broken
- * connection.
+ * The etcd3 package is used only for RPC, with its retries and its circuit breaker disabled. Measurements
+ * showed that its retries apply writes twice, and that its circuit breaker makes unrelated calls fail.
+ *
+ * All calls go to one member until that member fails, and then to the next. A write is retried only if it
+ * provably never left this process. A read is also retried after a broken connection.
  */
 import { type CallOptions, status as grpcStatus, InterceptingCall, type Interceptor } from '@grpc/grpc-js';
 import { noop } from 'cockatiel';
@@ -43,7 +44,10 @@ interface Member {
   client: Etcd3;
   pulse: LivenessMonitor;
   streams: Set<MonitoredStream>;
-  /** The peer name that a gRPC call reports before it has a connection. */
+  /**
+   * The peer name that a gRPC call to this etcd member reports while the call has no connection yet. A call
+   * that still reports this name was never sent.
+   */
   target: string;
 }
 
@@ -62,7 +66,7 @@ const maxInFlight = 128;
 const channelOptions = {
   'grpc.keepalive_time_ms': 10_000,
   'grpc.keepalive_timeout_ms': 3_000,
-  // etcd closes connections that send pings with no active calls.
+  // Do not send keepalive pings while no call is active. etcd closes a connection that does so.
   'grpc.keepalive_permit_without_calls': 0,
   'grpc.max_receive_message_length': -1,
   'grpc.max_send_message_length': -1,
@@ -139,7 +143,10 @@ export class EtcdEndpoints {
     return stream;
   }
 
-  /** Directs the next call to a member other than the one serving this stream, if there is another. */
+  /**
+   * Directs the next call away from the etcd member that serves this stream. Has no effect if there is only
+   * one member.
+   */
   leave(stream: MonitoredStream): void {
     if (this.#members[this.#current] === this.#memberOf.get(stream)) this.#failOver();
   }
@@ -153,8 +160,8 @@ export class EtcdEndpoints {
     const streams = new Set<MonitoredStream>();
     const pulse = new LivenessMonitor({
       clock: this.#clock,
-      // Use a deadline beyond the probe timeout, so that the liveness check decides when the probe has
-      // failed.
+      // Set the gRPC deadline later than the probe timeout. That way the liveness monitor, rather than gRPC,
+      // decides when the probe has failed.
       ask: () => client.maintenance.status({ deadline: this.deadline() + this.deadlineMs }),
       timeoutMs: this.deadlineMs,
       quietMs: () => quietMs,

@@ -73,8 +73,8 @@ export async function probeMembers(store: EtcdEndpoints): Promise<ProbedMember[]
 }
 
 /**
- * Returns whether etcd has a quorum, by attempting a linearizable read. The read also requires the responding
- * member to have caught up.
+ * Returns whether etcd has a quorum, by attempting a linearizable read. The read also fails if the member
+ * that handles it has not caught up with the leader.
  */
 export function hasQuorum(store: EtcdEndpoints): Promise<boolean> {
   return store

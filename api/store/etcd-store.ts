@@ -1,8 +1,9 @@
 /**
- * The Store implementation on etcd, for production and high availability.
+ * Implements the Store interface on etcd, for production and high availability.
  *
- * Linearizable reads and transactions map directly to etcd's. Key prefixes, int64 strings, paging and error
- * codes are translated only here. A write whose response is lost fails with Timeout and is never resent.
+ * Linearizable reads and transactions map directly to the corresponding etcd calls. This is the only code
+ * that handles etcd's key prefixes, string-encoded int64 values, paging and error codes. If the response to a
+ * write is lost, the write fails with Timeout and is never resent.
  */
 
 import { type CallOptions, setLogger } from '@grpc/grpc-js';
@@ -47,13 +48,13 @@ export interface EtcdOptions {
   /** The deadline of one call. Defaults to 2000. */
   deadlineMs?: number;
   /**
-   * The compaction interval; disabled by default. Compaction affects the whole etcd cluster, so only its
-   * owner should enable it.
+   * The compaction interval. Compaction is disabled by default. It affects the whole etcd cluster, so enable
+   * it only if this store owns the etcd cluster.
    */
   compactEverySeconds?: number;
   /**
-   * The data directory of the local etcd member, if the API server manages etcd. Puts are rejected while its
-   * disk is full.
+   * The data directory of the local etcd member, if the API server manages etcd. Puts are rejected while the
+   * disk that holds this directory is full.
    */
   dataDirectory?: string | undefined;
   /** Advice for the administrator, added to errors when etcd does not respond. */
@@ -63,8 +64,8 @@ export interface EtcdOptions {
 /** etcd's default limit on operations per transaction (--max-txn-ops). */
 const defaultMaxOperations = 128;
 /**
- * The maximum keys per list page. Measured: pages of 500 make a list three times as expensive, and much
- * larger pages may miss the deadline.
+ * The maximum number of keys in one page of a list. In measurements, pages of 500 keys made a list three
+ * times as expensive. Pages that are much larger than this limit may miss the request deadline.
  */
 const pageSize = 2000;
 /** The approximate size limit of a list page, so that pages of large values still meet the deadline. */
@@ -89,7 +90,7 @@ export class EtcdStore implements Store {
 
   constructor(options: EtcdOptions) {
     const { clock, logger, random = systemRandom, prefix = '/gantry/', compactEverySeconds = 0 } = options;
-    // By default gRPC logs plain text to stderr.
+    // Send gRPC's log messages to the logger. By default, gRPC writes them to stderr as plain text.
     setLogger({
       error: (problem: unknown) =>
         logger.warn({ problem }, 'gRPC reported a problem with an etcd connection'),
@@ -259,7 +260,8 @@ export class EtcdStore implements Store {
   }
 
   /**
-   * Polls briefly for the NOSPACE alarm, which etcd raises just after it rejects the first write over quota.
+   * Polls etcd's NOSPACE alarm for a short time. Polling is needed because etcd first rejects a write that
+   * exceeds its quota, and raises the alarm only just afterwards.
    */
   async #shortageSoon(): Promise<string | undefined> {
     for (let tries = 1; tries < alarmTries; tries++) {

@@ -51,8 +51,8 @@ export class EtcdWatch implements Watch {
   /** The first revision not delivered yet. */
   #next: Revision;
   /**
-   * `#seen` is the last revision that was delivered, so etcd's own revision must be at least this high.
-   * `#last` is the last event of that revision.
+   * `#seen` is the last revision that this watch delivered. etcd's current revision must be at least `#seen`.
+   * `#last` is the last event of that delivered revision.
    */
   #seen: Revision = 0;
   #last: StoreEvent | undefined;

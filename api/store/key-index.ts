@@ -17,7 +17,10 @@ export interface LogPosition {
 
 export interface Version extends LogPosition {
   deleted: boolean;
-  /** Undefined for tombstones and for superseded versions. */
+  /**
+   * The key's value and metadata at this version. Undefined if this version is a deletion (tombstone), or if
+   * a newer version exists.
+   */
   kv: KeyValue | undefined;
 }
 
@@ -27,7 +30,7 @@ interface History {
 }
 
 export interface IndexRange {
-  /** The versions of the keys that exist, in byte order of the keys. */
+  /** One version for each key that exists at the requested revision, sorted by key in byte order. */
   versions: Version[];
   count: number;
 }

@@ -85,7 +85,10 @@ export class LeaseTable {
     this.#wait(id, lease);
   }
 
-  /** Sets the expiry timer. A renewal only moves the deadline, so the timer rechecks it when it fires. */
+  /**
+   * Sets the timer that expires the lease. Renewing the lease moves its deadline but does not reset the
+   * timer. When the timer fires, it therefore checks the deadline again.
+   */
   #wait(id: number, lease: Lease): void {
     const leftMs = lease.deadlineMs - this.#clock.monotonicMs();
     lease.timer = this.#clock.after(leftMs, () => {

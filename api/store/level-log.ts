@@ -32,8 +32,8 @@ type Write = { type: 'put'; key: Buffer; value: Buffer } | { type: 'del'; key: B
 /** How much an iterator reads from LevelDB at a time. The default of 16 KiB holds only a dozen objects. */
 export const readAheadBytes = 1 << 20;
 /**
- * The size limit for one read of past log entries. The read still completes the revision in which it reaches
- * the limit.
+ * The size limit for one read of past log entries. If a read reaches the limit in the middle of a revision,
+ * it still returns the rest of that revision.
  */
 const maxReadBytes = 8 << 20;
 /**
@@ -52,8 +52,8 @@ export interface LevelLogOptions {
   /** The disk space to keep free for LevelDB's own compaction. */
   reserveBytes: number;
   /**
-   * Signals that a write has failed and the log must be reopened. It is not called until there is enough disk
-   * space to reopen the log. May be called repeatedly.
+   * A callback that signals that a write has failed and the log must be reopened. The call is delayed until
+   * there is enough disk space to reopen the log. The callback may be called repeatedly.
    */
   onBroken: () => void;
 }
@@ -132,8 +132,8 @@ export class LevelLog implements RevisionLog {
   }
 
   /**
-   * Triggers LevelDB compaction of the old log, which LevelDB would not do automatically for a log that only
-   * grows at its end.
+   * Tells LevelDB to compact the old part of the revision log. LevelDB would not do this automatically,
+   * because new entries are only ever added at the end of the log.
    */
   async reclaim(upTo: Revision): Promise<void> {
     if (this.#forgotten < worthReclaiming) return;
@@ -171,7 +171,8 @@ export class LevelLog implements RevisionLog {
     { sync, reserveBytes }: { sync: boolean; reserveBytes: number },
   ): Promise<void> {
     if (this.#failure) {
-      // Reopening may fail on a full disk, so stay open for reads until there is space.
+      // After a failed write, the log must be reopened, but reopening may fail on a full disk. Keep the log
+      // open for reads, and request the reopening only when there is free space.
       if (this.#freeBytes() >= fullBytes) this.#onBroken();
       throw this.#failure;
     }
@@ -185,8 +186,8 @@ export class LevelLog implements RevisionLog {
   }
 
   /**
-   * Throws if the disk has less than `reserveBytes` free. Callers pass a smaller value for deletes and
-   * compaction than for puts. These operations free space, but they need some space to do so.
+   * Throws if the disk has less than `reserveBytes` free. Callers pass a smaller reserve for deletes and
+   * compaction than for puts. Deletes and compaction free disk space, but they need some space to run.
    */
   #assertSpace(reserveBytes: number): void {
     if (this.#freeBytes() >= reserveBytes) return;
@@ -194,8 +195,8 @@ export class LevelLog implements RevisionLog {
   }
 
   /**
-   * Returns the free disk space. Deliberately synchronous: this runs on every commit, and takes a microsecond
-   * instead of a trip through the thread pool.
+   * Returns the free disk space. The call is deliberately synchronous, because it runs on every commit. A
+   * synchronous call takes a microsecond, whereas an asynchronous call has to go through the thread pool.
    */
   #freeBytes(): number {
     const { bavail, bsize } = statfsSync(this.#directory);

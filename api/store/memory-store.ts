@@ -15,8 +15,9 @@ export function openMemoryStore(options: Partial<MvccOptions> = {}): Store {
 }
 
 /**
- * A revision log in memory. A compacted entry leaves a hole in its revision's array, so that `sub` remains a
- * valid index.
+ * An in-memory revision log. Each revision has an array of entries, and an entry is addressed by its index
+ * (`sub`) in that array. Compaction leaves a hole where it removes an entry, so the indexes of the other
+ * entries stay valid.
  */
 class MemoryLog implements RevisionLog {
   readonly #revisions = new Map<Revision, (LogEntry | undefined)[]>();

@@ -52,14 +52,15 @@ export class MigratedStore implements Store {
   readonly #store: Store;
   readonly #read: () => Promise<Revision>;
   /**
-   * The last revision of the source store: 0 if there was no migration, and undefined until it has been read.
+   * The last revision of the store from which the data was migrated, or 0 if there was no migration.
+   * Undefined until the value has been loaded.
    */
   #offset: Revision | undefined;
   #pendingOffset: Promise<Revision> | undefined;
 
   /**
-   * `read` returns the revision offset. It is called on first use, and again on later calls until it
-   * succeeds.
+   * `read` returns the offset that is added to the wrapped store's revisions. It is called when this store is
+   * first used. If it fails, each later operation calls it again until it succeeds.
    */
   constructor(store: Store, read: () => Promise<Revision> = () => continuedFrom(store)) {
     this.#store = store;
@@ -181,8 +182,8 @@ export class MigratedStore implements Store {
 }
 
 /**
- * Returns the source store's last revision, or 0 if there was no migration. Throws ApiError
- * ServiceUnavailable while a migration is incomplete.
+ * If this store's data was migrated from another store, returns the last revision of that other store.
+ * Otherwise returns 0. Throws ApiError ServiceUnavailable while a migration is incomplete.
  */
 async function continuedFrom(store: Store): Promise<Revision> {
   const note = await readMigrationRecord(store);
@@ -194,14 +195,21 @@ async function continuedFrom(store: Store): Promise<Revision> {
   return note?.revision ?? 0;
 }
 
-/** Subtracts the offset from a revision. Throws ApiError Expired for a revision from before the migration. */
+/**
+ * Converts a revision that clients see to a revision of the underlying store. It subtracts `offset`, which is
+ * the last revision of the store from which the data was migrated. Throws ApiError Expired for a revision
+ * from before the migration.
+ */
 function before(revision: Revision | undefined, offset: Revision): { revision?: Revision } {
   if (revision === undefined) return {};
   if (offset > 0 && revision <= offset) throw expired(revision, offset);
   return { revision: revision - offset };
 }
 
-/** Returns a handler that rethrows an error with the offset added to the revisions that it mentions. */
+/**
+ * Returns an error handler that adds `offset` to the revisions that an error mentions, and then rethrows the
+ * error. The offset converts etcd's revisions to those that callers of the migrated store see.
+ */
 function laterError(offset: Revision): (error: unknown) => never {
   return (error) => {
     throw error instanceof RevisionError ? error.later(offset) : error;

@@ -213,7 +213,8 @@ export class MvccStore implements Store {
 
   /**
    * Delivers past events to the watcher in chunks. Once the watcher has caught up, subscribes it to live
-   * events. The check and the subscription happen in the same event loop tick.
+   * events. The subscription happens in the same event loop tick as the check that the watcher has caught up,
+   * so no event is missed.
    */
   async #catchUp(watcher: Watcher): Promise<void> {
     await Promise.resolve();

@@ -23,7 +23,10 @@ export interface OpenStoreOptions extends Pick<EtcdOptions, 'dataDirectory' | 'o
    * it still holds the store open.
    */
   onBroken?: () => void;
-  /** Whether the store is the destination of a migration that is about to start or was interrupted. */
+  /**
+   * Whether the store is opened as the destination of a data migration. The migration may be a new one, or
+   * one that was interrupted earlier.
+   */
   isMoveTarget?: boolean;
 }
 

@@ -1,6 +1,7 @@
 /**
- * Compacts the store periodically. It retains at least one interval of history and at least `keepRevisions`
- * revisions, so that a watcher disconnected for that long can resume without relisting.
+ * Compacts the store at a fixed interval. Compaction always retains the history of the last interval, and at
+ * least the last `keepRevisions` revisions. A watcher that has fallen no further behind than that can resume
+ * without relisting.
  */
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';

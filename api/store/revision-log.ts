@@ -1,6 +1,7 @@
 /**
- * The append-only revision log beneath the MVCC core. `MemoryLog` keeps it in a map, and `LevelLog` on disk.
- * A log only stores and returns entries; all logic is in the core.
+ * The append-only revision log in which the store's MVCC core keeps its data. `MemoryLog` keeps the log in a
+ * map, and `LevelLog` keeps it on disk. A log only stores and returns entries. All other logic is in the MVCC
+ * core.
  */
 import type { LogPosition } from './key-index.ts';
 import type { KeyValue, Revision, StoreEvent } from './store.ts';

@@ -27,7 +27,8 @@ export function byteOrder(key: string): string {
  */
 export function endOfPrefix(prefix: string): string | undefined {
   if (prefix === '') return undefined;
-  // `byteOrder` characters are at most \xff, so incrementing the last one never overflows.
+  // Keys are in the encoding that `byteOrder` produces, in which every character is at most \xff.
+  // Incrementing the last character therefore never overflows.
   return prefix.slice(0, -1) + String.fromCharCode(prefix.charCodeAt(prefix.length - 1) + 1);
 }
 

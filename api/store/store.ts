@@ -15,12 +15,15 @@
  *   InsufficientStorage    the disk or quota is full; nothing was written
  */
 
-/** etcd's request size limit of 1.5 MiB. It counts keys, values and about 100 bytes of overhead for each. */
+/**
+ * etcd's request size limit of 1.5 MiB. The size of a request is that of its keys and values, plus about 100
+ * bytes of overhead per key.
+ */
 export const maxValueBytes = 1_572_864;
 
 /**
- * A store revision. It is a safe integer here (2^53 lasts 28,000 years at 10,000 per second), and a string in
- * the API.
+ * A store revision. The API represents a revision as a string, but the store uses a number. A JavaScript safe
+ * integer is large enough: at 10,000 revisions per second, reaching 2^53 takes 28,000 years.
  */
 export type Revision = number;
 
@@ -48,7 +51,7 @@ export interface ListResult {
   /** The revision the read was served at: `options.revision`, or the latest. */
   revision: Revision;
   items: KeyValue[];
-  /** True when keys follow after the last item. */
+  /** Whether more keys follow the last item in this page. */
   more: boolean;
   /** The number of matching keys that sort after the `after` option, including the keys in this page. */
   count: number;
@@ -74,8 +77,9 @@ export type Operation =
 export interface Transaction {
   compares: readonly Compare[];
   /**
-   * Applied atomically at one revision if every compare holds. Each key may appear only once, and there may
-   * be at most 10,000 operations (etcd defaults to 128; start it with --max-txn-ops=10000).
+   * The operations are applied atomically, at one revision, if every compare holds. Each key may appear only
+   * once. There may be at most 10,000 operations. etcd's default limit is 128, so start etcd with
+   * --max-txn-ops=10000.
    */
   operations: readonly Operation[];
 }

@@ -1,9 +1,12 @@
 /**
- * Delivers live events to the watchers that have caught up, with one `publish` call per commit.
+ * Delivers live events to the watchers that have caught up with the store. The store calls `publish` once per
+ * commit.
  *
- * Handlers are called synchronously and nothing is buffered, so a watcher costs only its filtering.
- * Invariant: a watcher sees every revision from `next` onwards exactly once, in order, and `next` only
- * increases.
+ * Handlers are called synchronously and nothing is buffered. The only cost of a watcher is therefore the
+ * filtering of events for it.
+ *
+ * Invariant: a watcher's `next` field holds the first revision that has not been delivered yet, and it only
+ * increases. The watcher sees every revision from `next` onwards exactly once, in order.
  */
 import { type ApiError, asApiError } from '../meta/api-error.ts';
 import type { Revision, StoreEvent, WatchHandler } from './store.ts';
@@ -48,7 +51,8 @@ export class Watcher {
   #select(events: StoreEvent[]): StoreEvent[] {
     const wanted = (event: StoreEvent): boolean =>
       eventRevision(event) >= this.next && eventKey(event).startsWith(this.prefix);
-    // Avoid a copy if every event matches, as it does for most watchers, so that they share one array.
+    // For most watchers, every event matches. In that case return the original array, so that those watchers
+    // share it and no copy is made.
     return events.every(wanted) ? events : events.filter(wanted);
   }
 }

@@ -1,4 +1,7 @@
-/** `gantry certificate`: the CA of Ingresses and Gateways, and the commands that `cluster/credentials` implements. */
+/**
+ * The `gantry certificate` commands. One command prints the CA certificate for Ingresses and Gateways. The
+ * others are implemented in `cluster/credentials`.
+ */
 import { ingressCaConfigMap } from '../../api/kinds/certificates/certificate-names.ts';
 import { ConfigMap } from '../../api/kinds/resources.ts';
 import { ApiError, undefinedIfNotFound } from '../../api/meta/api-error.ts';

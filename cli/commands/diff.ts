@@ -180,7 +180,7 @@ async function objectsAt(
 
 interface Compared {
   resource: ApiResource;
-  /** Undefined if the object did not exist. */
+  /** The object before the change. Undefined if the object did not exist. */
   before: AnyObject | undefined;
   after: AnyObject | undefined;
 }

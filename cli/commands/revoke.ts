@@ -85,8 +85,8 @@ function describe({ user, serial, revokedAt }: Revocation): string {
 }
 
 /**
- * Returns the API server's current time. Certificates are signed on the control plane servers, whose clocks
- * may differ from this machine's clock.
+ * Returns the API server's current time. A revocation is compared with the time at which a certificate was
+ * issued. That time comes from the control plane servers, whose clocks may differ from this machine's clock.
  */
 async function serverTimeMs(client: Client): Promise<number> {
   const draft = { metadata: { namespace: systemNamespace, generateName: 'time-' } };

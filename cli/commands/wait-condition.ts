@@ -37,7 +37,10 @@ export function parseWaitConditions(texts: readonly string[]): WaitCondition {
   };
 }
 
-/** Throws UsageError for anything but delete, create, condition=… and jsonpath=…. */
+/**
+ * Parses the value of the `--for` flag: `delete`, `create`, `condition=…` or `jsonpath=…`. Throws UsageError
+ * for any other value.
+ */
 export function parseWaitCondition(text: string): WaitCondition {
   if (text === 'delete')
     return { text: 'deletion', met: 'deleted', mayBeAbsent: true, holds: (object) => object === undefined };

@@ -52,7 +52,8 @@ export function describeProbe(probe: Probe, nowMs: number): Entry[] {
 }
 
 /**
- * Formats the time of the last recorded probe. Later probes may have run, but they did not change the state.
+ * Formats the time of the last probe that was recorded in the status. Later probes may have run without being
+ * recorded, because they did not change the state.
  */
 function asOf({ spec, status }: Probe, nowMs: number): string | undefined {
   const written = timestampWithAge(status.lastProbeTime, nowMs);

@@ -32,7 +32,10 @@ function priorityText({ spec: { priority, priorityClassName } }: Task): string |
   return priorityClassName ? `${priority} (${priorityClassName})` : String(priority);
 }
 
-/** Returns the Pending section, which explains why the task is not running, starting with the summary. */
+/**
+ * Returns the Pending section of a task's description. The section explains why the task is not running, and
+ * its first line is a summary.
+ */
 function pendingEntries(pending: Pending | undefined, nowMs: number): Entry[] {
   if (!pending) return [];
   const { reason, message, since, nodes, closest } = pending;

@@ -107,8 +107,9 @@ function outcomeNotes(object: AnyObject): string[] {
 
 /**
  * Returns the managedFields entry of the write that changed `before` into `after`. This is the newly added
- * entry if there is one, and otherwise the latest entry. Gantry's own components add no entries. Their writes
- * are recognized because the existing entries lose fields.
+ * entry if there is one, and otherwise the latest entry. Gantry's own components add no entries when they
+ * write. Such a write is instead recognized by the fact that the existing entries own fewer fields
+ * afterwards.
  */
 function editOf(
   after: AnyObject,

@@ -1,4 +1,7 @@
-/** Command table rows for jobs and workloads: scale, expose, trigger, rollout and set. */
+/**
+ * Defines the CLI commands for jobs and workloads: scale, expose, trigger, rollout and set. Each is a row in
+ * the CLI's command table.
+ */
 import type { CommandRow } from '../command.ts';
 import { all, type CommandFlag, dryRun, selector } from '../command-flags.ts';
 

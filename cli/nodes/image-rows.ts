@@ -1,4 +1,4 @@
-/** Command table rows for `gantry image …`. */
+/** Defines the `gantry image …` commands. Each is a row in the CLI's command table. */
 
 import type { CommandRow } from '../command.ts';
 import type { CommandFlag } from '../command-flags.ts';

@@ -1,4 +1,7 @@
-/** Command table rows for node maintenance: cordon, uncordon, drain, remove and rebalance. */
+/**
+ * Defines the CLI commands for node maintenance: cordon, uncordon, drain, remove and rebalance. Each is a row
+ * in the CLI's command table.
+ */
 import type { CommandRow } from '../command.ts';
 import { type CommandFlag, profile } from '../command-flags.ts';
 

@@ -14,7 +14,10 @@ export interface NodeWork<T> {
   groups: readonly (readonly Node[])[];
   /** The subject of the request, such as an image name, for progress and error messages. */
   what: string;
-  /** Creates the request. Called once per group, because a request body can be sent only once. */
+  /**
+   * Creates the request. This function is called once for each group of nodes, because a request body can be
+   * sent only once.
+   */
   request: () => NodeRequest;
   onDone: (answer: T, nodes: readonly Node[]) => void;
 }
@@ -22,8 +25,8 @@ export interface NodeWork<T> {
 const groupsAtOnce = 4;
 
 /**
- * Sends the request to each group. A failure does not stop the other groups. Throws one ApiError with the
- * messages of all failures.
+ * Sends the request to the first node of each group. If it fails for one group, the other groups still
+ * proceed. Afterwards, throws one ApiError with the messages of all failures.
  */
 export async function workOnNodes<T>(
   context: CommandContext,

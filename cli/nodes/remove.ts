@@ -33,7 +33,7 @@ export const remove: CommandFunction<DrainOptions> = async (context, args, optio
     const isDrained =
       !isConditionTrue(status.conditions, 'Ready') || (await drain(context, [name], options)) === 0;
     if (!isDrained) return void failed.push(name);
-    // A user who may remove nodes might not have permission to list volumes.
+    // Ignore a Forbidden error here. A user may have permission to remove nodes but not to list volumes.
     const volumes = await client.list(PersistentVolume, { fieldSelector: `spec.nodeName=${name}` }).then(
       ({ items }) => items.filter((volume) => nodeWithDataOf(volume) !== undefined),
       (error: unknown) => {

@@ -66,8 +66,8 @@ interface ReportContext {
 }
 
 /**
- * A callback that prints the result of a completed action. Printing is deferred so that concurrent actions
- * are reported in the order of their items.
+ * A callback that prints the result of a completed action. When a command acts on several items concurrently,
+ * it defers these callbacks so that the results are printed in the order of the items.
  */
 export type PrintResult = () => void;
 

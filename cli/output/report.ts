@@ -12,8 +12,8 @@ export function jsonText(value: unknown): string {
 }
 
 /**
- * Returns whether `--output` is `json`, for commands with no other format. Throws UsageError for any other
- * value.
+ * Returns true if `--output` is `json`, and false if the flag is unset. Throws UsageError for any other
+ * value. This is for commands whose only alternative output format is JSON.
  */
 export function wantsJson(output: string | undefined): boolean {
   if (output !== undefined && output !== 'json')

@@ -5,8 +5,8 @@ import { evaluate, order } from './jsonpath.ts';
 import { parsePath } from './jsonpath-parser.ts';
 
 /**
- * Sorts rows stably, with objects that lack the field first. Throws UsageError if the path is invalid or
- * matches no object.
+ * Sorts rows by the field at the JSONPath `sortBy`. The sort is stable, and objects that lack the field come
+ * first. Throws UsageError if the path is invalid or no object has the field.
  */
 export function sortRows<T extends { object: KubeObject }>(rows: readonly T[], sortBy: string): T[] {
   const path = parsePath(sortBy);

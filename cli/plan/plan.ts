@@ -24,7 +24,7 @@ export interface PlanOptions extends FileOptions, RebalanceFlags {
   allNamespaces?: boolean;
 }
 
-/** The exit code if a task would stay pending or wait in its queue. */
+/** The command's exit code if the plan shows that a task would stay pending or wait in its queue. */
 const exitCodePending = 2;
 
 export const plan: CommandFunction<PlanOptions> = async (context, args, options) => {

@@ -1,6 +1,6 @@
 /**
  * `gantry attach`: connects to the output and, optionally, the input of a running container. The container
- * keeps running after detaching.
+ * keeps running after the user detaches.
  */
 import { Task } from '../../api/kinds/resources.ts';
 import { attachQuery } from '../../api/meta/streams/stream-requests.ts';

@@ -192,7 +192,7 @@ async function showTasks(call: LogCall, scope: TaskSet): Promise<number> {
   const { items } = await session.client.list(Task, { namespace: session.namespace, labelSelector });
   const { job } = scope;
   let gone = job === undefined ? [] : await deletedTasks(call, { job }, items);
-  // A bare name that matches no job may be the name of a deleted task.
+  // If no job has the given name, look for a deleted task with that name.
   if (job !== undefined && items.length + gone.length === 0)
     gone = await deletedTasks(call, { name: job }, []);
   if (items.length + gone.length === 0) throw new ApiError('NotFound', 'no tasks found to show logs for');

@@ -7,7 +7,7 @@ import type { Session } from '../session.ts';
 
 const usage = 'gantry why connection CLIENT SERVER [PORT], as in: gantry why connection web db 5432';
 
-/** Returns the text to print. */
+/** Implements `gantry why connection`, and returns the text to print. */
 export async function whyConnection(
   [client = '', server = '', port, ...more]: readonly string[],
   { session, json }: { session: Session; json: boolean },

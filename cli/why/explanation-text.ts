@@ -34,9 +34,9 @@ export function explanationText(explanation: Explanation | Note, nowMs: number):
 }
 
 /**
- * Formats a note: a finding that `gantry why` prints before its main explanation. Normally a blank line
- * follows the note. A note about autoscaling (type JobScale) has no blank line, because the main explanation
- * continues it.
+ * Formats a note, which is a finding that `gantry why` prints before its main explanation. Normally a blank
+ * line follows the note. No blank line follows a note about autoscaling (type JobScale), because the main
+ * explanation reads as a continuation of that note.
  */
 export function noteText(note: Note, nowMs: number): string {
   return `${explanationText(note, nowMs)}${note.type === 'JobScale' ? '' : '\n'}`;

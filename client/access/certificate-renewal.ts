@@ -22,7 +22,10 @@ export interface Renewal {
   logger: Logger;
 }
 
-/** The longest time between checks of the files, which another process may also replace. */
+/**
+ * The longest time between checks of the certificate files. Regular checks are needed because another process
+ * may also replace the files.
+ */
 const longestPauseMs = 60_000;
 const shortestPauseMs = 5_000;
 const hourMs = 3_600_000;

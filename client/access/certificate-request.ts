@@ -23,7 +23,7 @@ export interface CertificateSpec {
   hosts?: readonly string[];
   /** The key usages, such as `digital signature` and `client auth`. */
   usages: readonly string[];
-  /** The maximum lifetime of the certificate. Defaults to the signer's lifetime. */
+  /** The maximum lifetime of the certificate. If unset, the signer chooses the lifetime. */
   seconds?: number;
 }
 

@@ -20,7 +20,7 @@ export interface ClientNodeConfig {
  * context.
  */
 export function fromClientNodeConfig(config: ClientNodeConfig): ClusterConfig {
-  // client-node exports some unset fields as null.
+  // The @kubernetes/client-node library exports some unset fields as null. Drop those fields.
   const file: Kubeconfig = JSON.parse(config.exportConfig(), (_key, value) => value ?? undefined);
   const name = file['current-context'] ?? '';
   const context = file.contexts.find((entry) => entry.name === name)?.context;

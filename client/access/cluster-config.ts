@@ -54,7 +54,7 @@ export interface ClusterConfig {
   proxyUrl?: string;
   /** The default namespace for commands that do not specify one. */
   namespace: string;
-  /** Name of the kubeconfig context this came from. */
+  /** The name of the kubeconfig context from which this configuration was loaded. */
   context?: string;
 }
 

@@ -15,8 +15,8 @@ export interface InClusterOptions {
 }
 
 /**
- * Returns the configuration of the cluster that this process runs in, or undefined outside a task or without
- * a service account.
+ * Returns the client configuration for the cluster that this process runs in. Returns undefined if the
+ * process is not running in a task, or if the task has no service account.
  */
 export async function inClusterConfig({
   env = process.env,

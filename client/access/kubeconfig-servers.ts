@@ -34,7 +34,8 @@ export async function rememberServers(
     });
     if (!isJson) await rememberInYaml(path, name, (cluster) => withServers(cluster, before, now));
   } catch {
-    // Best effort: readers of the file keep using the old server list.
+    // Ignore the error, because this update is best effort. Programs that read the kubeconfig keep using the
+    // old server list.
   }
 }
 

@@ -1,7 +1,7 @@
 /**
  * Loads the CAs that this machine trusts. Operators install their CAs in the system trust store (with
- * update-ca-certificates). curl, Go programs and container tools all use that store. Node.js ignores it and
- * uses its own bundled list instead.
+ * update-ca-certificates), and curl, Go programs and container tools all use that store. Node.js ignores the
+ * store and uses its own bundled list, so Gantry has to load the store itself.
  */
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';

@@ -13,7 +13,10 @@ import { type TaskLaunch, taskInfoOf } from './task-launch.ts';
 export interface CallsOptions {
   id: string | undefined;
   onError: (error: unknown) => void;
-  /** Called when the program calls `finish`. Resolves when the pending handlers have returned. */
+  /**
+   * Called when the framework's code calls `finish`. The returned promise resolves when all pending event
+   * handlers have returned.
+   */
   onFinish: () => Promise<void>;
   /** Called after the TEARDOWN call has been sent to the master. */
   onFinished: () => void;
@@ -40,8 +43,8 @@ export class FrameworkCalls implements FrameworkActions {
   }
 
   /**
-   * Records a new connection to the master. Returns whether the framework was registered before, and so may
-   * already have tasks.
+   * Records a new connection to the master. Returns whether the framework was already registered before this
+   * connection. If so, the framework may already have tasks.
    */
   registered(connection: MasterConnection, id: string): boolean {
     const isKnown = this.id !== '';
@@ -73,9 +76,9 @@ export class FrameworkCalls implements FrameworkActions {
   }
 
   /**
-   * Sends a RECONCILE call, which asks the Mesos master for the status of the given tasks. These may include
-   * tasks whose launch was interrupted. If the list is empty, the master reports all of this framework's
-   * tasks that are known to the master.
+   * Sends a RECONCILE call, which asks the Mesos master for the status of the given tasks. The list may
+   * include tasks whose launch was interrupted. If the list is empty, the master reports every task that it
+   * knows of for this framework.
    */
   askForTasks(tasks: Iterable<readonly [string, string]> = this.#tasks): void {
     const references = [...tasks].map(([id, node]) => ({

@@ -19,7 +19,10 @@ import { MasterConnection } from './master-connection.ts';
 import { type FrameworkOffer, offerOf } from './offer.ts';
 import { taskUpdateOf } from './task-launch.ts';
 
-/** The minimum failover timeout, so that a framework's tasks survive a broken connection. */
+/**
+ * The minimum failover timeout, which is how long the master waits for a disconnected framework. The minimum
+ * ensures that the framework's tasks survive a broken connection.
+ */
 const shortestFailoverSeconds = 60;
 /** The delay before reconnecting after an established connection closes. */
 const reconnectMs = 500;
@@ -154,7 +157,10 @@ export class FrameworkSession {
     }
   }
 
-  /** Runs the offer handler concurrently with other handlers, because it may wait for other events. */
+  /**
+   * Runs the offer handler concurrently with the other handlers, because the offer handler may wait for other
+   * events.
+   */
   async #offer(offers: readonly FrameworkOffer[]): Promise<void> {
     this.#calls.offered(offers);
     try {

@@ -27,8 +27,9 @@ export interface Offer {
 /** An offer as passed to a framework's offer handler, with the original Mesos offer in `mesos`. */
 export interface FrameworkOffer extends Offer {
   /**
-   * The unreserved resources, with CPU in cores and the rest in base units: `{cpu: 2.5, memory: 1073741824}`.
-   * Reserved resources appear only in `mesos`.
+   * The offer's unreserved resources, such as `{cpu: 2.5, memory: 1073741824}`. CPU is in cores, and other
+   * resources are in base units. Reserved resources appear only in the `mesos` field, which holds the
+   * original Mesos offer.
    */
   resources: Readonly<Record<string, number>>;
   ports: readonly PortRange[];

@@ -1,5 +1,6 @@
 /**
- * JSON encoding for the Mesos API. Null fields are treated as unset, and each record is one line of ASCII.
+ * JSON encoding for the Mesos API. The parser treats null fields as unset. The encoder writes each message as
+ * one line of ASCII.
  */
 
 /** Parses a Mesos JSON message, dropping null fields. Throws SyntaxError if the text is not valid JSON. */

@@ -85,8 +85,8 @@ function enumValue(text: string): string {
 }
 
 /**
- * Replaces dots with underscores, because all types share one namespace and protobuf would read dots as
- * packages.
+ * Replaces the dots in a type name with underscores. All types are defined in one protobuf namespace, and the
+ * protobuf parser would read a dot as a package separator.
  */
 function plainName(name: string): string {
   return name.replaceAll('.', '_');

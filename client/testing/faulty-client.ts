@@ -120,7 +120,8 @@ export class FaultyClient {
       }
     } finally {
       this.#openStreams.delete(cut);
-      // Do not await: a source that is blocked waiting for its next event would never return.
+      // Do not await the closing of the source stream. If the stream is blocked waiting for its next event,
+      // the call never completes.
       source.return?.().catch(() => {});
     }
   }

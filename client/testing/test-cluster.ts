@@ -13,8 +13,9 @@ export interface TestCluster {
   /** Returns a client for another user: `clientAs({ name: 'system:node:n1', groups: ['system:nodes'] })`. */
   clientAs(user: { name: string; groups: readonly string[] }): HttpClient;
   /**
-   * Simulates what a node agent does after a task's containers have stopped. `names` are the names of tasks
-   * in the `default` namespace. If no names are given, all tasks are affected.
+   * Deletes tasks without a grace period, to simulate what a node agent does after a task's containers have
+   * stopped. `names` are the names of tasks in the `default` namespace. If no names are given, all tasks are
+   * deleted.
    */
   endTasks(...names: string[]): Promise<void>;
   until<T>(condition: () => T | Promise<T>, options?: UntilOptions): Promise<NonNullable<T>>;

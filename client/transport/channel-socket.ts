@@ -12,7 +12,10 @@ import { closeFrame, decodeFrame, encodeFrame, type Frame } from '../../api/meta
 import type { Clock } from '../../lib/clock.ts';
 import { keepAlive } from '../../lib/keep-alive.ts';
 
-/** The numbers of unread messages at which the socket is paused and resumed. */
+/**
+ * Backpressure thresholds, in unread messages. The socket is paused at the high mark and resumed at the low
+ * mark.
+ */
 const highWaterMark = 16;
 const lowWaterMark = 4;
 /** WebSocket close codes (RFC 6455, 7.4.1). */
@@ -28,7 +31,10 @@ export class ChannelSocket {
   readonly #messages: Messages;
   readonly #gone = new AbortController();
 
-  /** `socket` must be open and paused, so that no message has been missed. */
+  /**
+   * `socket` must be open and paused. Pausing ensures that no message is lost before this constructor adds
+   * its listener.
+   */
   constructor(socket: WebSocket, clock: Clock) {
     this.#socket = socket;
     this.#clock = clock;

@@ -33,7 +33,10 @@ export interface HttpServerOptions {
   singleRoute?: boolean;
 }
 
-/** Longer than a typical scrape interval, so that a monitoring system can reuse its connection. */
+/**
+ * The keep-alive timeout is longer than a typical metrics scrape interval, so that a monitoring system can
+ * reuse its connection.
+ */
 const keepAliveTimeout = 72_000;
 /** Equal to the header size limit of Node.js, so that path parameters have no separate limit. */
 const maxParamLength = 16 * 1024;
@@ -84,7 +87,8 @@ export function httpServer({
       querystringParser: (text) => new URLSearchParams(text) as never,
     },
     schemaController: { compilersFactory: { buildValidator: noCompiler, buildSerializer: noCompiler } },
-    // A request with an invalid path bypasses the hooks, so authenticate it here.
+    // Fastify does not run its request hooks for a request with an invalid path, so authenticate such a
+    // request here.
     frameworkErrors: (_error, { raw }, reply) =>
       answer(
         refusal(raw) ??
@@ -97,8 +101,8 @@ export function httpServer({
     next(refusal(raw));
   });
   server.setErrorHandler((error, _request, reply) => answer(error, reply));
-  // Set headersTimeout to the same value as requestTimeout. Node.js applies the longer of the two timeouts to
-  // the whole request.
+  // Set headersTimeout to the same value as requestTimeout. If the two differed, Node.js would apply the
+  // longer one to the whole request.
   if (requestTimeout > 0) server.server.headersTimeout = requestTimeout;
   return server;
 }

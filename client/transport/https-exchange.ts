@@ -9,13 +9,16 @@ import { timestamp } from '../../api/meta/object-meta.ts';
 import type { Clock, Timer } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
 
-/** A read request failed because its keep-alive connection had been closed. It is safe to retry. */
+/**
+ * The error for a read request that failed because its keep-alive connection had been closed. The request is
+ * safe to retry.
+ */
 export class DeadConnection extends ApiError {}
 
 /** The request was sent but its response was lost, so it may have taken effect. */
 export class ResponseLost extends ApiError {}
 
-/** The error with which the client aborts its requests when a server fails a liveness probe. */
+/** When a server fails a liveness probe, the client aborts its requests to that server with this error. */
 export class ServerUnresponsive extends Error {}
 
 export interface ExchangeOptions {
@@ -50,7 +53,8 @@ export class HttpsExchange {
     outgoing.once('socket', (socket) => {
       if (outgoing.reusedSocket || !socket.connecting) this.#sent = true;
       else socket.once('secureConnect', () => (this.#sent = true));
-      // Read the certificate before it is verified, because a rejected certificate is no longer accessible.
+      // Read the server's certificate before Node.js verifies it. If verification fails, the certificate can
+      // no longer be read from the socket.
       if (socket instanceof TLSSocket && socket.connecting)
         socket.prependOnceListener('secure', () => {
           this.#serverUntil = socket.getPeerCertificate().valid_to ?? '';

@@ -31,8 +31,8 @@ export class LocalCallers {
   #recentPids: number[] = [];
 
   /**
-   * Returns the reason to reject the caller, or undefined if the caller is the machine's operator. The result
-   * is cached per connection.
+   * Returns the reason to reject the calling process. Returns undefined if the caller belongs to the person
+   * who operates this machine. The result is cached per connection.
    */
   refusalOf(connection: ConnectionEndpoints): Promise<string | undefined> {
     const decision = this.#decided.get(connection) ?? this.#decide(connection);
@@ -59,7 +59,10 @@ export class LocalCallers {
       : undefined;
   }
 
-  /** Returns the PID of the process in this PID namespace that has the socket open. */
+  /**
+   * Returns the PID of the process that has the socket open. Only processes in the current PID namespace are
+   * considered.
+   */
   async #holderOf(socket: PeerSocket): Promise<number | undefined> {
     const own = await pidNamespaceOf('self');
     const search = async (pids: readonly number[]): Promise<number | undefined> => {
@@ -79,7 +82,10 @@ function pidNamespaceOf(pid: number | 'self'): Promise<string | undefined> {
   return readlink(`/proc/${pid}/ns/pid`).catch(() => undefined);
 }
 
-/** Returns all PIDs, highest first, because a caller has usually just started. */
+/**
+ * Returns the PIDs of all processes, highest first. The process that is being searched for has usually just
+ * started, so it tends to have a high PID.
+ */
 async function allPids(): Promise<number[]> {
   const names = await readdir('/proc').catch(() => []);
   return names

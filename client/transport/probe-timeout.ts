@@ -2,11 +2,12 @@
  * Computes the timeout of the liveness probes that a client sends to API servers. If a server does not
  * respond in time, the client fails over to another server (server-link.ts).
  *
- * Failing over helps when one server is frozen, but does harm when all servers are slow. The client drops its
- * connections, and each new connection costs an overloaded server a TLS handshake.
+ * Failing over helps when one server is frozen, but does harm when all servers are slow. On each failover the
+ * client drops its connections, and each new connection costs an overloaded server a TLS handshake.
  *
- * So once every server has missed a probe, each further miss doubles the timeout, with jitter. Eventually the
- * timeout is long enough for a server to respond. A prompt response from any server resets the timeout.
+ * To avoid this, the timeout grows once a probe to every server has timed out. Each further timed-out probe
+ * doubles it, with jitter, until it is long enough for a server to respond. A prompt response from any server
+ * resets the timeout.
  */
 import type { Random } from '../../lib/random.ts';
 
@@ -18,7 +19,10 @@ const promptMs = 1_000;
 export class ProbeTimeout {
   readonly #serverCount: () => number;
   readonly #random: Random;
-  /** The number of missed probes across all servers since the last prompt response. */
+  /**
+   * The number of liveness probes that have timed out, across all API servers. A prompt response from any
+   * server resets it to 0.
+   */
   #misses = 0;
 
   constructor(serverCount: () => number, random: Random) {

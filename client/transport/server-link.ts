@@ -14,15 +14,17 @@ import type { Transport, TransportAnswer, TransportRequest, TransportStream } fr
 
 const quietMs = 1_000;
 /**
- * The idle time before a liveness probe when only streams, such as watches, are open. It is longer than for
- * ordinary requests, because streams are usually quiet. Together with the probe timeout, it lets a hung
- * stream fail over to another server within 5 s.
+ * How long a connection may be idle before the client sends a liveness probe, when only streams such as
+ * watches are open. This is longer than the idle time for ordinary requests, because streams are usually
+ * quiet. Including the probe timeout, a hung stream fails over to another server within 5 s.
  */
 const quietStreamMs = 2_000;
 
 export interface ServerLinkOptions extends HttpsTransportOptions {
   server: string;
-  /** Shared by the links to all servers of the cluster. */
+  /**
+   * The timeout for liveness probes. The connections to all of the cluster's API servers share this object.
+   */
   probeTimeout: ProbeTimeout;
   /** Creates the underlying transport. Defaults to HttpsTransport. */
   openTransport?: (options: HttpsTransportOptions) => Transport;

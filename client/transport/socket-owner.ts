@@ -1,6 +1,7 @@
 /**
- * Finds the user and the process at the other end of a TCP connection within this machine, through Linux's /proc. A
- * loopback address alone proves nothing: every task on the node's network can connect to it.
+ * Finds the user and the process at the other end of a TCP connection within this machine, by reading Linux's
+ * /proc. A connection from a loopback address is not necessarily trustworthy, because every task that uses
+ * the host network can connect over loopback.
  */
 import { readdir, readFile, readlink } from 'node:fs/promises';
 import type { Socket } from 'node:net';
@@ -39,7 +40,7 @@ export async function peerSocket(ends: ConnectionEndpoints): Promise<PeerSocket 
   return undefined;
 }
 
-/** Returns whether any of the processes has the peer's end of the connection open. */
+/** Returns whether any of the given processes holds the socket at the other end of the connection. */
 export async function isHeldBy(pids: readonly number[], ends: ConnectionEndpoints): Promise<boolean> {
   const socket = await peerSocket(ends);
   return socket !== undefined && (await Promise.all(pids.map((pid) => holds(pid, socket)))).includes(true);

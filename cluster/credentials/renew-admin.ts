@@ -64,8 +64,9 @@ function forgetAdmin(pki: string): Promise<void> {
 }
 
 /**
- * Copies the credentials from the kubeconfig `source` into `copies`. These are the user's kubeconfig files
- * into which `source` was merged earlier. Returns the paths of `source` and of the updated files.
+ * Copies the credentials from the kubeconfig `source` into each file in `copies`. `copies` lists the user's
+ * kubeconfig files into which `source` was merged earlier. Returns the paths of `source` and of the updated
+ * files.
  */
 export async function refreshCopies(source: string, copies: readonly string[] = []): Promise<string[]> {
   const config = await loadClusterConfig([source]);

@@ -53,8 +53,8 @@ const reportersOf = (phase: CaPhase): Reporters =>
   phase === 'Prepare' || phase === 'ReissueServers' ? { server: isServer } : everyMachine;
 
 /**
- * Runs all rotation phases except Finish. Afterwards every machine has certificates from the new CA, and both
- * CAs are trusted.
+ * Runs all phases of a CA rotation except the last one, Finish. Afterwards, every machine has certificates
+ * from the new CA, and both the old and the new CA are trusted.
  */
 export async function rotateCa(context: RotationContext, { restart = false }): Promise<number> {
   const { client, clock, output } = context;
@@ -150,17 +150,17 @@ async function enter(context: RotationContext, rotation: CaRotation): Promise<Ca
 }
 
 /**
- * Returns whether some server lacks an intermediate CA from the new root CA. The new root's private key is
- * discarded after it has signed the intermediate CAs. A server that joins or comes back online later cannot
- * get one.
+ * Returns whether some server lacks an intermediate CA signed by the new root CA. This can happen because the
+ * new root's private key is discarded once it has signed the intermediate CAs. A server that joins or comes
+ * back online after that cannot get an intermediate CA.
  */
 async function serverLeftOut(context: RotationContext, { authorities = {} }: CaRotation): Promise<boolean> {
   return (await machinesOf(context)).some((machine) => machine.isServer && !authorities[machine.address]);
 }
 
 /**
- * Starts a rotation: creates the new root and signs an intermediate CA for each server. Returns the rotation
- * in phase Trust, which the caller must save.
+ * Starts a CA rotation: creates the new root CA and signs an intermediate CA for each server. Returns the
+ * rotation's state, with its phase set to Trust. The caller must save that state.
  */
 async function prepare(context: RotationContext, previous: CaRotation | undefined): Promise<CaRotation> {
   const { clock } = context;

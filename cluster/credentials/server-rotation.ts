@@ -1,6 +1,8 @@
 /**
- * Performs a server's side of a cluster CA rotation (api/kinds/access/rotations.ts), in its supervisor. Every
- * step compares the files on disk with what the phase requires, so it can safely be interrupted and repeated.
+ * Performs the steps that a control plane server must take during a cluster CA rotation
+ * (api/kinds/access/rotations.ts). This code runs in the server's supervisor process. Every step compares the
+ * files on disk with what the current rotation phase requires. A step can therefore safely be interrupted and
+ * repeated.
  */
 import { createPrivateKey } from 'node:crypto';
 import { existsSync } from 'node:fs';
@@ -60,8 +62,8 @@ const idleMs = 2000;
 const busyMs = 500;
 
 /**
- * Returns a loop that applies CA rotation phases to this server. It does nothing on other machines. The
- * caller starts and stops the loop.
+ * Returns a loop that applies the phases of a CA rotation to this server. If this machine is not a server,
+ * the loop does nothing. The caller starts and stops the loop.
  */
 export function followCaRotation(follower: ServerFollower): { start(): void; stop(): Promise<void> } {
   const { home, clock, logger } = follower;

@@ -1,6 +1,6 @@
 /**
- * Updates the `kubernetes.io/service-account-token` Secrets that this cluster populated, during a CA or
- * signing key rotation.
+ * During a rotation of the CA or the signing key, updates the Secrets of type
+ * `kubernetes.io/service-account-token`. Only Secrets that this cluster populated are updated.
  */
 import { Secret } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
@@ -31,8 +31,8 @@ export async function patchTokenSecrets(
 }
 
 /**
- * Returns whether this cluster issued the token for this Secret. A user may store another cluster's token in
- * a Secret of the same type.
+ * Returns whether the token in this Secret was issued by this cluster, for this Secret. The check is needed
+ * because a user may store another cluster's token in a Secret of the same type.
  */
 function hasOwnToken({ metadata, data = {} }: Secret): boolean {
   const [, payload = ''] = Buffer.from(data['token'] ?? '', 'base64')

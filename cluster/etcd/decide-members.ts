@@ -12,7 +12,10 @@ export interface JoinChanges {
    * same machine, from before it lost its data or changed its address.
    */
   remove: readonly KnownMember[];
-  /** The existing learners to promote first, because etcd allows only one learner at a time. */
+  /**
+   * The existing etcd learners that must be promoted before the new member is added. etcd allows only one
+   * learner at a time.
+   */
   promote: readonly KnownMember[];
   /** Whether to add the member. False if an earlier attempt added it but never started it. */
   add: boolean;

@@ -1,6 +1,7 @@
 /**
- * Decides whether a server may continue as the only etcd member. Doing so while a quorum is still possible
- * would split the cluster. Has no side effects.
+ * Decides whether a server may recover from quorum loss by becoming the only etcd member. If the existing
+ * members could still form a quorum, such a recovery would split the cluster. This module has no side
+ * effects.
  */
 import { recoverCommand } from '../../api/kinds/control-plane/control-plane.ts';
 
@@ -16,7 +17,7 @@ export interface Survivor {
 }
 
 export interface Peer extends Survivor {
-  /** Whether its peer port accepts connections. */
+  /** Whether the etcd member's peer port accepts connections. */
   isRunning: boolean;
 }
 

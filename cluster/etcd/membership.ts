@@ -65,8 +65,8 @@ async function refuseRunning(
 }
 
 /**
- * Updates the member's peer URL after its address changed. Until then, the other members keep dialing the old
- * address.
+ * Updates an etcd member's peer URL after the member's address has changed. Until the URL is updated, the
+ * other members keep dialing the old address.
  */
 export async function updatePeerUrl(store: EtcdEndpoints, member: StoreMember, clock: Clock): Promise<void> {
   await retryUntilAccepted(clock, async () => {

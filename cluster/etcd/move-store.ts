@@ -19,8 +19,8 @@ const pageSize = 1000;
 const maxOperations = 100;
 const maxBytes = 1024 * 1024;
 /**
- * The TTL given to a copied key if the original key had an etcd lease. Only Events have leases, so this TTL
- * is the maximum lifetime of an Event.
+ * The TTL for the copy of a key that had an etcd lease. Only Events have leases, so this TTL is set to the
+ * maximum lifetime of an Event.
  */
 const leaseTtlSeconds = 3600;
 
@@ -53,7 +53,10 @@ async function writeNote(store: Store, note: MigrationRecord): Promise<void> {
   await store.transact({ compares: [], operations: [{ type: 'put', key: migrationRecordKey, value }] });
 }
 
-/** Deletes the keys left behind by an interrupted move, except the marker key. */
+/**
+ * Deletes the keys that an interrupted data migration left in the target store. Keeps only the key that
+ * records the migration's progress.
+ */
 async function removeAll(store: Store): Promise<void> {
   for await (const { items } of pagesOf(store))
     for (let at = 0; at < items.length; at += maxOperations) {

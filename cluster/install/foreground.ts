@@ -24,8 +24,9 @@ export interface ForegroundSetting {
 }
 
 /**
- * Runs `body`, which calls `start` after writing machine.json, and then waits for the abort signal. Stops the
- * started components when the signal fires or `body` fails.
+ * Runs `body`, and then waits for the abort signal. `body` is expected to write machine.json and then call
+ * `start`, which starts the machine's components. The components are stopped when the signal fires or `body`
+ * fails.
  */
 export async function inForeground(
   home: MachineHome,

@@ -72,10 +72,11 @@ export async function joinCredentialsFor(
 
 /**
  * Returns whether the join token belongs to this machine's cluster. The token contains a hash of its
- * cluster's CA certificate, which is compared with this machine's copy of that certificate.
+ * cluster's CA certificate. That hash is compared with this machine's copy of the certificate.
  *
- * The copy is outdated if this node missed a CA rotation. So if the hash does not match, it is also compared
- * with the server's current CA. That CA is trusted only if the outdated CA cross-signed it.
+ * The copy is outdated if this node missed a CA rotation. If the hash does not match the copy, it is
+ * therefore also compared with the server's current CA. The current CA is trusted only if the outdated CA
+ * cross-signed it.
  */
 async function isForOwnCluster(home: MachineHome, token: JoinToken, server?: string): Promise<boolean> {
   const ca = await readFile(join(home.pki, 'ca.crt'), 'utf8');
@@ -86,8 +87,9 @@ async function isForOwnCluster(home: MachineHome, token: JoinToken, server?: str
 }
 
 /**
- * Rethrows a connection error with a hint: check the clocks for a certificate validity error, otherwise check
- * the server.
+ * Rethrows a connection error with a hint for the user. If a certificate has expired or is not yet valid, the
+ * hint is to check the machines' clocks. Otherwise, the hint is to check that the server is running and
+ * reachable.
  */
 function explainConnectionError(error: unknown, clock: Clock): never {
   if (!hasReason(error, 'ServiceUnavailable')) throw error;
@@ -126,7 +128,8 @@ async function isKnownToCluster(
   const { untilMs } = validityOf(readCertificate(await readFile(file)));
   if (untilMs <= clock.now()) return false;
   const config = await loadClusterConfig([kubeconfigIn(home, 'node')]);
-  // If the user gave an address, test only that address, because it will be written to the kubeconfig.
+  // If the user gave a server address, test the node's credentials against that address only, and ignore
+  // other known servers. The given address is the one that will be written to the kubeconfig.
   const { servers: _known, serversFile: _file, ...identity } = config;
   const client = connect(server === undefined ? config : { ...identity, server: serverUrlOf(server) });
   try {

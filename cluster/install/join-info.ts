@@ -30,8 +30,8 @@ export async function publishClusterName(client: Client, cluster: string): Promi
 }
 
 /**
- * Returns the join token from a previous `gantry server` run if it is valid for long enough, or creates a new
- * one. The CA certificate is passed as PEM.
+ * Returns a join token. Reuses the token from a previous `gantry server` run if that token remains valid for
+ * long enough, and otherwise creates a new token. `authority` is the CA certificate in PEM format.
  */
 export async function joinTokenFor(client: Client, authority: string, clock: Clock): Promise<string> {
   const query = { namespace: systemNamespace, fieldSelector: `type=${bootstrapSecretType}` };

@@ -111,8 +111,8 @@ async function requestIntermediateCa(
 }
 
 /**
- * Adds this server to etcd and returns the existing members. machine.json is written last, so an interrupted
- * join starts over.
+ * Adds this server to etcd and returns the existing members. The join writes the machine's configuration
+ * file, machine.json, only as its last step. An interrupted join therefore starts again from the beginning.
  */
 async function joinStore(
   machine: MachineRecord,
@@ -151,7 +151,8 @@ async function joinStore(
     // data may contain writes that were never replicated.
     if (member?.isRemoved && existsSync(home.store))
       await rename(home.store, besideStore({ home, clock }, 'removed'));
-    // Data from an earlier failed join is safe to delete, because that member never became active.
+    // Delete any etcd data that an earlier failed join left behind. This is safe, because the etcd member
+    // from that join never became active.
     await rm(home.store, { recursive: true, force: true });
     const joining = await withEtcd({ home, clock }, others.map(clientEndpoint), (etcd) =>
       addMember(etcd, machine, clock),

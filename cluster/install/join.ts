@@ -151,7 +151,8 @@ async function prepare(
   { home, isRoot, installPackages }: MachineContext,
 ): Promise<MachineRecord> {
   const facts = await machineFacts();
-  // `machineFacts` omits loopback addresses, but a node may use one if its server runs on the same machine.
+  // `machineFacts` omits loopback addresses. A node may still use a loopback address if its control plane
+  // server runs on the same machine, so keep that address if the node already has it.
   const isLoopback = known && (known.address.startsWith('127.') || known.address === '::1');
   const address = isLoopback ? known.address : url && (await addressTowards(url));
   const addresses = [...new Set([...(address ? [address] : []), ...facts.addresses])];

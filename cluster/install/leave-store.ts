@@ -46,8 +46,8 @@ export async function leaveStore(
   // Do nothing if this server was already removed from etcd. Any etcd member that has the same name now
   // belongs to a different server, which replaced this one.
   if (server?.member?.isRemoved) return;
-  // Update the server list first, because the local API server stops responding once its etcd member is
-  // removed.
+  // Remove this server from the cluster's list of servers before removing its etcd member. The list is
+  // updated through the local API server, which stops responding once its etcd member is removed.
   await asAdmin(home, (client) => forgetMember(client, name));
   await withEtcd({ home, clock }, others.map(clientEndpoint), (etcd) => removeMember(etcd, name, clock));
 }

@@ -49,13 +49,13 @@ export interface LeaveFlags extends DirectoryFlags {
   /** How long to wait for the node's tasks to terminate. */
   timeout: string;
   /**
-   * Leave even if this is the only server, which destroys the cluster. Implies `keepVolumes`, unless
-   * `deleteVolumes` is set.
+   * Whether to leave even if this machine is the cluster's only server. In that case, leaving destroys the
+   * cluster. This flag implies `keepVolumes`, unless `deleteVolumes` is set.
    */
   force?: boolean;
-  /** Leave although the machine holds volume data, which stays on its disk. */
+  /** Leave the cluster even if the machine holds volume data. The data stays on the machine's disk. */
   keepVolumes?: boolean;
-  /** Leave, and delete the data of the volumes on this machine. */
+  /** Whether to delete the data of this machine's volumes when the machine leaves the cluster. */
   deleteVolumes?: boolean;
 }
 
@@ -109,7 +109,8 @@ export async function leaveCluster(flags: LeaveFlags, context: MachineContext): 
     const graceMs = volumes.length > 0 && !flags.deleteVolumes ? containerGraceMs : 0;
     await destroyNode({ ...places, graceMs, cgroupParent: `/gantry/${machine.name}` });
   });
-  // List the volumes again, because tasks could write to them until they were stopped.
+  // List the volumes again, because the tasks may have written data to them between the first listing and the
+  // time the tasks stopped.
   const kept = flags.deleteVolumes ? [] : await storedVolumes(home.nodeRoot);
   await steps.run('remove the data', async (note) => {
     for (const file of machine.kubeconfigs ?? [])

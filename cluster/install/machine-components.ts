@@ -27,7 +27,10 @@ export function installationOf(machine: MachineRecord | undefined, own: Installa
   return machine?.release === undefined ? own : { ...own, dist: join(machine.release, 'dist') };
 }
 
-/** Returns the package sets (cluster/system-packages.sh) that the machine's components require. */
+/**
+ * Returns the names of the sets of system packages that the machine's components require. The sets are
+ * defined in cluster/system-packages.sh.
+ */
 export function packagesOf({ agent, server }: MachineRecord): string[] {
   return [...(agent && agent.driver !== 'unconfined' ? ['node'] : []), ...(server?.member ? ['etcd'] : [])];
 }

@@ -34,7 +34,7 @@ export interface MachineRecord {
    * supervisor's own installation.
    */
   release?: string;
-  /** The user's kubeconfigs that the context was merged into. */
+  /** The user's kubeconfig files to which this cluster's context was added. */
   kubeconfigs?: string[];
 }
 
@@ -48,7 +48,7 @@ export interface ServerRecord extends ApiServerSettings {
   /** Additional host names and IP addresses for the API server's certificate. */
   names: string[];
   /**
-   * This server's member in the cluster's etcd. Unset if the server uses an external store or the embedded
+   * The etcd member that runs on this server. Unset if the server uses an external store or the embedded
    * store.
    */
   member?: MemberRecord;

@@ -1,7 +1,7 @@
 /**
- * Entry point of a machine's supervisor, run in the background or as a systemd unit: `main.js <config dir>
- * <data dir> <run dir>`. SIGHUP reloads machine.json. SIGTERM stops all components but leaves containers
- * running. SIGUSR2 exits the supervisor only.
+ * Entry point of a machine's supervisor, which runs in the background or as a systemd unit: `main.js <config
+ * dir> <data dir> <run dir>`. SIGHUP reloads machine.json. SIGTERM stops all components but leaves containers
+ * running. SIGUSR2 makes the supervisor exit without stopping the components.
  */
 import { fstatSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';

@@ -1,4 +1,7 @@
-/** The etcd membership steps that `gantry server` performs before and after it starts the components. */
+/**
+ * The etcd membership steps of `gantry server`. Some steps run before the command starts the machine's
+ * components, and others run afterwards.
+ */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { recoveryAdvice } from '../../api/kinds/control-plane/control-plane.ts';
@@ -16,9 +19,9 @@ import { endpointsOf, readSavedMembers, saveMembers } from './saved-members.ts';
 import { forgetMember, publishMember, storeDirectory } from './store-directory.ts';
 
 /**
- * Updates the etcd endpoints in the API server's `--store` URL from the etcd member list that is saved on
- * disk. A changed URL restarts the API server. The URL is therefore updated only if it lists a member that
- * was removed.
+ * Updates the etcd endpoints in the API server's `--store` URL, using the etcd member list that is saved on
+ * disk. Changing the URL restarts the API server. To avoid needless restarts, the URL is updated only if it
+ * lists a member that has been removed.
  */
 export async function withCurrentPeers(machine: MachineRecord, home: MachineHome): Promise<MachineRecord> {
   const { server } = machine;
@@ -44,15 +47,15 @@ export async function announceMember(
   const endpoints = endpointsInUrl(machine.server.store);
   await publishMember(client, machine, await readFile(join(context.home.storePki, 'ca.crt'), 'utf8'));
   // Read the published server list first, and etcd's members second. A joining server becomes an etcd member
-  // before it is added to the list. In the opposite order, such a server could appear only in the list, and
-  // be removed from it as stale.
+  // before it is added to the list. If the reads were in the opposite order, a server that joins between them
+  // would appear only in the list. It would then be removed from the list as stale.
   const listed = (await storeDirectory(client)).members;
   const members = await withEtcd(context, endpoints, async (etcd) => {
     await updatePeerUrl(etcd, machine, context.clock);
     return membersOf(etcd);
   });
   for (const { name, address } of listed) {
-    // A member has no name until it has started.
+    // An etcd member has no name until it has started, so match an unnamed member by its address.
     const isMember = members.some((each) =>
       each.name === '' ? addressIn(each.peerUrl) === address : each.name === name,
     );
@@ -61,7 +64,10 @@ export async function announceMember(
   await saveMembers(context, endpoints);
 }
 
-/** Adds the likely cause to the error of a server that did not become ready. */
+/**
+ * Rethrows the error from a server that did not become ready. If a likely cause is found, it is added to the
+ * error message.
+ */
 export async function explainFailure(
   error: unknown,
   machine: MachineRecord,

@@ -89,8 +89,8 @@ export function checkIpFamilies(
 }
 
 /**
- * Returns the store URL with its first endpoint, which is always the local member, set to this machine's
- * current address.
+ * Returns the store URL, updated with this machine's current address. Only the first endpoint in the URL
+ * changes, because that endpoint is always the local etcd member.
  */
 function withOwnEndpoint(url: string, own: Pick<MachineRecord, 'address'>, home: MachineHome): string {
   const [, ...others] = endpointsInUrl(url).map((endpoint) => ({ address: addressIn(endpoint) }));

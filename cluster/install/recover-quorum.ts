@@ -1,8 +1,9 @@
 /**
- * `gantry server --recover-quorum`: makes this server the only etcd member, with the data it has.
+ * `gantry server --recover-quorum`: makes this server the only etcd member, using the data that it has
+ * locally. The steps are:
  *
- *   check that no quorum is possible → stop the processes → copy the data → write recovery.json
- *   → run etcd once with --force-new-cluster → start the server as usual → delete recovery.json
+ *    check that no quorum is possible → stop the processes → copy the data → write recovery.json
+ *    → run etcd once with --force-new-cluster → start the server as usual → delete recovery.json
  *
  * Invariant: etcd's data is unchanged until recovery.json exists, and every step after that can be repeated.
  */
@@ -65,8 +66,8 @@ export const isRecovering = (home: MachineHome): boolean => existsSync(fileIn(ho
 export const finishRecovery = (home: MachineHome): Promise<void> => rm(fileIn(home), { force: true });
 
 /**
- * Stops the machine's components and prepares etcd's data to start as the only member. Throws ApiError
- * Conflict if recovery is not possible or not needed.
+ * Stops the machine's components, and prepares the local etcd data so that etcd starts as a single-member
+ * cluster. Throws ApiError Conflict if recovery is not possible or not needed.
  */
 export async function recoverQuorum(machine: MachineRecord, context: MachineContext): Promise<Recovery> {
   const { home, clock, output } = context;
@@ -112,8 +113,8 @@ async function checkQuorumIsLost(
     examine(local, context),
     Promise.all(members.map((member) => examinePeer(member, context))),
   ]);
-  // Resume an interrupted recovery, because it may already have changed etcd's data. Do not resume it if this
-  // member and other members have since formed a quorum again.
+  // Resume an interrupted recovery, because it may already have changed etcd's data. The exception is if this
+  // etcd member has since regained a quorum together with other members.
   if (begun && !(own.hasQuorum && peers.length > 0)) return begun.lost;
   const refusal = recoveryRefusal(own, peers);
   if (refusal === undefined) return peers.map(({ name }) => name);

@@ -70,7 +70,8 @@ export async function startServer(options: ServerFlags, context: MachineContext)
   const { address } = machine;
   const { port = defaultServerPort } = machine.server ?? {};
   const url = ownUrl(machine);
-  // Connect only to the local API server, because other servers may respond long before it is ready.
+  // Connect only to this machine's API server. The other API servers may respond long before this one is
+  // ready.
   const { servers: _others, ...config } = await loadClusterConfig([kubeconfigIn(home, 'admin')]);
   const client = connect(config);
   const waiting = { home: { ...home, name: machine.cluster }, clock, timeoutMs };

@@ -64,7 +64,8 @@ export async function replaceSupervisor(home: MachineHome, clock: Clock): Promis
   if (!supervisor || supervisor.inForeground || !machine?.release) return;
   const installation = installationOf(machine, { node: process.execPath, dist: '' });
   if (usesSystemd(home)) {
-    // Update the unit first, because systemd restarts the supervisor as soon as it exits.
+    // Update the systemd unit before telling the supervisor to exit, because systemd restarts the supervisor
+    // immediately.
     await writeFile(unitFile, unitText(home, installation));
     await execa('systemctl', ['daemon-reload']);
   }

@@ -107,7 +107,7 @@ export interface ClusterRecord extends ApiServerSettings {
    * earlier versions.
    */
   simulated?: number;
-  /** The user's kubeconfigs that the context was merged into. */
+  /** The user's kubeconfig files to which this cluster's context was added. */
   kubeconfigs?: string[];
 }
 

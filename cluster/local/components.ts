@@ -141,9 +141,10 @@ function apiServerArgs(home: ClusterHome, record: ClusterRecord): string[] {
 }
 
 /**
- * Returns the arguments of a leader-elected component. The identity is stable across restarts, so a new
- * process takes over immediately instead of waiting for the old lease to expire. This is safe because the
- * supervisor starts it only after the old process has exited.
+ * Returns the command line arguments of a component that uses leader election. The component keeps the same
+ * leader election identity across restarts. A new process therefore takes over immediately, instead of
+ * waiting for the old lease to expire. This is safe because the supervisor starts the new process only after
+ * the old one has exited.
  */
 function electedArgs(home: ClusterHome, name: string): string[] {
   return ['--kubeconfig', kubeconfigOf(home, name), '--identity', `${name}-of-${home.name}`];
@@ -176,8 +177,8 @@ export function agentArgs(home: ClusterHome, record: ClusterRecord, node: NodeRe
     ...['--address', bothOf(node.address, node.secondAddress)],
     ...['--port', String(node.port)],
     ...['--cell', home.name],
-    // Disable DNS and the service proxy on a node without its own network namespace: the DNS server needs its
-    // own address, and proxy rules must not be installed on the host.
+    // Disable DNS and the service proxy if the node has no network namespace of its own. The DNS server would
+    // need its own address, and the proxy's rules must not be installed on the host.
     ...(node.networkNamespace === undefined ? ['--dns-port', '0', '--service-proxy', 'none'] : []),
     ...(node.taskCidr === undefined ? [] : ['--task-cidr', bothOf(node.taskCidr, node.secondTaskCidr)]),
     ...['--pki-dir', nodePki(home, node.name)],
@@ -202,8 +203,9 @@ export const nodeCgroup = (home: ClusterHome, { name }: NodeRecord): string =>
   `${clusterCgroup(home)}/${name}`;
 
 /**
- * Wraps a component's command so that it runs in the node's network namespace. `nsenter` execs the agent,
- * which keeps the PID. `ip netns exec` would hide the cgroup mounts from runc.
+ * Wraps a component's command so that it runs in the node's network namespace. This uses `nsenter`, which
+ * execs the agent, so the PID does not change. `ip netns exec` is not used, because it would hide the cgroup
+ * mounts from runc.
  */
 function inNamespace({ networkNamespace }: NodeRecord, part: Component): Component {
   if (networkNamespace === undefined) return part;

@@ -1,6 +1,6 @@
 /**
- * Re-registers deleted nodes of a local cluster. An agent does not register again until it restarts, so
- * `gantry up` restarts it.
+ * Re-registers the deleted nodes of a local cluster. After its Node is deleted, an agent does not register
+ * again until it restarts. `gantry up` therefore restarts the agents of deleted nodes.
  */
 import { Node } from '../../api/kinds/resources.ts';
 import type { Client } from '../../client/client.ts';

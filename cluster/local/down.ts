@@ -29,7 +29,7 @@ const containerGraceMs = 5000;
 
 export interface DownOptions {
   name: string;
-  /** Keep store, logs and images for the next `up`. */
+  /** Whether to keep the cluster's store, logs and images for the next `gantry up`. */
   keepData?: boolean;
   /** Delete the data of persistent volumes too. */
   deleteVolumes?: boolean;
@@ -42,8 +42,8 @@ export interface DownContext {
 }
 
 /**
- * Removes the cluster while holding the machine lock, so that a concurrent `gantry up` cannot leave resources
- * behind.
+ * Removes the local cluster. Holds a machine-wide lock during the removal, so that a concurrent `gantry up`
+ * cannot create resources that the removal misses.
  */
 export function down(options: DownOptions, context: DownContext): Promise<number> {
   return withMachineLock(context.clock, () => removeCluster(options, context));

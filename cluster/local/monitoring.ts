@@ -13,7 +13,10 @@ import type { Client } from '../../client/client.ts';
 
 const namespace = 'monitoring';
 const programs = ['prometheus', 'prometheus-alertmanager'];
-/** The only program directories that are visible to tasks without an image. */
+/**
+ * A task without an image runs programs from the host. These are the only host directories in which it can
+ * find them.
+ */
 const programDirectories = ['/usr/local/bin', '/usr/bin', '/bin'];
 const installLine = 'apt-get install -y --no-install-recommends prometheus prometheus-alertmanager';
 
@@ -53,7 +56,8 @@ export async function monitoringManifest({ directory, nodes, client }: Monitorin
   );
   const objects = [await read('prometheus.yaml'), await read('jobs.yaml')]
     .flatMap((text) => parseAllDocuments(text).map((each) => each.toJS() as { kind: string }))
-    // Skip the example's StatefulSet, because its image needs a registry. jobs.yaml replaces it.
+    // Skip the StatefulSet in the example manifests, because its image must be pulled from a registry. The
+    // objects in jobs.yaml are used instead.
     .filter(({ kind }) => kind !== 'StatefulSet');
   const prometheusData = { 'prometheus.yml': withKnownTargets(config ?? '', nodes), 'rules.yml': rules };
   const all = [

@@ -76,7 +76,10 @@ function hasIpv6(): boolean {
   });
 }
 
-/** Derives a unique local IPv6 prefix (RFC 4193) from 40 pseudo-random bits of the digest. */
+/**
+ * Derives a unique local IPv6 prefix (RFC 4193). The 40 pseudo-random bits that the prefix needs are taken
+ * from the hash `digest`.
+ */
 function prefixOf(digest: Buffer): string {
   const [first, ...others] =
     digest

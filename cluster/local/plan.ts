@@ -132,8 +132,8 @@ export function nodeCountOf(options: UpOptions, known: ClusterRecord | undefined
 }
 
 /**
- * Throws ApiError Conflict if the flags change a setting that is fixed for an existing cluster, instead of
- * ignoring the flag.
+ * Throws ApiError Conflict if a flag would change a setting that cannot be changed in an existing cluster.
+ * The flag would otherwise be silently ignored.
  */
 function refuseChange(
   { home, options, driver }: Plan,

@@ -48,8 +48,9 @@ export async function keepVolumes(home: ClusterHome, record: ClusterRecord): Pro
   const own = ownNodes(record).map(({ name }) => name);
   const kept: NodeVolume[] = [];
   for (const volume of volumes) {
-    // A node that a node pool provisioned will not exist in the next cluster. Assign its volumes to the first
-    // node that `gantry up` creates. This works because every local node can access the volume's directory.
+    // If a volume's node was provisioned by a node pool, that node will not exist when the cluster is
+    // recreated. Assign the volume to the first node that `gantry up` creates instead. This works because
+    // every local node can access the volume's directory.
     const node = own.includes(volume.node) ? volume.node : (own[0] ?? volume.node);
     const moved = { ...volume, node, path: join(directory, volume.name) };
     const manifest = manifestOf(moved);
@@ -66,9 +67,9 @@ export async function keepVolumes(home: ClusterHome, record: ClusterRecord): Pro
 }
 
 /**
- * Returns a manifest that contains the PersistentVolume and its PersistentVolumeClaim. If the claim were
- * omitted, the user would apply it together with a task. The claim could then be bound to a new, empty volume
- * instead of this one.
+ * Returns a manifest that contains the PersistentVolume and its PersistentVolumeClaim. If the manifest left
+ * out the claim, the user would create the claim later, together with a task that uses it. The claim could
+ * then be bound to a new, empty volume instead of this one.
  */
 function manifestOf({ name, path, node, spec }: NodeVolume): object | undefined {
   if (!spec?.claimRef) return undefined;

@@ -76,8 +76,8 @@ export async function chooseServiceRange(machineName: string): Promise<string | 
 export function routeTables(networks: Networks): RouteTable[] {
   const { bridge, nodes, serviceRange, agentFlags = [] } = networks;
   if (!bridge) return [];
-  // Add no routes to the nodes' default task CIDRs if the user has set the `task-cidr` agent flag. Those
-  // routes would be wrong, and the node agents then set up the task routes themselves.
+  // If the user has set the `task-cidr` agent flag, the nodes do not use their default task CIDRs, so add no
+  // routes to those CIDRs. The node agents then set up the task routes themselves.
   const hasOwnRanges = !agentFlags.some((flag) => flag.startsWith('task-cidr'));
   const routed = nodes.flatMap(({ networkNamespace: namespace, ...node }) =>
     namespace === undefined ? [] : [{ ...node, namespace }],

@@ -59,8 +59,8 @@ for (const signal of ['SIGTERM', 'SIGINT'] as const) {
   });
 }
 
-// Start only after the signal handlers are installed, because other processes may signal the supervisor once
-// it appears in parts.json.
+// Start the supervisor only after the signal handlers are installed. Other processes may send it signals as
+// soon as it is listed in the state file parts.json.
 await supervisor.start(await currentParts());
 routes.start();
 ports.start();

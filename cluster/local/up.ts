@@ -57,7 +57,10 @@ export interface UpContext {
    * cluster.json.
    */
   kubeconfigFile: string;
-  /** Port reservations, held until `gantry up` exits. By then the components listen on the ports. */
+  /**
+   * The ports that are reserved for the cluster's components. `gantry up` holds the reservations until it
+   * exits. By then, the components are listening on the ports.
+   */
   ports: ReservedPorts;
 }
 
@@ -235,7 +238,7 @@ async function applyFiles(files: string[], { home, root }: UpContext): Promise<s
     [join(root, 'dist/cli/main.js'), '--kubeconfig', home.kubeconfigFile, 'apply', ...sources, '-o', 'name'],
     { stderr: 'inherit', reject: false },
   );
-  // `gantry apply` has already printed the error, with file and line.
+  // The error below omits the details, because `gantry apply` has already printed them, with file and line.
   if (exitCode !== 0)
     throw new ApiError(
       'BadRequest',

@@ -81,8 +81,8 @@ interface Expected {
 }
 
 /**
- * Waits until all components run the new build without restarting. Throws ComponentFailure, which names the
- * failing component.
+ * Waits until all components are running the new build and are not being restarted. If a component fails,
+ * throws a ComponentFailure that names the component.
  */
 async function waitUntilHealthy(home: MachineHome, { machine, version, clock }: Expected): Promise<void> {
   const config = await loadClusterConfig([kubeconfigIn(home, machine.server ? 'admin' : 'node')]);

@@ -37,8 +37,8 @@ export class NextDeadline {
   }
 
   /**
-   * Returns whether the deadline `momentMs` has passed. A deadline that is still in the future is remembered,
-   * so that `ms` can return the earliest one.
+   * Returns whether the deadline `momentMs` has passed. If it has not, this object records it. The `ms`
+   * getter returns the earliest recorded deadline.
    */
   isPast(momentMs: number): boolean {
     if (momentMs <= this.#nowMs) return true;

@@ -1,7 +1,7 @@
 /**
  * The alert controllers detect alerts on Jobs, CronJobs and Probes, and record them as pending notifications
- * in the object's status. The controller in delivery/ sends them, so a crash between the two steps loses
- * nothing.
+ * in the object's status. A separate controller, in delivery/, sends the notifications. They are stored
+ * before they are sent, so a crash in between loses nothing.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { NotifyRule } from '../../api/kinds/alerts/notify.ts';

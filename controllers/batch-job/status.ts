@@ -17,7 +17,7 @@ type Status = BatchJob['status'];
 export function batchJobStatus(batchJob: BatchJob, status: Job['status'], nowMs: number): Status {
   const { spec, status: before } = batchJob;
   const { replicas = 0, readyReplicas = 0, terminating = 0, succeeded = 0 } = status;
-  // Pods that were aborted because the job finished also count as failed.
+  // The failed count includes aborted pods, which are pods that were still active when the job failed.
   const failed = (status.failed ?? 0) + (status.aborted ?? 0);
   const conditions = conditionsOf(batchJob, status, nowMs);
   const startTime = status.startTime ?? before.startTime;

@@ -29,7 +29,10 @@ export interface ApprovalInput {
   asked: RequestedCertificate;
   /** Returns whether a node with this name exists and its agent is reporting status. */
   isNodeAlive: (node: string) => boolean;
-  /** If the request asks for a task's certificate, that task. Undefined if there is no such task. */
+  /**
+   * The task for which the certificate is requested. Undefined if the request is not for a task, or if that
+   * task does not exist.
+   */
   task?: Task | undefined;
 }
 

@@ -1,7 +1,7 @@
 /**
  * Manages the CAs for user workloads: one for ingress TLS, and one for TLS between services. Both are
- * independent of the CA that authenticates cluster components. Trusting one in a browser, or holding its key,
- * therefore grants no access to the API.
+ * independent of the CA that authenticates cluster components. A user therefore gains no access to the API by
+ * trusting a workload CA in a browser, or by holding that CA's key.
  */
 import { webcrypto } from 'node:crypto';
 import { systemNamespace } from '../../api/kinds/names.ts';

@@ -43,7 +43,7 @@ export class AcmeAccounts {
   }
 
   /**
-   * Returns a client for a registered account, registering it first if necessary. Throws AcmeError or
+   * Returns a client for the ACME account. Registers the account first if necessary. Throws AcmeError or
    * ApiError.
    */
   async registered(settings: AcmeSettings, context: Context): Promise<AcmeClient> {

@@ -40,7 +40,10 @@ export function attemptKey(secret: string): Required<ObjectKey> {
   return { namespace, name: `${fits ? name : `${name.slice(0, 220)}-${digest}`}${attemptSuffix}` };
 }
 
-/** Returns the attempt stored in the Secret, or undefined if there is none or it cannot be parsed. */
+/**
+ * Returns the state of a pending certificate order, which is stored in this Secret. Returns undefined if the
+ * Secret holds no such state, or if the state cannot be parsed.
+ */
 export function readAttempt(secret: Secret | undefined): Attempt | undefined {
   if (secret?.type !== attemptType) return undefined;
   const text = (name: string): string => Buffer.from(secret.data?.[name] ?? '', 'base64').toString();

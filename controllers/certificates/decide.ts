@@ -77,8 +77,8 @@ function isIssuerAcceptable(signedBy: string, issuer: string): boolean {
 }
 
 /**
- * Returns whether an earlier attempt requested a certificate for the same hosts from the same issuer. The
- * retry backoff of that attempt applies only if it did.
+ * Returns whether an earlier attempt requested a certificate for the same hosts from the same issuer. If the
+ * hosts or the issuer differ, the retry backoff from the earlier attempt does not apply.
  */
 export function isSameRequest(
   attempt: Attempt,

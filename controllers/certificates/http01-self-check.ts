@@ -1,6 +1,6 @@
 /**
- * Checks that the ingress proxies respond to HTTP-01 challenges before a certificate is ordered. The ACME
- * server may connect to any node, and it rate-limits failed validations.
+ * Before a certificate is ordered, checks that the ingress proxies respond to HTTP-01 challenges. The check
+ * is needed because the ACME server may connect to the proxy on any node, and rate-limits failed validations.
  */
 import { request } from 'node:http';
 import { Task } from '../../api/kinds/resources.ts';

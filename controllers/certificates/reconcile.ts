@@ -92,8 +92,8 @@ export const certificatesController = (options: CertificateOptions = {}) => {
 };
 
 /**
- * The issuer of a certificate: the cluster's own CA or an ACME server. `id` is the value recorded on the
- * Secret.
+ * The issuer of a certificate: the cluster's own CA or an ACME server. `id` identifies the issuer, and is
+ * recorded on the certificate's Secret.
  */
 type Issuer = { id: string; own: IngressCa } | { id: string; settings: AcmeSettings };
 
@@ -314,8 +314,9 @@ class CertificateReconciler {
     this.#statuses.set(key, standing);
     const ingress = context.cache(Ingress).get(keyOf(requester.object)) ?? (requester.object as Ingress);
     const standings = [...new Set(secretsOf(ingress))].map((each) => this.#statuses.get(each));
-    // The annotation combines the statuses of all the Ingress's Secrets. Just after a restart some are still
-    // unknown, so skip the write until every Secret has been reconciled.
+    // The Ingress's status annotation combines the certificate statuses of all its Secrets. Just after the
+    // controller restarts, some of those statuses are still unknown. Skip the write until every Secret has
+    // been reconciled.
     if (standings.every((each) => each !== undefined))
       await writeCertificateStatus(
         { ...requester, object: ingress },

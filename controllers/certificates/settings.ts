@@ -16,7 +16,10 @@ export interface AcmeSettings {
   ca?: string | undefined;
   /** The key ID for external account binding (EAB). */
   bindingKeyId?: string | undefined;
-  /** The file name of the operator's program that sets and removes DNS-01 TXT records. */
+  /**
+   * The file name of the program that sets and removes DNS-01 TXT records. The cluster's administrator
+   * provides this program.
+   */
   dnsProgram?: string | undefined;
   /** The challenge type for non-wildcard hosts. Wildcards always use dns-01. */
   challenge: ChallengeType;

@@ -14,8 +14,8 @@ export async function newKey(): Promise<string> {
 }
 
 /**
- * Returns a DER-encoded PKCS #10 request. The hosts appear only as subject alternative names, because clients
- * ignore the common name and it is limited to 64 characters.
+ * Returns a DER-encoded PKCS #10 certificate request. The hosts appear only as subject alternative names. The
+ * common name is not used, because clients ignore that field and it is limited to 64 characters.
  */
 export async function requestFor(hosts: readonly string[], keyPem: string): Promise<Buffer> {
   const x509 = await loadX509();

@@ -9,7 +9,7 @@ import { ignoringChanges } from '../ignoring-changes.ts';
 import type { CertificateRequester } from './desired-certificate.ts';
 
 export interface CertificateStatus {
-  /** The short form: `until 2027-03-24`, `waiting` or `failed`. */
+  /** A short form of the certificate's status: `until 2027-03-24`, `waiting` or `failed`. */
   short: string;
   message: string;
 }

@@ -35,7 +35,9 @@ export interface ScheduledJob extends KubeObject {
 }
 
 export interface CronDecision<J extends ScheduledJob> {
-  /** The scheduled time to start a job for, in milliseconds since the epoch. */
+  /**
+   * If a job should start now, the time for which that job was scheduled, in milliseconds since the epoch.
+   */
   startMs?: number;
   /** Set if a job is due but is not being started; explains why. */
   skipped?: { reason: typeof missReason | 'JobAlreadyActive'; message: string; dueMs: number };

@@ -29,8 +29,8 @@ import { type AnyCronJob, type CronDecision, decideCron, jobNameAt, type Schedul
 const longestWaitMs = 600_000;
 
 /**
- * Pairs a CronJob kind with the Job kind it creates, and defines how to build those jobs and the CronJob's
- * status.
+ * Describes one CronJob kind: the kind of Job that it creates, how to build those Jobs, and how to build the
+ * CronJob's status.
  */
 interface CronJobKind<C extends AnyCronJob, J extends ScheduledJob> {
   name: string;

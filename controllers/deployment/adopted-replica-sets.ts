@@ -23,8 +23,8 @@ export const deploymentsFor: KeyMapping<ReplicaSet> = (set, caches) =>
         .map(keyOf);
 
 /**
- * Adopts matching ownerless ReplicaSets. Returns true if there were any; their watch events then trigger
- * another reconcile.
+ * Adopts the ownerless ReplicaSets that match the Deployment's selector. Returns true if there were any. In
+ * that case, the watch events for the adopted ReplicaSets trigger another reconcile.
  */
 export async function adoptSets(
   deployment: Deployment,

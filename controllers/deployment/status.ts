@@ -92,8 +92,8 @@ function available({ deployment: { spec }, job, all }: Observed): NewCondition {
 const progressed = ' has successfully progressed.';
 
 /**
- * Returns the Deployment's Progressing condition. Whether the progress deadline was exceeded is taken from
- * the Gantry Job.
+ * Returns the Deployment's Progressing condition. A Gantry Job runs the Deployment's pods, and that Job's
+ * status determines whether the progress deadline was exceeded.
  */
 function progressing({ deployment, current, job, all, ofCurrent }: Observed): NewCondition {
   const type = 'Progressing';

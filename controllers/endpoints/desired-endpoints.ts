@@ -27,7 +27,8 @@ export interface EndpointGroup {
 
 /**
  * Returns the Service's endpoints, sorted by task name and grouped by port numbers. Each task appears once
- * for each IP family of the Service. `mayPublish` returns false for a port that belongs to another task.
+ * for each IP family of the Service. The `mayPublish` callback decides whether a port is included in a task's
+ * endpoint. It returns false if the port belongs to another task.
  */
 export function desiredEndpointGroups(
   service: Service,
@@ -87,8 +88,9 @@ function isReady({ metadata, status }: Task): boolean {
 }
 
 /**
- * Converts the manually managed Endpoints object of a Service without a selector. Ready and not-ready
- * addresses share a group, as they do in an EndpointSlice.
+ * Converts an Endpoints object to groups of endpoints for EndpointSlices. Users manage this object by hand
+ * for a Service that has no selector. Ready and not-ready addresses go into the same group, as they do in an
+ * EndpointSlice.
  */
 export function manualEndpointGroups({ subsets = [] }: Endpoints): EndpointGroup[] {
   return subsets.flatMap(({ addresses = [], notReadyAddresses = [], ports = [] }) => {

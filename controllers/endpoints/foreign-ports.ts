@@ -10,8 +10,8 @@ import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { hostPortsConflict, taskHostPorts } from '../../api/kinds/tasks/task-request.ts';
 
 /**
- * Returns the task's node name if the task uses the host network or host ports, and an empty list otherwise.
- * Used to index such tasks by node.
+ * An index function that groups tasks by node. Returns a list with the task's node name if the task uses the
+ * host network or host ports. Otherwise returns an empty list.
  */
 export function sharedNodeOf(task: Task): string[] {
   const { nodeName, hostNetwork = true } = task.spec;
@@ -32,8 +32,8 @@ export function isForeignPort(
   const declares = ({ spec }: Task): boolean =>
     taskHostPorts(spec).some((declared) => keys.some((key) => hostPortsConflict(declared, key)));
   if (declares(task)) return false;
-  // A task that is pending because the port is in use must not take the port away from the task that listens
-  // on it.
+  // Count only tasks that have started. Another task may be pending because this port is already in use. That
+  // pending task must not cause the port to be removed from the endpoints of the task that listens on it.
   const hasStarted = ({ status }: Task): boolean => status.phase !== 'Pending' && !isTerminal(status.phase);
   return neighbours().some(
     (other) => other.metadata.namespace !== task.metadata.namespace && hasStarted(other) && declares(other),

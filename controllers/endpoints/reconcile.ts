@@ -58,9 +58,11 @@ export const jobEndpointsController = controller(Job)
   .reconcile(reconcileJob);
 
 /**
- * Returns the Services whose endpoints may change when this task changes. These include the Services that
- * select the task. If the task has host ports, they also include Services that select another namespace's
- * tasks on the same node, because those Services could target the host ports.
+ * Returns the Services whose endpoints may change when this task changes. The result includes the Services
+ * that select the task.
+ *
+ * If the task has host ports, a Service in another namespace could target those ports by selecting one of its
+ * own tasks on the same node. The result then includes such Services too.
  */
 function affectedServices(task: Task, caches: Caches): string[] {
   const neighbours = taskHostPorts(task.spec).length > 0 ? neighboursOf(task, caches) : [];

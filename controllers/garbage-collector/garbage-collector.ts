@@ -142,8 +142,8 @@ async function evaluateDependent(
 }
 
 /**
- * Decides what to do with a terminating owner. Finds dependents in the caches, and confirms with a live list
- * from the API server before the finalizer is removed.
+ * Decides what to do with a terminating owner, based on its dependents in the caches. If the decision is to
+ * remove the owner's finalizer, it is first confirmed by listing the dependents directly from the API server.
  */
 async function evaluateOwner(
   object: KubeObject,

@@ -45,7 +45,8 @@ export function resolveBackendRef(
   { group, kind, name, port, weight, ...reference }: BackendReference,
   { world, backends, retry }: ResolveContext,
 ): ResolvedBackendRef {
-  // gRPC clients map HTTP 503 to UNAVAILABLE, but have no specific status for 500.
+  // Choose the response for a missing backend. A GRPCRoute gets HTTP 503 instead of 500. gRPC clients map 503
+  // to UNAVAILABLE, but have no specific status for 500.
   const missing = route.kind === 'GRPCRoute' ? unavailable : broken;
   const without = (reason: string, message: string): ResolvedBackendRef => ({
     share: { backend: missing, weight },

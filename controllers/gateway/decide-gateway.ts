@@ -1,9 +1,9 @@
 /**
- * Computes a Gateway's proxy routing tables, and the status of the Gateway and its routes. The controller,
- * which writes the statuses, and every proxy run this same code. Pure functions.
+ * Computes the routing tables for a Gateway's proxies, and the status of the Gateway and its routes. This
+ * same code runs in every proxy and in the gateway controller, which writes the statuses. Pure functions.
  *
- * Invariant: every value in `routes` was validated or generated here, so it is safe to write to HAProxy's
- * files and control socket.
+ * Invariant: every value in `routes` was validated or generated here. The values are therefore safe to write
+ * to HAProxy's files and control socket.
  */
 
 import type { BackendReference, ParentReference } from '../../api/kinds/gateways/reference-shapes.ts';
@@ -37,7 +37,10 @@ export interface RouteParentResult {
   parent: ParentReference;
   /** Why the whole route was rejected. */
   refusal?: Problem;
-  /** The rules that were dropped, if the rest of the route is served. */
+  /**
+   * Describes the rules that were dropped from the route. Set only if the route's other rules are still
+   * served.
+   */
   partly?: Problem;
   /** The unsupported settings that were ignored in rules that are still served. */
   ignoredSettings?: Problem;
@@ -90,11 +93,14 @@ interface VirtualHost {
    * (see ../ingress/plans.ts).
    */
   target?: string;
-  /** When the TLSRoute or TCPRoute that set `target` first claimed this host. */
+  /**
+   * The time at which a route first claimed this host. It refers to the TLSRoute or TCPRoute that set
+   * `target`.
+   */
   claimedMs?: number;
 }
 
-/** A route's claim to a virtual host, with the time at which it was made. */
+/** Records that a route lists ("claims") a virtual host, and when the route first did so. */
 interface VirtualHostClaim {
   site: VirtualHost;
   attachment: Attachment;
@@ -133,9 +139,9 @@ class GatewayRoutesBuilder {
   readonly #sites = new Map<string, VirtualHost>();
   readonly #rules = new Map<object, ParsedRules>();
   /**
-   * The conflicts in which an HTTPRoute and a GRPCRoute want the same host. Each key is the rejected route's
-   * attachment, which links that route to this Gateway. The value is the winning route, which claimed the
-   * host first.
+   * The conflicts in which an HTTPRoute and a GRPCRoute claim the same host. The route that claimed the host
+   * first wins. Each key is an attachment (a link between a route and this Gateway) of the losing route, and
+   * the value is the winning route.
    */
   readonly #conflicts = new Map<Attachment, Route>();
   /** The backends that each route references, keyed by route object. */
@@ -209,8 +215,8 @@ class GatewayRoutesBuilder {
       if (host.startsWith('*')) this.routes.hosts.set(`${port}/*`, name);
       addPathEntries(name, candidates, this.routes);
       if (this.routes.ports.get(port) !== 'tls') continue;
-      // Map the SNI name to the connection's next hop: an HAProxy frontend that terminates TLS or, for TLS
-      // passthrough, the backend.
+      // Map the SNI name to the connection's next hop. With TLS passthrough, that is the backend. Otherwise
+      // it is an HAProxy frontend that terminates TLS.
       if (protocol === 'HTTPS') this.routes.exact.set(name, `https-${port}`);
       else if (isPassthrough) this.routes.exact.set(name, target ?? refused);
       else {
@@ -364,7 +370,10 @@ class GatewayRoutesBuilder {
     return found;
   }
 
-  /** Adds a TLSRoute or TCPRoute. If several routes want the same port or host, the oldest claim wins. */
+  /**
+   * Adds a TLSRoute or TCPRoute. If several routes specify the same port or host, the route that requested it
+   * first wins.
+   */
   #addConnections(
     route: Extract<Route, { kind: 'TLSRoute' | 'TCPRoute' }>,
     attachment: Attachment,
@@ -393,5 +402,7 @@ function hasRules(route: Route): route is Extract<Route, { kind: 'HTTPRoute' | '
   return route.kind === 'HTTPRoute' || route.kind === 'GRPCRoute';
 }
 
-/** The backend for a gRPC rule without usable backends. Callers get UNAVAILABLE. */
+/**
+ * The fallback backend for a gRPC rule that has no usable backends. gRPC clients get the status UNAVAILABLE.
+ */
 const unavailableBackend: WeightedBackend = { backend: unavailable, weight: 1 };

@@ -156,8 +156,8 @@ function requiresClientCertificates({ spec }: Gateway, port: number): boolean {
 }
 
 /**
- * Returns a conflict with another listener on the same port. Every connection must match exactly one
- * listener.
+ * Checks whether the listener conflicts with another listener on the same port, and returns the conflict if
+ * so. Every connection must match exactly one listener.
  */
 function conflictWith(
   listener: ValidatedListener,

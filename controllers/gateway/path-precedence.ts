@@ -23,7 +23,7 @@ export interface MatchCandidate {
   /** The indexes of the rule and the match within the route. */
   at: readonly [rule: number, match: number];
   entrance: ListenerPort;
-  /** When the route first claimed the host. */
+  /** The time at which the route first listed ("claimed") the host name. */
   claimedMs: number;
 }
 
@@ -109,9 +109,9 @@ function byPrecedence(left: MatchCandidate, right: MatchCandidate): number {
 }
 
 /**
- * Returns the destination of the HAProxy map entry for a rule. If the rule does nothing but forward to one
- * backend, the destination is that backend. Otherwise this function creates a plan and returns that. The plan
- * describes the rule's conditions, weights and filters to the proxy.
+ * Returns the destination that a route rule's entry in the HAProxy map points to. If the rule only forwards
+ * to one backend, the destination is that backend. Otherwise the destination is a request handling plan,
+ * which this function creates. The plan tells the proxy the rule's conditions, weights and filters.
  */
 function targetOf(
   site: string,

@@ -55,7 +55,8 @@ export function jobFor(gateway: Gateway, queue?: string): Draft<Job> {
         ports: { metrics: proxyPorts.metrics },
         words: ['--gateway', keyOf(gateway)],
         hostNetwork: false,
-        // Keep serving until the load balancer address has moved to another node.
+        // After termination begins, the proxy keeps serving for a few seconds, so that the load balancer
+        // address can move to another node.
         lingerSeconds: 5,
       }),
     },

@@ -257,7 +257,7 @@ async function ensureProxies(decision: GatewayDecision, { cache, client }: Conte
     await ignoringChanges(() => client.patch(Service, place, { type: 'merge', body }));
   }
   // Create the Gateway's proxy job only after its Service has a load balancer address. The supply of
-  // addresses is limited, so users cannot start unlimited proxies by creating Gateways.
+  // addresses is limited, so this rule prevents users from starting unlimited proxies by creating Gateways.
   if (addressesOf(service).length === 0 || cache(Job).get(`${namespace}/${name}`)) return;
   await client.create(ServiceAccount, { metadata: { ...ingressProxy } }).catch(ignoreAlreadyExists);
   const queue = cache(Namespace).get(gateway.metadata.namespace ?? '')?.metadata.labels?.[queueLabel];

@@ -52,8 +52,8 @@ export function retryOf(rule: RawRule): { retry?: Retry; ignoredSettings: string
     ignoredSettings.push(`has unknown fields in retry: ${shown(Object.keys(unknown))}`);
   const { request = '0s', backendRequest = '0s' } = rule.timeouts ?? {};
   const [allMs, eachMs] = [sumDurationMs(request), sumDurationMs(backendRequest)];
-  // HAProxy can time out a single attempt, but cannot limit the total time of all attempts. So retry
-  // timed-out attempts only if all attempts together cannot exceed timeouts.request.
+  // HAProxy can time out a single attempt, but cannot limit the total time of all attempts. Therefore, retry
+  // after a timeout only if the timeouts of all attempts add up to no more than timeouts.request.
   const afterSilence = eachMs > 0 && (allMs === 0 || (attempts + 1) * eachMs <= allMs);
   if (eachMs > 0 && !afterSilence)
     ignoredSettings.push(

@@ -52,8 +52,9 @@ type Filters = readonly Partial<HttpFilter>[];
 class Unsupported extends Error {}
 
 /**
- * Converts a rule, or returns why it is unsupported. `shares` holds the rule's resolved backendRefs, and
- * `copies` its resolved mirrors.
+ * Converts a Gateway API route rule to Gantry's internal form, or returns the reason why the rule is
+ * unsupported. `shares` holds the rule's resolved backendRefs. `copies` holds the rule's resolved request
+ * mirrors.
  */
 export function ruleOf(
   route: Route,
@@ -116,8 +117,9 @@ export function denyingRuleOf(route: Route, rule: AnyRule): Rule | undefined {
 const denial = ({ when }: Match): Plan => ({ ...(Object.keys(when).length > 0 ? { when } : {}), shares: [] });
 
 /**
- * Calls `read` to parse a rule's matches, and returns them. If they are unsupported, returns one broader path
- * prefix match instead. The prefix consists of the literal path segments at the start of `pattern`.
+ * Calls `read` to parse the request matches of a route rule, and returns them. If those matches use an
+ * unsupported feature, returns a single, broader match on a path prefix instead. The prefix consists of the
+ * literal path segments at the start of `pattern`.
  */
 function orWider(pattern: string, read: () => Match[]): Match[] {
   try {

@@ -188,8 +188,8 @@ const unlimited = condition(
 );
 
 /**
- * Returns the job's scaling conditions. The messages refer to the job, whereas the Kubernetes messages refer
- * to the HPA.
+ * Returns the job's scaling conditions. Their messages mention the job in places where the equivalent
+ * Kubernetes messages mention the HorizontalPodAutoscaler.
  */
 function conditionsOf(
   { failure, conditions: { ScalingLimited: limited } }: ScalingDecision,

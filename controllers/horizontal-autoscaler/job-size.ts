@@ -124,8 +124,8 @@ function evaluateJobMetrics(job: Job, context: ReconcileContext, { told }: Autos
 }
 
 /**
- * Writes the scale status. Throws ApiError Conflict if the job has changed, for example because a client just
- * connected; the reconcile is then retried.
+ * Writes the scale status. Throws ApiError Conflict if the job has changed, and the reconcile is then
+ * retried. For example, the job changes when a client's connection is recorded as demand for it.
  */
 async function write(
   job: Job,

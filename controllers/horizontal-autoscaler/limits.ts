@@ -13,7 +13,10 @@ export interface ScalingLimits {
 }
 
 export interface Recommendation {
-  /** A monotonic timestamp, so that system clock adjustments do not change the length of a window. */
+  /**
+   * The time of the recommendation. It uses the monotonic clock, so that system clock adjustments do not
+   * change the length of a stabilization window.
+   */
   atMs: number;
   replicas: number;
 }

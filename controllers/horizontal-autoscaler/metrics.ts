@@ -355,8 +355,8 @@ function quantityOf(given: number): string {
 }
 
 /**
- * Escapes a user-supplied name as a single URL path segment. This matters because the controller sends the
- * request with its own permissions.
+ * Escapes a user-supplied name as a single URL path segment. The controller sends the request with its own
+ * permissions, so the name must not be able to redirect the request to another path.
  */
 function segment(name: string): string {
   return name.replace(/[/?#%]/g, encodeURIComponent);

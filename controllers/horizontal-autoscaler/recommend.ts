@@ -42,7 +42,8 @@ export interface ScalingDecision {
   /** A human-readable reason for the change. Unset if the replica count does not change. */
   why?: string;
   /**
-   * The replica count that the metrics call for, before limits are applied. It is recorded in the history.
+   * The replica count that is computed from the metrics, before any limits are applied. It is added to the
+   * autoscaler's history of recommendations.
    */
   recommended: number;
   /** Set if no replica count could be computed from the metrics. */

@@ -1,7 +1,8 @@
 /**
- * Scrapes the metrics that a job's tasks expose, through the API server's proxy, which reaches a task's port
- * on any node. For counters, the previous values are stored and the rate is used. A metric's value is the sum
- * over all its series. A task whose sum is negative or not finite counts as having no value.
+ * Scrapes the metrics that a job's tasks expose. Requests go through the API server's proxy, which can reach
+ * a task's port on any node. For a counter, the scraper stores the previous values and reports the rate of
+ * increase. A metric's value is the sum over all its series. If that sum is negative or not finite, the task
+ * counts as having no value.
  */
 
 import type { MetricIdentifier } from '../../api/kinds/autoscaling/metrics.ts';

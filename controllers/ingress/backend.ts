@@ -52,8 +52,8 @@ export function resolveBackend(
     serversOf(slicesOfFirstFamily(service.spec, slices()), port.name ?? '', backendProtocol),
     canarySharesOf(service),
   );
-  // The Service's job is scaled to zero. A connection to the cluster IP wakes the job, and is held until a
-  // task is ready.
+  // Route to the cluster IP if the job behind the Service is scaled to zero. A connection to that IP scales
+  // the job up again, and the connection is held until a task is ready.
   if (servers.size === 0 && service.metadata.annotations?.[wakesAnnotation] && isReachable(clusterIP))
     return {
       port: port.port,
@@ -66,7 +66,8 @@ export function resolveBackend(
 }
 
 /**
- * The appProtocol of a port whose tasks serve TLS with cluster-issued certificates, which the proxy verifies.
+ * The appProtocol value for a Service port whose tasks serve TLS with certificates that the cluster issued.
+ * The proxy verifies these certificates.
  */
 const verifiedProtocol = 'gantry.dev/https';
 
@@ -121,7 +122,8 @@ function isReachable(address: string): boolean {
 }
 
 /**
- * Returns the server name for logs and metrics: the task's name if it is usable, otherwise `address:port`.
+ * Returns the name that identifies a backend server in logs and metrics. This is the task's name if that is a
+ * valid DNS subdomain, and otherwise `address:port`.
  */
 function serverName({ targetRef, addresses: [address = ''] }: Endpoint, port: number): string {
   const name = targetRef?.name ?? '';

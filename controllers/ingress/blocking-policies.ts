@@ -21,8 +21,9 @@ export interface PolicyCheckInput {
 }
 
 /**
- * Returns the names of the blocking policies, or undefined if the proxies are not blocked. Checks only one
- * task, because policies select all tasks of a Service alike.
+ * Returns the names of the NetworkPolicies that prevent the ingress proxies from reaching a Service's tasks.
+ * Returns undefined if the proxies are not blocked. Checks only one task, because a policy treats all tasks
+ * of a Service in the same way.
  */
 export function blockingPolicies(
   servers: ReadonlyMap<string, Server>,

@@ -36,8 +36,9 @@ export function canarySharesOf({ metadata }: Service): CanaryShare[] {
 const maxWeight = 256;
 
 /**
- * Returns the servers with weights that give each canary group its percentage, and the other servers the
- * remainder. If all or none of the servers are canaries, traffic is split evenly.
+ * Assigns weights to a backend's servers, and returns the weighted servers. Each group of canary servers gets
+ * its configured percentage of the traffic, and the other servers share the remainder. If all or none of the
+ * servers are canaries, traffic is split evenly.
  */
 export function weighted(
   servers: ReadonlyMap<string, Server>,
@@ -70,8 +71,8 @@ export function weighted(
 }
 
 /**
- * Returns whether the task name is in the canary range. Names look like `web-0-3`, or `web-0` if the job's
- * tasks have stable names.
+ * Returns whether the index in the task's name is within the range of canary indexes. A task name looks like
+ * `web-0-3`, or like `web-0` if the job's tasks have stable names. Both examples have index 0.
  */
 function isInCanaryRange(name: string, { tasks, first, last }: CanaryShare): boolean {
   if (!name.startsWith(`${tasks}-`)) return false;

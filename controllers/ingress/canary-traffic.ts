@@ -45,8 +45,8 @@ function servicesOf(job: Job, caches: Caches): string[] {
 }
 
 /**
- * Returns the job's entry for the annotation, in the format of canary-shares.ts, or undefined if its tasks
- * need no weighting.
+ * Returns the job's entry in the canary traffic annotation of a Service. canary-shares.ts defines the format.
+ * Returns undefined if traffic to the job's tasks does not need to be weighted.
  */
 function shareOf(job: Job): string | undefined {
   const { metadata, spec, status } = job;

@@ -12,8 +12,8 @@ const known = new WeakMap<Secret, ReadCertificate>();
 const block = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 
 /**
- * Returns the Secret's certificate. The result is memoized, because parsing is slow and cached objects are
- * immutable.
+ * Returns the Secret's certificate. The result is memoized, because parsing is slow. That is safe because
+ * Secret objects from the informer cache are never modified.
  */
 export function certificateIn(secret: Secret): ReadCertificate {
   const read = known.get(secret) ?? readCertificate(secret);

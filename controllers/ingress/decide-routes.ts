@@ -49,8 +49,8 @@ export interface IngressClusterState {
   /** Returns the EndpointSlices of the Service with this key. */
   slices(key: string): readonly EndpointSlice[];
   /**
-   * Returns the NetworkPolicies that block the proxies from reaching these servers. Only the controller
-   * provides this, to warn users.
+   * Returns the NetworkPolicies that block the ingress proxies from reaching these backend servers. Only the
+   * ingress controller implements this method, and uses the result to warn users.
    */
   keptOutBy?(namespace: string, servers: ReadonlyMap<string, Server>): readonly string[] | undefined;
 }
@@ -136,7 +136,7 @@ class IngressRoutesBuilder implements IngressDecision {
   } satisfies Routes;
   readonly #cluster: IngressClusterState;
   readonly #owners: HostOwners;
-  /** The Ingresses with access control annotations, which Gantry does not enforce. */
+  /** The Ingresses that have access control annotations. Gantry does not enforce these annotations. */
   readonly #protected = new Set<Ingress>();
   /**
    * Tracks the hosts that are named in a certificate but not in any Ingress spec. Maps each such host to the
@@ -235,7 +235,8 @@ class IngressRoutesBuilder implements IngressDecision {
       if (!secretName) continue;
       const key = `${ingress.metadata.namespace}/${secretName}`;
       const secret = this.#cluster.secret(key);
-      // The certificate has not been issued yet. The certificates controller reports its progress.
+      // If an automatically issued certificate does not exist yet, do not report a problem here. The
+      // certificates controller reports the progress of the issuance.
       if (!secret && usesAutomaticCertificate(ingress)) continue;
       const read = secret ? certificateIn(secret) : { problem: 'does not exist' };
       if ('problem' in read) {
@@ -265,9 +266,11 @@ class IngressRoutesBuilder implements IngressDecision {
   }
 
   /**
-   * Configures the proxy to respond to ACME HTTP-01 challenges for the Ingress's hosts. This step must run
-   * after all routing rules are added. An Ingress may list a host only to get a certificate for it. If this
-   * step ran earlier, that Ingress could take the host away from another Ingress that has rules for it.
+   * Configures the proxy to respond to ACME HTTP-01 challenges for the Ingress's hosts.
+   *
+   * This step must run after all routing rules have been added. An Ingress may list a host solely to get a
+   * certificate for it, while a second Ingress has the routing rules for that host. If this step ran earlier,
+   * the first Ingress could take the host away from the second.
    */
   addChallenges(ingress: Ingress): void {
     const thumbprint = ingress.metadata.annotations?.[challengeAnnotation];
@@ -377,8 +380,8 @@ class IngressRoutesBuilder implements IngressDecision {
   }
 
   /**
-   * Returns whether the Ingress or the backend's Service has access control annotations. Kong and the HAProxy
-   * ingress controllers also read such annotations from the Service.
+   * Returns whether the Ingress or the backend's Service has access control annotations. The Service is
+   * checked too, because Kong and the HAProxy ingress controllers also read these annotations from Services.
    */
   #isProtected(ingress: Ingress, { service: wanted }: Target): boolean {
     if (this.#protected.has(ingress)) return true;

@@ -23,7 +23,7 @@ export interface HostClaim {
    */
   host: string;
   sinceMs: number;
-  /** Whether the claim comes from `spec.rules` rather than `spec.tls`. */
+  /** Whether the Ingress names this host in `spec.rules` rather than in `spec.tls`. */
   isRule: boolean;
   /**
    * Whether the claim comes from an older Gantry version, whose API server did not record when each host was
@@ -35,9 +35,9 @@ export interface HostClaim {
 export class HostOwners {
   readonly #owners = new Map<string, HostClaim>();
   /**
-   * Maps each wildcard host to the claims on it. Only claims from the namespace that owns the wildcard are
-   * included, and only if they come from `spec.rules`. A wildcard in `spec.tls` reserves no hosts, because
-   * teams often share a wildcard certificate.
+   * Maps each wildcard host to its claims. A claim records that an Ingress lists the host. The map includes
+   * only claims that come from `spec.rules` of an Ingress in the namespace that owns the wildcard. A wildcard
+   * in `spec.tls` reserves no hosts, because teams often share a wildcard certificate.
    */
   readonly #wildcardRules = new Map<string, HostClaim[]>();
 

@@ -13,8 +13,9 @@ import { isApiRejection } from '../ignoring-changes.ts';
 export const metricsSecretKey = keyOf({ metadata: proxyMetricsSecret });
 
 /**
- * Creates the token Secret if it is missing. If the API server rejects it, the proxies still run, but deny
- * all requests for the protected metrics.
+ * Creates the Secret that holds the token for the ingress proxies' metrics, if that Secret is missing. If the
+ * API server rejects the Secret, the proxies still run, but they deny all requests for the metrics that need
+ * the token.
  */
 export async function ensureMetricsToken({
   cache,

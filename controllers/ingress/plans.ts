@@ -40,7 +40,10 @@ export interface Redirect {
   path?: PathRewrite;
 }
 
-/** A CORS policy. `*` allows any value; inside an origin, it matches the leading part of the host name. */
+/**
+ * A CORS policy. A value of `*` allows anything. A `*` that is part of an origin matches the leading part of
+ * the host name.
+ */
 export interface CorsPolicy {
   origins: readonly string[];
   methods: readonly string[];
@@ -73,12 +76,14 @@ export interface Plan extends RequestModifiers {
    */
   when?: { method?: string; headers?: readonly Header[]; query?: readonly Header[] };
   /**
-   * The backend or plan that handles requests that do not satisfy `when`. If unset, those requests get a 404.
+   * The name of the backend, or of another routing plan, for requests that do not match the `when`
+   * conditions. If unset, those requests get a 404.
    */
   otherwise?: string;
   /**
-   * The names of route rules, for logs and metrics. `rule` names the rule that this plan implements.
-   * `otherRule` names the rule that applies if a request does not match and goes to the `otherwise` backend.
+   * The names of route rules, for logs and metrics. `rule` is the rule that this request handling plan
+   * implements. A request that does not match the plan's conditions goes to the `otherwise` backend, and
+   * `otherRule` is the rule that applies to that request.
    */
   rule?: string;
   otherRule?: string;

@@ -1,6 +1,7 @@
 /**
- * Records Warning events for Ingress problems. A problem is reported only after it has persisted briefly,
- * because manifests are applied in any order, and is then repeated periodically.
+ * Records Warning events for Ingress problems. Manifests can be applied in any order, which causes transient
+ * problems. A problem is therefore reported only after it has persisted for a few seconds. The event is then
+ * repeated periodically.
  */
 import type { Ingress } from '../../api/kinds/resources.ts';
 import type { ReconcileContext, Result } from '../../client/controller.ts';
@@ -15,7 +16,10 @@ export class ProblemEventRecorder {
   /** When to record the next event, keyed by Ingress UID and message. */
   #dueMs = new Map<string, number>();
 
-  /** Records the events that are due, and returns when to reconcile again. */
+  /**
+   * Records a Warning event for each Ingress problem that is due to be reported. Returns when to reconcile
+   * again.
+   */
   tell(
     found: readonly [Ingress, readonly Problem[]][],
     { clock, events }: Pick<ReconcileContext, 'clock' | 'events'>,

@@ -85,8 +85,8 @@ export const proxyTemplate = ({
           capabilities: { drop: ['ALL'], add: ['NET_BIND_SERVICE', 'SETUID', 'SETGID', 'KILL'] },
         },
         terminationMessagePolicy: 'FallbackToLogsOnError',
-        // HAProxy is exposed to untrusted clients, so an empty volume hides the service account token from
-        // it.
+        // HAProxy is exposed to untrusted clients, so it must not see the service account token. Mount an
+        // empty volume over the token's directory.
         volumeMounts: [...volumeMounts, { name: 'nothing', mountPath: apiAccessPath, readOnly: true }],
       },
       {

@@ -82,7 +82,10 @@ export const ingressController = () => {
 
 interface Memory {
   told: ProblemEventRecorder;
-  /** The monotonic time since which no Ingress has existed. */
+  /**
+   * The time at which the controller first saw that no Ingresses exist, on the monotonic clock. Unset while
+   * an Ingress exists.
+   */
   idleMs?: number;
 }
 

@@ -12,7 +12,10 @@ const ambiguous = /\/\/|\/\.\.?(?:\/|$)|%2f|%5c|\\/i;
 const unreserved = /[\w.~-]/;
 const plain = /[\w.~!$&'()*+,;=:@/-]/;
 
-/** Returns the normalized path, or undefined if no normalized request can have this path. */
+/**
+ * Returns the normalized form of a URL path. Returns undefined if the path could never match a request,
+ * because no request has such a path after normalization.
+ */
 export function canonicalPath(path: string): string | undefined {
   const decoded = path.replace(/%([0-9a-f]{2})/gi, (code: string, digits: string) => {
     const character = String.fromCharCode(Number.parseInt(digits, 16));
@@ -36,14 +39,16 @@ export function asPrefix(path: string): string {
 }
 
 /**
- * Returns path prefixes, shortest first. Every request that could match this Ingress path starts with one of
- * them. This holds even if the path is read as a regular expression or a glob, as other ingress controllers
- * may do. If `isPathPrefix` is set, a path without special characters matches whole segments only.
+ * Returns a list of prefixes for an Ingress path, shortest first. Every request that could match the Ingress
+ * path starts with one of these prefixes. This is true even if the path is interpreted as a regular
+ * expression or a glob, as other ingress controllers may do. If `isPathPrefix` is set, a path without special
+ * characters matches only whole path segments.
  */
 export function patternPrefixes(pattern: string, { isPathPrefix }: { isPathPrefix: boolean }): string[] {
   const end = pattern.search(/[$()*+?[\\^{|]/);
   if (end < 0 && isPathPrefix) return [canonicalPath(pattern) ?? []].flat().map(asPrefix);
-  // A quantifier makes the character before it optional.
+  // Take the literal text before the first special character of the pattern. If that character is a
+  // quantifier such as `*`, also drop the preceding character, because the quantifier can make it optional.
   const literal = end < 0 ? pattern : pattern.slice(0, '*+?{'.includes(pattern.charAt(end)) ? end - 1 : end);
   const hasAlternatives = /^[^(]*\|/.test(pattern);
   const prefix = (hasAlternatives ? undefined : canonicalPath(literal)) ?? '/';

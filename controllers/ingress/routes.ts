@@ -10,7 +10,10 @@ import type { Plan } from './plans.ts';
 export type Protocol = 'http' | 'h2c' | 'https';
 
 export interface Server {
-  /** Set if this is the cluster IP of a Service that is scaled to zero. Connecting to it wakes the job. */
+  /**
+   * Set if this server's address is the cluster IP of a Service whose job is scaled to zero. A connection to
+   * that address makes the job scale up.
+   */
   wakes?: true;
   /** Set for a backup server, which gets requests only while all other servers are down. */
   isStandby?: true;
@@ -73,13 +76,13 @@ export interface Routes {
    */
   hosts: ReadonlyMap<string, string>;
   /**
-   * The exact-path routes. Each key is a virtual host key followed by a path. Each value names a backend or a
-   * plan (see plans.ts).
+   * The exact-path routes. Each map key is the key of a virtual host, followed by a path. Each value names
+   * either a backend or a request handling plan (see plans.ts).
    */
   exact: ReadonlyMap<string, string>;
   /**
-   * The path-prefix routes. Each key is a virtual host key followed by a prefix that ends in a slash. Each
-   * value names a backend or a plan (see plans.ts).
+   * The path-prefix routes. Each key consists of a virtual host's key and a path prefix that ends in a slash.
+   * Each value names either a backend or a request handling plan (see plans.ts).
    */
   prefixes: ReadonlyMap<string, string>;
   /**
@@ -104,8 +107,8 @@ export interface Routes {
   /** The cluster's service CA certificate as PEM. Unset while it is not needed or has not been loaded. */
   serviceAuthority?: string;
   /**
-   * The hex SHA-256 digest of the bearer token for metrics that name routes and Services. If unset, those
-   * metrics are not served.
+   * The SHA-256 digest, in hex, of the bearer token that protects some of the metrics. The protected metrics
+   * are those that contain the names of routes and Services. If this field is unset, they are not served.
    */
   metricsTokenDigest?: string | undefined;
   /** Maps a host to the ACME account thumbprint that the proxy uses to respond to HTTP-01 challenges. */
@@ -113,8 +116,8 @@ export interface Routes {
 }
 
 /**
- * Returns a rule's name for logs and metrics, such as `HTTPRoute/default/shop/0`. Characters that are special
- * there or in HAProxy maps are replaced.
+ * Returns a route rule's name for logs and metrics, such as `HTTPRoute/default/shop/0`. Characters that have
+ * a special meaning in logs, metrics or HAProxy maps are replaced.
  */
 export function ruleName(kind: string, { metadata: { namespace, name } }: KubeObject, rule: string): string {
   return [kind, namespace ?? '', name, rule]
@@ -124,7 +127,10 @@ export function ruleName(kind: string, { metadata: { namespace, name } }: KubeOb
 
 /** The catch-all virtual host key, used for hosts that no rule names. */
 export const anySite = '*';
-/** The key in `exact` of the default backend, which gets requests that match no rule. */
+/**
+ * The key under which the default backend is stored in the `exact` route map. The default backend gets the
+ * requests that match no rule.
+ */
 export const fallback = '!';
 /** Built-in backends without servers: `unavailable` responds with 503, and `broken` with 500. */
 export const unavailable = 'unavailable';

@@ -28,7 +28,10 @@ const maxProblems = 10;
 const lineOf = ({ reason, message }: Problem): string =>
   `${reason}: ${message.replaceAll('\n', ' ').slice(0, 500)}`;
 
-/** Returns the annotations that differ from the summary, as a merge patch. */
+/**
+ * Compares the object's annotations with the values in the summary. Returns a merge patch for the annotations
+ * that need to change.
+ */
 export function changedAnnotations(
   { metadata: { annotations = {} } }: KubeObject,
   { backends, certificates, problems = [] }: Summary,
@@ -45,8 +48,8 @@ export function changedAnnotations(
 }
 
 /**
- * Returns whether an Ingress update changed only the status and annotations that the ingress controller
- * writes.
+ * Returns whether an Ingress update changed only what the ingress controller itself writes: the status and
+ * the controller's own annotations.
  */
 export function isStatusOnlyChange(change: Change<KubeObject>): boolean {
   if (change.type !== 'updated' || change.object.kind !== Ingress.kind) return false;

@@ -102,7 +102,8 @@ async function deleteTask(
     return 'deleted';
   } catch (error) {
     if (hasReason(error, 'NotFound')) return 'gone';
-    // The task changed, and its watch event triggers another reconcile of the job.
+    // A conflict means that the task has changed. The watch event for that change triggers another reconcile
+    // of the job.
     if (hasReason(error, 'Conflict')) return 'changed';
     throw error;
   }
@@ -135,7 +136,8 @@ async function createTasks(
       done.push(...(await createBatch(job, creations.slice(from, from + size), context.client)));
     return undefined;
   } catch (error) {
-    // A conflict needs no event: the job has changed and will be reconciled again.
+    // Do not record a Warning event for a conflict. A conflict means that the job has changed, so it will be
+    // reconciled again.
     if (!hasReason(error, 'Conflict'))
       context.events.record(job, { type: 'Warning', reason: 'FailedCreate', message: messageOf(error) });
     throw error;
@@ -189,8 +191,9 @@ async function createBatch(
       if (!hasReason(error, 'AlreadyExists', 'Forbidden', 'RequestEntityTooLarge')) throw error;
     }
   }
-  // Create the tasks individually. Either the batch has one task, or the transaction failed because a task
-  // already exists, the quota does not cover all of them, or the request is too large.
+  // Create the tasks individually. This point is reached if the batch has only one task, or if the
+  // transaction for the whole batch failed. The transaction fails if a task already exists, the quota does
+  // not cover all of the tasks, or the request is too large.
   const created: CreateTask[] = [];
   await allOrFirstError(
     batch.map(async (action) => {

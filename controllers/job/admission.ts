@@ -79,8 +79,8 @@ export function waitsToSurge(job: Job): boolean {
 }
 
 /**
- * Drops the create actions that would exceed the number of admitted tasks, counting existing tasks that may
- * still be running.
+ * Drops the create actions that would give the job more tasks than its queue has admitted. Existing tasks
+ * count toward that limit if they may still be running.
  */
 export function withinAdmission(job: Job, actions: readonly Action[], facts: readonly TaskFacts[]): Action[] {
   let remaining = admittedTasks(job) - countMayRun(facts);
@@ -104,8 +104,8 @@ export function admissionStatus(
 }
 
 /**
- * Returns whether the new status releases queue capacity. Such a status must be based on a live read, because
- * the cache may be missing tasks.
+ * Returns whether the job's new status releases queue capacity. If it does, the status must be computed from
+ * tasks that were read directly from the API server, because the cache may be missing tasks.
  */
 export function releasesQueueCapacity(job: Job, status: Job['status']): boolean {
   return (status.admission?.held ?? 0) < (job.status.admission?.held ?? 0);

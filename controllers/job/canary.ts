@@ -40,8 +40,8 @@ function canaryCount(job: Job): number {
 }
 
 /**
- * Returns a copy of the job with the older template, which a canary or partitioned update uses for the
- * indexes that it has not updated. Returns undefined if no index uses an older template.
+ * Returns a copy of the job with its older template. A canary or partitioned update still uses that template
+ * for the task indexes that it has not updated. Returns undefined if no index uses an older template.
  */
 export function heldBack(job: Job): Job | undefined {
   const { metadata, spec, status } = job;

@@ -1,7 +1,8 @@
 /**
- * Manages the per-task PersistentVolumeClaims of a job that has `identity.volumeClaimTemplates`. A claim is
- * created before the first task of its index and reused by later tasks. If `claimRetention` requests it, the
- * claim is deleted with the job, or after its task is removed by a scale-down.
+ * Manages the per-task PersistentVolumeClaims of a job that has `identity.volumeClaimTemplates`. The claims
+ * for a task index are created before the first task with that index, and later tasks with the same index
+ * reuse them. Depending on `claimRetention`, a claim may be deleted with the job, or after a scale-down
+ * removes its task.
  *
  * Invariant: only the garbage collector deletes claims. This module just sets their owner references.
  */
@@ -17,8 +18,9 @@ import { ignoringChanges } from '../ignoring-changes.ts';
 import { type CreateTask, taskName } from './plan.ts';
 
 /**
- * Creates the claims for the given tasks. Throws ApiError AlreadyExists if a claim with the same name is
- * about to be deleted; that index must wait for a new claim.
+ * Creates the PersistentVolumeClaims for the given tasks. Throws ApiError AlreadyExists if an existing claim
+ * with the same name is about to be deleted. The affected task must then wait until a new claim can be
+ * created.
  */
 export async function createClaims(job: Job, tasks: readonly CreateTask[], client: Client): Promise<void> {
   const templates = job.spec.identity?.volumeClaimTemplates ?? [];
@@ -71,7 +73,10 @@ export async function markClaimsForDeletion(job: Job, task: Task, client: Client
   }
 }
 
-/** Adds or removes the job as an owner of its existing claims, according to claimRetention.whenDeleted. */
+/**
+ * Adds the job to the owners of its existing PersistentVolumeClaims, or removes it from them, according to
+ * claimRetention.whenDeleted.
+ */
 export async function syncClaimOwners(job: Job, { cache, client }: ReconcileContext): Promise<void> {
   const { volumeClaimTemplates = [] } = job.spec.identity ?? {};
   const { namespace } = job.metadata;

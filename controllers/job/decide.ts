@@ -35,7 +35,8 @@ export interface JobObservation {
 }
 
 export function decideJob(stored: Job, { tasks, nodes = [] }: JobObservation, nowMs: number): JobDecision {
-  // The garbage collector deletes the tasks of a deleted job; new ones would delay it.
+  // Do nothing for a job that is being deleted. The garbage collector deletes the job's tasks, and creating
+  // new tasks would delay the deletion.
   if (stored.metadata.deletionTimestamp !== undefined) return { actions: [], status: stored.status };
   const template = revertedTemplate(stored);
   if (template) return { actions: [{ type: 'revert', template }], status: stored.status };

@@ -42,7 +42,8 @@ const cacheLagMs = 5000;
 const follows = ({ spec }: Job): boolean => spec.update.follow === 'settings';
 
 /**
- * Returns index keys, such as `default/configmap/conf`, for the ConfigMaps and Secrets that the job follows.
+ * Returns an index key for each ConfigMap and Secret whose changes trigger an update of the job. An example
+ * key is `default/configmap/conf`.
  */
 export function settingKeysOf(job: Job): string[] {
   if (!follows(job)) return [];
@@ -59,23 +60,24 @@ export function followersOf(kind: 'configmap' | 'secret'): KeyMapping<Setting> {
  */
 export class RecentSettings {
   /**
-   * Caches whether a ConfigMap's or Secret's content differs between two revisions, so that a metadata-only
-   * change is compared only once.
+   * Caches whether the content of a ConfigMap or Secret differs between two revisions. Without this cache,
+   * two revisions that differ only in metadata would be compared repeatedly.
    */
   readonly compared = new RecentMap<string, boolean>(10_000);
   /** The time when each job started rolling out a given ConfigMap or Secret revision. */
   readonly begunMs = new RecentMap<string, number>(10_000);
   /**
    * Only a limited number of jobs may roll out the same ConfigMap or Secret revision concurrently. For each
-   * revision, this map holds the time when the controller last found that limit reached. It saves counting
-   * those jobs again for every waiting job.
+   * revision, this map holds the time when the controller last found that the limit was reached. The
+   * controller then does not have to recount the rollouts for every waiting job.
    */
   readonly fullMs = new RecentMap<string, number>(10_000);
 }
 
 /**
- * Pins changed ConfigMap and Secret revisions in the job's template. Returns 'written' after updating the
- * job, a requeue result if the change must wait, or undefined if the job is up to date.
+ * When a ConfigMap or Secret that the job uses has changed, records the object's new revision in the job's
+ * template. Returns 'written' after updating the job, a requeue result if the change must wait, or undefined
+ * if the job is up to date.
  */
 export async function followSettings(
   job: Job,
@@ -111,8 +113,8 @@ export async function followSettings(
 
 /**
  * Returns whether the job's current template or its last working template references the named ConfigMap or
- * Secret. The controller forgets the recorded revisions of all other ConfigMaps and Secrets, because some
- * tools generate a new name for every change.
+ * Secret. The controller records revisions only for these objects and forgets all others. The records would
+ * otherwise pile up, because some tools create a ConfigMap or Secret with a new name for every change.
  */
 function isNamed({ spec, status }: Job, name: string): boolean {
   const templates = [spec.template, ...(status.stableTemplate ? [status.stableTemplate] : [])];
@@ -168,8 +170,8 @@ async function differs(setting: Setting, revision: string, { client }: Reconcile
 }
 
 /**
- * Returns whether any of the changed ConfigMaps or Secrets has since been modified again or deleted, using
- * live reads.
+ * `changed` lists the ConfigMaps and Secrets in which a change was detected. Returns whether any of them has
+ * since been modified again or deleted. Reads from the API server, not from the cache.
  */
 async function isOutOfDate({ metadata }: Job, changed: Pins, { client }: ReconcileContext): Promise<boolean> {
   const { namespace } = metadata;

@@ -1,9 +1,9 @@
 /**
- * Applies `spec.identity` to a job's plan: stable task names, and the order in which indexes start and stop.
- * Pure functions.
+ * Applies a job's `spec.identity` to the planned task creations and deletions. That setting gives tasks
+ * stable names, and controls the order in which task indexes start and stop. Pure functions.
  *
- * Invariant: an index has one Task object at a time, and its name is never reused while the previous task may
- * still be running.
+ * Invariant: each index has only one Task object at a time. A task's name is never reused while the previous
+ * task with that name may still be running.
  */
 import { desiredTaskCount, firstIndex } from '../../api/kinds/jobs/job-state.ts';
 import type { Job } from '../../api/kinds/resources.ts';
@@ -38,12 +38,14 @@ export function applyIdentityOrder(
 }
 
 /**
- * Returns a deletion that frees the task's name immediately, or undefined if the name cannot be freed yet.
+ * Returns an action that deletes the task immediately, so that a new task can reuse its name. Returns
+ * undefined if the name cannot be freed yet.
  */
 function deletionFreeingName(fact: TaskFacts, isOnce: boolean): DeleteTask | undefined {
   const { own, over, isTerminating, mayRun } = fact;
   if (own && over && !isTerminating) return remove(fact, 'Superseded');
-  // The task's node is unreachable and its lease has expired, so the agent must have stopped the task by now.
+  // Delete an AtMostOnce task that can no longer be running. The task's node is unreachable and the node's
+  // lease has expired, so the agent must have stopped the task by now.
   return own && !over && isOnce && !mayRun ? remove(fact, 'Fenced') : undefined;
 }
 

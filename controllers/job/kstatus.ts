@@ -20,8 +20,9 @@ interface Kstatus {
 }
 
 /**
- * Returns the kstatus conditions, given the job's phase and its other conditions. A batch job is Ready once
- * it is running; to wait for it to finish, wait for `Complete`.
+ * Returns the conditions that tools based on the kstatus library read: Ready, Reconciling and Stalled. They
+ * are derived from the job's phase and its other conditions. A batch job is Ready as soon as it is running. A
+ * client that needs the job to finish must wait for `Complete` instead.
  */
 export function kstatusConditions(phase: string, conditions: readonly Condition[]): NewCondition[] {
   const { state, reason, message } = kstatusOf(phase, conditions);
@@ -42,7 +43,7 @@ function kstatusOf(phase: string, conditions: readonly Condition[]): Kstatus {
   };
   if (phase === 'Failed') return { state: 'stalled', ...fromCondition('Failed') };
   if (phase === 'Complete') return { state: 'ready', ...fromCondition('Complete') };
-  // A suspended job should have no tasks, so it has reached its desired state.
+  // Report a suspended job as ready, because its desired state is to have no tasks.
   if (phase === 'Suspended') return { state: 'ready', ...fromCondition('Suspended') };
   if (phase === 'Queued') return { state: 'underway', ...fromCondition('Admitted') };
   const progressing = conditionOf(conditions, 'Progressing');

@@ -47,7 +47,10 @@ export function assignNodes(job: Job, facts: readonly TaskFacts[], nodes: readon
   return { wanted, nodes: placed, left };
 }
 
-/** Returns one task for each node, preferring live tasks and then the lowest index. */
+/**
+ * Picks one of the job's tasks for each node. Live tasks are preferred. Among equally preferred tasks, the
+ * one with the lowest index is picked.
+ */
 function homesOf(facts: readonly TaskFacts[]): Map<string, TaskFacts> {
   const homes = new Map<string, TaskFacts>();
   for (const fact of facts) {
@@ -61,8 +64,8 @@ function homesOf(facts: readonly TaskFacts[]): Map<string, TaskFacts> {
 }
 
 /**
- * Returns whether every node in the assignment has an available task with the job's current template. If the
- * job sets `update.onDelete`, a task with any template counts.
+ * Returns whether every node that is assigned to the job has an available task with the job's current
+ * template. If the job sets `update.onDelete`, a task with any template counts.
  */
 export function allNodesUpToDate(
   { spec }: Job,

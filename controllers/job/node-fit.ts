@@ -13,14 +13,14 @@ import { matchesLabels, requirementsOf } from '../../api/meta/label-selector.ts'
 type TaskSpec = Job['spec']['template']['spec'];
 
 /**
- * Whether a node should run the job. `kept` means that no new task is created there, but an existing task may
- * keep running.
+ * Whether a node should run a task of the job. The value `kept` means that no new task is created on the
+ * node, but an existing task may keep running there.
  */
 export type Fit = 'wanted' | 'kept' | 'unfit';
 
 /**
- * Tolerations added to every PerNode task. These taints describe a node's condition and do not dedicate the
- * node to particular workloads.
+ * The tolerations that are added to every task of a PerNode job. They cover the taints that describe a node's
+ * condition. Those taints do not dedicate a node to particular workloads.
  */
 const nodeConditionTolerations = [
   taints.notReady,

@@ -1,7 +1,7 @@
 /**
- * Plans a PerNode job as a service with one index per node. Updates work as for any service (see
- * plan-service.ts), with maxUnavailable and maxSurge computed over the reachable nodes. An unreachable node
- * does not block an update, and is updated when it recovers.
+ * Plans the tasks of a PerNode job, by treating it as a service job with one task index per node. Updates
+ * work as for any service job (see plan-service.ts), with maxUnavailable and maxSurge computed over the
+ * reachable nodes. An unreachable node does not block an update. Its task is updated when the node recovers.
  */
 import { admittedTasks } from '../../api/kinds/jobs/job-state.ts';
 import type { Job } from '../../api/kinds/resources.ts';
@@ -34,7 +34,7 @@ export function planPerNode(
 /**
  * Returns the task indexes at which a new task must not start yet. At these indexes, the old task is
  * terminating or about to be deleted, and may still be running. The new task must wait, because it would use
- * the same host ports and directories. The old task's watch event triggers another reconcile.
+ * the same host ports and directories. The next change to the old task triggers another reconcile.
  */
 function endingIndexes(facts: readonly TaskFacts[], actions: readonly Action[]): ReadonlySet<number> {
   const deleted = new Set(actions.map((action) => (action.type === 'delete' ? action.task : undefined)));

@@ -138,8 +138,9 @@ function replace(old: TaskFacts): DeleteTask {
 }
 
 /**
- * Returns delete actions for surge tasks (the extra tasks of a rolling update) that exceed the number of
- * tasks admitted by the job's queue. These tasks are not available yet, so deleting them causes no downtime.
+ * Returns delete actions for surge tasks, which are the extra tasks of a rolling update. Surge tasks are
+ * deleted only as far as the job has more tasks than its queue has admitted. These tasks are not available
+ * yet, so deleting them causes no downtime.
  */
 function beyondAdmission(job: Job, places: readonly UpdateSlot[]): DeleteTask[] {
   const surging = places.filter(({ fresh, old }) => fresh && old);
@@ -151,9 +152,9 @@ function beyondAdmission(job: Job, places: readonly UpdateSlot[]): DeleteTask[] 
 }
 
 /**
- * Plans the next step of a rolling update. It considers the task indexes whose old task has no replacement
- * yet. If an old task is being replaced only to move it to another node, it keeps running until the new task
- * is available.
+ * Plans the next step of a rolling update, for the task indexes whose old task has no replacement yet. An old
+ * task may be replaced solely to move it to another node. In that case, the old task keeps running until the
+ * new task is available.
  */
 function planUpdate(
   job: Job,
@@ -173,7 +174,8 @@ function planUpdate(
   for (const { slot, old } of outdated) {
     if (!old) continue;
     const retry = nextAttempt(slot, policy, nowMs);
-    // While the new attempt is in backoff, keep the old task: it may be the only one that is serving.
+    // Keep the old task while the task that will replace it is waiting for its retry backoff. The old task
+    // may be the only one that is serving.
     const isDue = retry.atMs <= nowMs;
     const { available, mayServe } = old;
     const isMove = old.leaving && (old.updated || onDelete);
@@ -200,8 +202,9 @@ function updateBudget(
 ): Record<'surging' | 'unavailable' | 'down', number> {
   const wanted = places.length;
   const { maxSurge, maxUnavailable: ofThese } = updateLimits(job, wanted);
-  // If the queue admits only a few tasks, a percentage maxUnavailable may round down to zero while there is
-  // no capacity for a surge task either. Allow one unavailable task so that the update can proceed.
+  // A percentage maxUnavailable may round down to zero if the queue admits only a few of the job's tasks. The
+  // queue may have no capacity for a surge task either, which would block the update. In that case, allow one
+  // unavailable task so that the update can proceed.
   const maxUnavailable = Math.max(
     ofThese,
     Math.min(1, updateLimits(job, desiredTaskCount(job)).maxUnavailable),
@@ -227,7 +230,10 @@ export function updateLimits({ spec }: Job, wanted: number): { maxSurge: number;
   return { maxSurge, maxUnavailable: maxSurge === 0 ? Math.max(1, maxUnavailable) : maxUnavailable };
 }
 
-/** Returns new attempts for the indexes that have no live task. */
+/**
+ * Finds the task indexes that have no live task, and returns the next attempt to create a task for each of
+ * them.
+ */
 function fill(places: readonly UpdateSlot[], { policy, nowMs }: Retrying): Retry[] {
   return places
     .filter(({ fresh, old }) => !fresh && !old)

@@ -14,8 +14,9 @@ import type { Retry, UpdateSlot } from './slots.ts';
 import { templateHash } from './task-template.ts';
 
 /**
- * Returns the job with its last working template. Returns undefined if that is the current template, or if
- * the job chooses templates by other rules (canary, partition, identity or onDelete).
+ * Returns a copy of the job that uses the job's last working template. Returns undefined if the last working
+ * template is the current one. Also returns undefined if other rules decide which template a task gets
+ * (canary, partition, identity or onDelete).
  */
 export function previousVersion(job: Job): Job | undefined {
   const { spec, status } = job;
@@ -36,9 +37,9 @@ export function isUnproven(places: readonly UpdateSlot[]): boolean {
  * Marks some of the tasks in `retries` to be created from the previous template. `retries` lists the tasks
  * that are about to be created for indexes without a live task.
  *
- * The rolling update does not replace the marked tasks while tasks of the new version exist but none is
- * available. Without this rule, unschedulable new tasks would make the controller create and delete
- * old-version tasks in a loop.
+ * The rolling update leaves the marked tasks alone during the period in which new-version tasks exist but
+ * none of them is available. Without this rule, the controller would create and delete old-version tasks in a
+ * loop whenever the new-version tasks are unschedulable.
  */
 export function withPreviousVersion(
   job: Job,

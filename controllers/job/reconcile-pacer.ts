@@ -11,13 +11,14 @@
  */
 
 /**
- * The pause between reconciles, per task. A job with 1,000 tasks is reconciled at most every 50 ms; a job
- * with 10 tasks is not delayed.
+ * The pause between two reconciles of a job is this time multiplied by the job's number of tasks. A job with
+ * 1,000 tasks is reconciled at most every 50 ms. A job with 10 tasks is not delayed.
  */
 const pausePerTaskMs = 0.05;
 /**
- * The pause after a reconcile that only updated the status. A job that is starting 100 tasks writes its
- * status at most four times per second.
+ * The pause after a reconcile that only updated the job's status. The pause grows with the number of tasks,
+ * up to a maximum. For example, a job that is starting 100 tasks writes its status at most four times per
+ * second.
  */
 const countingMs = { perTask: 2.5, most: 250 };
 const shortestPauseMs = 1;
@@ -31,7 +32,10 @@ const maxRemembered = 4096;
 
 interface Pace {
   notBeforeMs: number;
-  /** The number of consecutive live reads that found nothing to do. */
+  /**
+   * The number of consecutive reconciles in which the cache indicated work, but a direct read from the API
+   * server found nothing to do.
+   */
   noOpReads: number;
 }
 
@@ -39,7 +43,10 @@ export interface ReconcileSummary {
   tasks: number;
   /** Whether the reconcile had nothing to do except write the status. */
   isQuiet: boolean;
-  /** Whether the cache indicated work but a live read found nothing to do. */
+  /**
+   * Whether the cached objects suggested that the job needed action, but a read from the API server showed
+   * that there was nothing to do.
+   */
   isNoOp: boolean;
   /** The current time on the monotonic clock. */
   nowMs: number;
@@ -73,7 +80,10 @@ export class ReconcilePacer {
     if (this.#paces.size > maxRemembered) this.#prune(nowMs);
   }
 
-  /** Records that a write replaced the given resourceVersion of the job. `nowMs` is monotonic time. */
+  /**
+   * Records that the controller has updated the job, so that the resourceVersion `version` is now out of
+   * date. `nowMs` is monotonic time.
+   */
   noteWrite(key: string, version: string, nowMs: number): void {
     if (this.#replaced.size >= maxRemembered) this.#replaced.clear();
     this.#replaced.set(key, { version, untilMs: nowMs + longestLagMs });

@@ -2,9 +2,10 @@
  * The job controller. It creates and deletes each job's tasks as `decideJob` specifies, and writes the job's
  * status.
  *
- * The cache may be stale, so it is used only to detect that there may be work to do. The decision is then
- * repeated on a live read, so that stale data never creates a duplicate or deletes the wrong task. No
- * essential state is held between reconciles, so a crash between two writes only causes a delay.
+ * The cache may be stale, so the controller uses it only to detect that there may be work to do. The
+ * controller then reads the job and its tasks from the API server, and decides again. Stale data therefore
+ * never causes it to create a duplicate task or delete the wrong task. No essential state is held between
+ * reconciles, so a crash between two writes only causes a delay.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
@@ -60,9 +61,9 @@ export function jobController(): ControllerDefinition {
 }
 
 /**
- * Runs followSettings and reports its errors as events. A ConfigMap or Secret change that cannot be applied,
- * for example because a policy rejects it or an encryption key is lost, must not stop the job's tasks from
- * being managed.
+ * Runs `followSettings`, which applies ConfigMap and Secret changes to the job, and reports its errors as
+ * events. Applying a change can fail, for example because a policy rejects it or an encryption key is lost.
+ * The controller must keep managing the job's tasks despite that failure.
  */
 async function follow(
   job: Job,
@@ -72,8 +73,9 @@ async function follow(
   try {
     return await followSettings(job, context, recent);
   } catch (error) {
-    // If the job has no tasks yet, fail the reconcile. Tasks created before the template references the
-    // ConfigMap and Secret revisions would be replaced soon afterwards.
+    // The job's template could not be updated with the current ConfigMap and Secret revisions. If the job has
+    // no tasks yet, fail the reconcile. Any tasks created now would be replaced as soon as the template is
+    // updated.
     if (context.cache(Task).ownedBy(job).length === 0) throw error;
     const { message } = asApiError(error);
     context.events.record(job, { type: 'Warning', reason: 'SettingsNotFollowed', message });
@@ -119,8 +121,8 @@ interface Decided {
 }
 
 /**
- * Reads the job and its tasks from the API server, decides again and executes the actions. Returns undefined
- * if the job was deleted.
+ * Reads the job and its tasks from the API server, bypassing the cache. Then decides on the job's actions
+ * again from that fresh data, and executes them. Returns undefined if the job was deleted.
  */
 async function actOnLive(cached: Job, context: ReconcileContext): Promise<Decided | undefined> {
   const { client, events } = context;
@@ -206,8 +208,8 @@ function stuckBy({ status }: Job): Condition | undefined {
 }
 
 /**
- * Records a stuck rollout as an event. The next update overwrites the condition, but the event remains
- * visible in the timeline.
+ * Records a stuck rollout as an event. The job's Progressing condition also reports the problem, but the
+ * job's next update overwrites that condition. The event remains visible in the timeline.
  */
 function reportStuck(job: Job, events: ReconcileContext['events']): void {
   const stuck = stuckBy(job);

@@ -12,8 +12,8 @@ import type { TaskFacts } from './task-facts.ts';
 export interface Slot {
   index: number;
   /**
-   * All attempts at this index, sorted by health (available, ready, on an unreachable node, other) and then
-   * newest first.
+   * All tasks that have this index, one per attempt. They are sorted by health, in this order: available,
+   * ready, on an unreachable node, and all others. Among equally healthy tasks, the newest comes first.
    */
   tasks: TaskFacts[];
   live: TaskFacts[];

@@ -175,8 +175,8 @@ function countTasks(job: Job, facts: readonly TaskFacts[]) {
 }
 
 /**
- * Returns the task counts used to evaluate rollout progress. A task that is being moved to another node and
- * its replacement count as one task.
+ * Returns the task counts used to evaluate rollout progress. While a task is being moved to another node, the
+ * old task and the new task both exist. They count as one task here.
  */
 function withoutMoves(counts: Counts, facts: readonly TaskFacts[]): Counts {
   const here = facts.filter(({ live, latest }) => live && latest);
@@ -240,7 +240,8 @@ function availableCondition(input: StatusInput): NewCondition {
   const wanted = desiredTaskCount(job);
   const available = availableIndexes(input);
   const fewest = wanted - updateLimits(job, wanted).maxUnavailable;
-  // A job that needs tasks but has none available is unavailable, even if maxUnavailable would allow that.
+  // If the job needs any tasks, require at least one to be available, even if maxUnavailable would allow all
+  // of them to be unavailable.
   const enough = available >= Math.max(fewest, Math.min(wanted, 1));
   return {
     type: 'Available',

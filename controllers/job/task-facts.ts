@@ -60,16 +60,16 @@ export interface TaskFacts {
    */
   updated: boolean;
   /**
-   * Whether the task was created from the job's current template. Differs from `updated` only during a canary
-   * or partitioned update.
+   * Whether the task was created from the job's latest template. The `updated` field instead compares with
+   * the template that applies to the task's index. The two differ only during a canary or partitioned update.
    */
   latest: boolean;
   ready: boolean;
   /** Whether the task has been ready for at least minReadySeconds. */
   available: boolean;
   /**
-   * Whether the task may be serving: it is ready, or its node is unreachable but not yet lost. An update must
-   * not treat such a task as broken.
+   * Whether the task may be serving traffic. This is true if the task is ready, or if its node is unreachable
+   * but has not been declared lost yet. A rolling update must not treat such a task as broken.
    */
   mayServe: boolean;
   /** The number of earlier attempts at this index that failed. */
@@ -82,8 +82,8 @@ export interface TaskFacts {
    */
   kept: boolean;
   /**
-   * The number of container restarts in a live task with restartPolicy OnFailure, where a failed container
-   * does not fail the task.
+   * The number of container restarts in this task, if the task is live and has restartPolicy OnFailure. With
+   * that policy, a failed container is restarted and does not fail the task.
    */
   failedRuns: number;
   /** The task's start and end times. Set only if the task has terminated. */
@@ -166,8 +166,8 @@ function failedRunsOf({ spec, status }: Task): number {
 }
 
 /**
- * Returns the time when a task in phase Unknown is considered lost. Returns undefined if its node is
- * reachable or the task must not be replaced.
+ * Returns the time at which a task in phase Unknown is considered lost. Returns undefined if the task's node
+ * is reachable, or if the task must not be replaced.
  */
 function lossTimeOf(job: Job, { spec, status }: Task): number | undefined {
   // A PerNode task is never considered lost, because it cannot be replaced on another node.
@@ -205,7 +205,8 @@ function availabilityTimeOf({ spec }: Job, { status, metadata }: Task, nowMs: nu
   if (status.phase !== 'Running' || ready?.status !== 'True') return undefined;
   const isReplacement = metadata.annotations?.[awayFromAnnotation] !== undefined;
   const minReadySeconds = Math.max(spec.update.minReadySeconds, isReplacement ? handoverSeconds : 0);
-  // With no minimum, the task is available immediately, even if the agent's clock is ahead.
+  // If the minimum ready time is zero, the task is available immediately. Do not use the task's ready
+  // timestamp, which is in the future if the agent's clock is ahead.
   if (minReadySeconds === 0) return nowMs;
   const sinceMs = timeOf(ready.lastTransitionTime) ?? timeOf(metadata.creationTimestamp) ?? nowMs;
   return sinceMs + minReadySeconds * 1000;

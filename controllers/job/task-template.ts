@@ -23,8 +23,8 @@ import { pinnedToNode } from './node-fit.ts';
 import { type CreateTask, taskName } from './plan.ts';
 
 /**
- * StatefulSet labels for tasks with an identity. Kubernetes tools and Services use them to select a single
- * pod.
+ * The labels that Kubernetes sets on StatefulSet pods. Gantry sets them on the tasks of jobs that have
+ * `spec.identity`. Kubernetes tools and Services use these labels to select a single pod.
  */
 const podNameLabel = 'statefulset.kubernetes.io/pod-name';
 const podIndexLabel = 'apps.kubernetes.io/pod-index';

@@ -2,9 +2,9 @@
  * Allocates one address per IP family to each Service of type LoadBalancer, and chooses the node that
  * announces the addresses on the local network. Pure functions.
  *
- * A Service keeps its address even if the pool shrinks, and an address stays on its node while that node can
- * announce it. Otherwise the node is chosen by a hash of node name and address, which spreads addresses
- * across the nodes.
+ * A Service keeps its address even if the address pool shrinks. An address stays on its node for as long as
+ * that node can announce it. When an address needs a new node, the node is chosen by a hash of the node name
+ * and the address. This spreads addresses across the nodes.
  */
 import { createHash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
@@ -54,7 +54,8 @@ export type BalancerStep =
   | { type: 'explain'; service: Service; message: string | undefined };
 
 export function decideBalancing(view: BalancerView): BalancerStep[] {
-  // A Service that is no longer a LoadBalancer still holds its address until the address is released.
+  // Also count the addresses of Services that are no longer of type LoadBalancer. Such a Service holds its
+  // address until the controller releases the address.
   const had = view.services.flatMap((each) => [...balancedAddresses(each), ...allocatedAddresses(each)]);
   const taken = new Set([...view.nodeAddresses.map(canonicalAddress), ...had]);
   return [...view.services].sort(byAge).flatMap((service): BalancerStep[] => {
@@ -74,8 +75,8 @@ export function decideBalancing(view: BalancerView): BalancerStep[] {
 
 /**
  * Returns the changes to each Service's pending condition, which explains why the Service has no address yet.
- * A change adds, updates or removes the condition. If `steps` already modifies a Service, its condition is
- * left for the next reconcile.
+ * A change adds, updates or removes the condition. `steps` holds the actions already planned for this
+ * reconcile. If one of them modifies a Service, that Service's condition is left for the next reconcile.
  */
 export function decideExplanations(
   services: readonly Service[],
@@ -104,8 +105,9 @@ function isOurs(service: Service): boolean {
 }
 
 /**
- * Returns the Service's addresses, with a `message` if one could not be allocated. A Service whose requested
- * loadBalancerIP is unavailable gets no address at all.
+ * Returns the Service's load balancer addresses. The result includes a `message` if an address could not be
+ * allocated. If the Service requests a loadBalancerIP that is unavailable, the Service gets no address at
+ * all.
  */
 function addressesFor(
   service: Service,

@@ -1,10 +1,10 @@
 /**
- * The load balancer controller allocates addresses from the cluster's pool to Services of type LoadBalancer,
- * and assigns the node that announces each. All Services are reconciled together because they share the pool.
- * While any exist, node heartbeats are checked once a second.
+ * The load balancer controller allocates addresses from the cluster's pool to Services of type LoadBalancer.
+ * For each address, it also chooses the node that announces the address. All Services are reconciled
+ * together, because they share the pool. While any such Service exists, the controller checks node heartbeats
+ * once a second.
  *
- * The API server's write transaction guarantees that no two Services have the same address (see
- * api/server/writes/claims.ts).
+ *  The API server's write transaction guarantees that no two Services have the same address (see api/server/writes/claims.ts).
  */
 import { isDeepStrictEqual } from 'node:util';
 import { nodeLeaseNamespace } from '../../api/kinds/names.ts';
@@ -35,8 +35,8 @@ const everything = 'all';
 const pollMs = 1_000;
 
 /**
- * Returns the controller. `given` is the pool from the command line flag, used if the pool's ConfigMap
- * specifies none.
+ * Returns the load balancer controller. `given` is the address pool from the command line flag. It is used
+ * only if the ConfigMap does not specify an address pool.
  */
 export const loadBalancerController = (given?: AddressPool) => {
   const nodes = new NodeLiveness();
@@ -145,8 +145,9 @@ interface Refused {
  * Applies all changes to the Services, even if some fail. Afterwards, throws the first transient error so
  * that the reconcile is retried.
  *
- * If the API server rejects a write, the rejection is returned instead of thrown. It may be permanent, and
- * the retry backoff would slow down this controller's checks of node heartbeats.
+ * If the API server rejects a write, the rejection is returned instead of thrown. A rejection may be
+ * permanent, so throwing it would keep the reconcile in retry backoff. That backoff would delay this
+ * controller's checks of node heartbeats.
  */
 async function writeAll(steps: readonly BalancerStep[], context: ReconcileContext): Promise<Refused[]> {
   const refused: Refused[] = [];
@@ -154,8 +155,8 @@ async function writeAll(steps: readonly BalancerStep[], context: ReconcileContex
   for (const step of steps)
     await write(step, context).catch((error: unknown) => {
       if (!isApiRejection(error)) failures.push(error);
-      // A rejected condition update is not reported, because an event already explains why the Service is
-      // pending.
+      // Do not report it if the API server rejects an update of the Service's condition. An event already
+      // explains why the Service is pending.
       else if (step.type !== 'explain') refused.push({ service: step.service, message: messageOf(error) });
     });
   if (failures.length > 0) throw failures[0];

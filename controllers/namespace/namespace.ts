@@ -25,7 +25,10 @@ export const namespaceController = controller(Namespace)
   .options({ name: 'namespace', concurrency: 2 })
   .reconcile(reconcileNamespace);
 
-/** Bounds for the polling interval, which is a tenth of the time that the namespace has been terminating. */
+/**
+ * The minimum and maximum polling interval. Within these bounds, the interval is a tenth of the time that the
+ * namespace has been terminating.
+ */
 const pollMs = { least: 500, most: 10_000 };
 
 export async function reconcileNamespace(

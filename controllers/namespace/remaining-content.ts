@@ -13,8 +13,8 @@ export interface RemainingObjects {
 }
 
 /**
- * Returns the conditions for the remaining content. The messages omit object counts, so that they do not
- * change with every deleted object.
+ * Returns the namespace conditions that describe the objects that remain in a terminating namespace. The
+ * messages omit object counts, so that they do not change with every deleted object.
  */
 export function remainingContentConditions(
   conditions: readonly Condition[] | undefined,

@@ -95,7 +95,10 @@ function groupsAt(place: string, { cache }: Caches): Map<string, PeerGroup> {
   );
 }
 
-/** Returns the IDs of the peer groups that contain the task. */
+/**
+ * Returns the IDs of the peer groups that contain the task. A peer group is the set of pods that a selector
+ * in a NetworkPolicy rule matches.
+ */
 function groupsWith(task: Task, caches: Caches): string[] {
   const { namespace = '' } = task.metadata;
   const labels = caches.cache(Namespace).get(namespace)?.metadata.labels ?? {};

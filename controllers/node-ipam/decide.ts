@@ -59,8 +59,8 @@ export function decideRanges(
     decideFamily({ family, nodes, recorded, cluster: clusters[first.indexOf(family)] }),
   );
   const problems = plans.flatMap((plan) => plan.problems);
-  // A node's podCIDRs cannot be extended later, so the node waits until subnets of all its families are
-  // available.
+  // A node's podCIDRs cannot be extended once they are set. A node therefore gets no subnet until one is
+  // available for each of its IP families.
   const lacking = new Set(problems.flatMap(({ node }) => (isWaiting(node) ? [node.metadata.name] : [])));
   const allotted = nodes.flatMap((node) => {
     if (lacking.has(node.metadata.name)) return [];
@@ -150,8 +150,8 @@ interface AllocationState {
 }
 
 /**
- * Validates a subnet that a node registered with. Returns the reason why agents must not route to it, if
- * there is one.
+ * Validates the subnet that a node specified when it registered. Returns the reason why other nodes must not
+ * route to that subnet, or undefined if the subnet is valid.
  */
 function problemOf(
   range: AddressRange,
@@ -203,9 +203,9 @@ function wantsRange(node: Node): boolean {
 }
 
 /**
- * Returns the node's internal IP address as a single-address range, to exclude it from subnet allocation. If
- * a task subnet contained this address, the node that got the subnet could no longer reach the hosts on that
- * network.
+ * Returns the node's internal IP address as a single-address range, so that the address can be excluded from
+ * task subnets. Suppose that some node were given a task subnet that contains this address. That node could
+ * no longer reach the machines whose addresses are in the subnet.
  */
 function machineRange(node: Node, family: Family): AddressRange[] {
   const range = rangeOfAddress(internalAddress(node, family) ?? '');
@@ -213,8 +213,8 @@ function machineRange(node: Node, family: Family): AddressRange[] {
 }
 
 /**
- * Yields free subnets, starting after the highest one in use. The subnets of deleted nodes are thereby reused
- * last, because their tasks may still be running.
+ * Yields free subnets, starting after the highest one in use. This order reuses the subnets of deleted nodes
+ * last. That is desirable because tasks may still be running on a deleted node.
  */
 function* freeSubnets(
   { range, partSize }: ClusterRange,

@@ -109,8 +109,8 @@ export function decideNodes(
 }
 
 /**
- * Updates the heartbeat of every node. Deleted nodes are tracked too while they have tasks or a lease,
- * because their agents may still be running.
+ * Updates the controller's record of each node's last heartbeat. A deleted node is still tracked while it has
+ * tasks or a lease, because its agent may still be running.
  */
 function observe(
   { nodes, leases, tasks, nowMs }: ClusterView,
@@ -178,7 +178,10 @@ function refillBuckets(
 
 interface EvictionContext {
   zones: ReadonlyMap<string, ZoneCount>;
-  /** The token bucket of each zone. Mutated in place: evicting a node consumes one token. */
+  /**
+   * The token bucket that limits the eviction rate in each zone. The buckets are modified in place: evicting
+   * the tasks of one node consumes one token.
+   */
   buckets: Map<string, Bucket>;
   rates: EvictionRates;
   before: LifecycleState | undefined;
@@ -233,8 +236,9 @@ function taskActions(
   if (!isDown) return [];
   const renewTime = heartbeats.get(name)?.renewTime;
   const actions: NodeAction[] = [];
-  // Update a node's tasks only after the node itself has been marked unreachable. Marking the node verifies
-  // its lease with a live read, so a paused or stale controller cannot affect the tasks of a healthy node.
+  // Update a node's tasks only after the node itself has been marked unreachable. Before the controller marks
+  // a node, it reads the node's lease directly from the API server. A controller that was paused or has a
+  // stale cache therefore cannot affect the tasks of a healthy node.
   const isConfirmed = hearing === 'silent' && isMarkedUnreachable(node);
   for (const task of tasks) {
     // Skip terminated tasks. Also skip tasks that only hold capacity for a Reservation, because they run no

@@ -19,7 +19,9 @@ export interface Heartbeat {
   renewTime: string | undefined;
   /** The monotonic time when the current renewTime value was first observed. */
   sinceMs: number;
-  /** Whether an actual renewal was observed, as opposed to only an existing lease. */
+  /**
+   * Whether the controller has seen the lease being renewed. False if it has only seen that the lease exists.
+   */
   hasObservedRenewal: boolean;
   /** How long the lease is valid after a renewal. */
   durationMs: number;

@@ -73,7 +73,8 @@ export class NodeLifecycle {
       if (signal.aborted) return;
       await Promise.all(batch.map((action) => this.#act(action)));
     }
-    // Do not mistake the time spent on slow actions for a process pause.
+    // The controller treats a long gap since `awakeAtMs` as a sign that its process was paused. Update the
+    // timestamp after the actions, so that slow actions are not mistaken for a pause.
     this.#memory = { ...memory, awakeAtMs: this.#options.clock.monotonicMs() };
   }
 

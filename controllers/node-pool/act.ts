@@ -109,8 +109,8 @@ async function isEmpty({ metadata }: Node, { context, mustLeave }: PoolActContex
 }
 
 /**
- * Returns whether the node holds local volume data. Queries the API server, because the cache may be missing
- * a new volume; that volume's watch event triggers another reconcile.
+ * Returns whether the node holds local volume data. Queries the API server, because a new volume may not be
+ * in the cache yet. When the volume reaches the cache, its watch event triggers another reconcile.
  */
 async function holdsData(node: string | undefined, { context }: PoolActContext): Promise<boolean> {
   if (node === undefined) return false;

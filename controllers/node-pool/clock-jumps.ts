@@ -19,8 +19,9 @@ export class ClockJumps {
   readonly #offsetsMs = new Map<string, number>();
 
   /**
-   * Returns the pool with its status times adjusted for any clock jump, and a callback, `kept`. The caller
-   * must invoke `kept` after storing the adjusted status, so that the same jump is not applied twice.
+   * Returns two values. `pool` is the node pool with the timestamps in its status adjusted for any jump of
+   * the system clock. `kept` is a callback that the caller must invoke after storing the adjusted status, so
+   * that the same jump is not applied twice.
    */
   follow(pool: NodePool, clock: Clock): { pool: NodePool; kept: () => void } {
     const { name } = pool.metadata;

@@ -22,7 +22,10 @@ export type ProviderResult = { ok: true; node?: string } | { ok: false; message:
 /** The observed state of a machine and its node. */
 export interface MachineObservation {
   node: Node | undefined;
-  /** Whether a live read, not just the cache, confirmed that the machine's node is deleted. */
+  /**
+   * Whether a direct read from the API server confirmed that the machine's node is deleted. A node that is
+   * only missing from the cache does not count.
+   */
   isGone: boolean;
   /** Whether the node has been unreachable for longer than the pool's lostAfter. */
   isLost: boolean;
@@ -133,8 +136,8 @@ function returned(
 export const isProvisioning = ({ phase }: Machine): boolean => phase === 'Asked' || phase === 'Arriving';
 
 /**
- * Returns the seconds since the provider accepted the request for this machine, or 0 if the machine is not
- * Arriving.
+ * Returns the number of seconds since the provider accepted the request for this machine. Returns 0 unless
+ * the machine is in the Arriving phase, in which the pool waits for it to join the cluster.
  */
 export function provisioningSeconds({ phase, since }: Machine, atMs: number): number {
   return phase === 'Arriving' ? Math.max(0, atMs - Date.parse(since)) / 1000 : 0;

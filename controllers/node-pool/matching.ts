@@ -62,7 +62,10 @@ export function matchNodes(pool: NodePool, nodes: readonly Node[], nowMs: number
   return known;
 }
 
-/** Returns false if the node has another pool's label, regardless of the node's name. */
+/**
+ * Returns whether the node may belong to this pool. It cannot if it has the label of another pool, regardless
+ * of the node's name.
+ */
 function mayBeOf({ metadata }: NodePool, node: Node): boolean {
   return (node.metadata.labels?.[poolLabel] ?? metadata.name) === metadata.name;
 }

@@ -72,7 +72,7 @@ function poolsOf({ metadata: { name, labels } }: Node, { cache }: Caches): strin
   ];
 }
 
-/** Passes only node changes that affect a pool, ignoring heartbeats. */
+/** An event filter that accepts only the node changes that affect a node pool. It ignores heartbeats. */
 const whenItMatters: Predicate<Node> = (change) =>
   change.type !== 'updated' || !isDeepStrictEqual(factsOf(change.old), factsOf(change.object));
 

@@ -10,8 +10,8 @@ import { durationMs } from '../../lib/duration.ts';
  */
 const drainIntervalMs = 5_000;
 /**
- * The reconcile interval when nothing else is due. It detects, for example, provider executables that were
- * installed in the meantime.
+ * How often a node pool is reconciled when nothing else is due. These periodic reconciles detect changes such
+ * as a newly installed provider executable.
  */
 const idleMs = 30_000;
 

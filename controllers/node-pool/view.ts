@@ -8,18 +8,21 @@ export interface PoolView {
   /** Looks up any node in the cluster by name, such as one that a provider has just returned. */
   nodeNamed: (name: string) => Node | undefined;
   nowMs: number;
-  /** Returns whether a live read confirmed that the named node does not exist. */
+  /**
+   * Returns whether a read from the API server, bypassing the cache, confirmed that the named node does not
+   * exist.
+   */
   isGone: (node: string) => boolean;
   /**
-   * Returns whether the node has been unreachable for longer than the pool's lostAfter while most other nodes
-   * are reachable.
+   * Returns whether the node counts as lost. A node is lost if it has been unreachable for longer than the
+   * pool's lostAfter setting, and most other nodes are reachable.
    */
   isLost: (node: Node) => boolean;
   /** Returns the tasks that must leave a node before it is removed. */
   tasksOn: (node: string) => readonly Task[];
   /**
-   * Returns the volumes that have their only copy on the named node. Works even if the Node object was
-   * deleted. A machine with such volumes is not deprovisioned.
+   * Returns the volumes whose only copy is on the named node, even if the Node object has been deleted. A
+   * machine that holds any of these volumes is not deprovisioned.
    */
   volumesOn: (node: string) => readonly PersistentVolume[];
   /** Returns the reason why the task's last eviction was refused, if it was. */

@@ -1,6 +1,7 @@
 /**
- * Resolves and authorizes outgoing connections to user-supplied addresses, such as webhooks and probes. The
- * control plane makes these connections, and must not give users its own network access (SSRF).
+ * Resolves and authorizes outgoing connections to user-supplied addresses, such as the targets of webhooks
+ * and probes. The control plane makes these connections. Users must not be able to use them to reach
+ * addresses that only the control plane may reach (SSRF).
  */
 import type { LookupFunction } from 'node:net';
 import { selects } from '../../api/kinds/networking/policies/isolation.ts';
@@ -24,13 +25,14 @@ import { listensAt, serviceTarget, type Target } from './service-target.ts';
 
 export interface Outgoing {
   /**
-   * Returns a ready task if the host is a Service name, or undefined if the host should be used as is. Throws
-   * ApiError if the destination is not allowed.
+   * Resolves the destination of an outgoing connection. If the host is the name of a Service, returns one of
+   * that Service's ready tasks. Returns undefined if the host should be used as is. Throws ApiError if the
+   * destination is not allowed.
    */
   targetOf: (host: string, port: number) => Target | undefined;
   /**
-   * Returns a DNS lookup function that rejects forbidden addresses, for connections to this port on hosts
-   * that are not Services.
+   * Returns a DNS lookup function that rejects forbidden addresses. Use it to connect to this port on a host
+   * that is not a Service.
    */
   lookupFor: (port: number) => LookupFunction;
 }

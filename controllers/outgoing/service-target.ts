@@ -14,8 +14,8 @@ export interface Target {
   address: string;
   port: number;
   /**
-   * Whether one of the task's containers declares this port. If so, the connection is allowed even if the
-   * task uses its node's address, which is otherwise blocked.
+   * Whether one of the task's containers declares this port. Connections to node addresses are normally
+   * blocked. A connection to a declared port is allowed even if the task uses its node's address.
    */
   isDeclared: boolean;
 }

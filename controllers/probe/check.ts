@@ -113,8 +113,8 @@ async function checkGrpc(
 }
 
 /**
- * Resolves the host through the address guard. The gRPC library would resolve it on its own and bypass the
- * guard.
+ * Resolves the host with `lookup`, a DNS lookup function that rejects forbidden addresses. If the gRPC
+ * library were given the host name, it would resolve the name itself and bypass that check.
  */
 async function addressOf(host: string, lookup: LookupFunction): Promise<string> {
   return isIP(host) ? host : ((await promisify(lookup)(host, {})) as string);

@@ -24,7 +24,7 @@ interface ProbeState {
   uid: string | undefined;
   generation: number | undefined;
   status: ProbeStatus;
-  /** The time of the last check. Like `writtenMs`, it uses the monotonic clock. */
+  /** The time of the last check. This field and `writtenMs` are both monotonic clock times. */
   askedMs: number;
   writtenMs: number;
 }
@@ -74,8 +74,8 @@ async function reconcileProbe(
   const hasChanged = status.state !== stored.state || status.observedGeneration !== stored.observedGeneration;
   const writtenMs = known?.writtenMs ?? Number.NEGATIVE_INFINITY;
   const asked = { uid, generation, status, askedMs, writtenMs };
-  // Remember the result before writing, so that it counts and the check is not repeated early even if the
-  // write fails.
+  // Save the check's result in memory before writing the status. If the write fails, the result is then still
+  // counted, and the check is not repeated too early.
   memory.set(key, asked);
   const isDue = clock.monotonicMs() - writtenMs >= writeMs;
   if ((hasChanged || isDue) && (await write(probe, status, context))) asked.writtenMs = askedMs;

@@ -13,8 +13,8 @@ export function statusAfterCheck(
   nowMs: number,
 ): ProbeStatus {
   const { isGood, message, latencyMs } = result;
-  // A successful check always reports the certificate's expiry, if there is one. A failed check may have
-  // stopped before the TLS handshake, so keep the previous value.
+  // If a failed check reports no certificate expiry, keep the previous value, because the check may have
+  // stopped before the TLS handshake. A successful check always reports the expiry if there is a certificate.
   const isKnown = !isGood && before.observedGeneration === metadata.generation;
   const { certificateEndTime = isKnown ? before.certificateEndTime : undefined } = result;
   const failures = isGood ? 0 : (before.failures ?? 0) + 1;
@@ -30,8 +30,8 @@ export function statusAfterCheck(
     ...(failures === 0 ? {} : { failures }),
     lastProbeTime: timestamp(nowMs),
     ...(certificateEndTime === undefined ? {} : { certificateEndTime }),
-    // Availability history starts with the first success, because a target that was never up is still being
-    // set up.
+    // Start the availability history at the first successful check. A target that has never been up is
+    // assumed to be still in setup.
     ...(isGood || before.history ? { history: recordCheckResult(before.history ?? {}, isGood, nowMs) } : {}),
     ...(metadata.generation === undefined ? {} : { observedGeneration: metadata.generation }),
   };

@@ -92,8 +92,9 @@ function wantedNow(job: Job): number {
 }
 
 /**
- * Returns the resources to charge per task. While old and new tasks may coexist, this is the larger of the
- * old and new requests.
+ * Returns the resources to charge to the queue for each of the job's tasks. After the job's requests change,
+ * tasks with the old and the new requests may run at the same time. During that period, the larger of the two
+ * requests is charged.
  */
 function sizeOf(job: Job): ResourceAmounts {
   const size = requestsOfTasks(job);
@@ -156,8 +157,8 @@ export function isUnqueued({ metadata: { labels = {} }, spec }: Task): boolean {
 }
 
 /**
- * Returns the active tasks that have no queue label but are in a namespace with a queue. They count against
- * that queue, but it never deletes them because it did not admit them.
+ * Returns the active tasks that have no queue label, although their namespace has a queue. These tasks count
+ * against that queue. The queue controller never deletes them, because it did not admit them.
  */
 export function preexistingOf(
   namespaces: readonly Namespace[],

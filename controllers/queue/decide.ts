@@ -22,7 +22,10 @@ import { type Applicant, allocateShares, type Leftover, type Shares } from './fa
 import type { QueueTerms } from './ledger.ts';
 import { coverageIn, placedUnits, uncoveredPart } from './reservation-cover.ts';
 
-/** The maximum number of admission rounds that `settledQueues` simulates. */
+/**
+ * `settledQueues` predicts the queues' steady state by running the admission algorithm repeatedly. This is
+ * the maximum number of runs.
+ */
 const maxRounds = 100;
 
 export interface QueueView {
@@ -40,7 +43,9 @@ export interface QueueDecision {
   queue: Queue;
   status: Queue['status'];
   admissions: readonly { job: Job; admission: NonNullable<Job['status']['admission']> }[];
-  /** Admitted standalone tasks whose queue scheduling gate should be removed. */
+  /**
+   * The tasks without a job that the queue has admitted. Their queue scheduling gate should now be removed.
+   */
   released: readonly Task[];
   /** Standalone tasks to delete because the queue is reclaiming their capacity. */
   preempted: readonly Task[];
@@ -183,7 +188,10 @@ export function settledQueues(view: QueueView): QueueDecision[] {
   }
 }
 
-/** Returns the job as it will be once the tasks beyond its admitted count have terminated. */
+/**
+ * Returns the job as it will be after its excess tasks have terminated. Excess tasks are those beyond the
+ * number that the queue has admitted.
+ */
 function withTasksEnded(job: Job): Job {
   const { admission } = job.status;
   if (!admission) return job;

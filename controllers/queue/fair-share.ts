@@ -54,14 +54,14 @@ export interface Shares {
   tasks: ReadonlyMap<string, number>;
   /** The number of additional tasks that each job gets once preempted tasks have terminated, by job uid. */
   reserved: ReadonlyMap<string, number>;
-  /** The usage of each queue once these admissions are written. */
+  /** The projected usage of each queue, including the tasks that this allocation admits. */
   ledger: Ledger;
 }
 
 export interface Applications {
   queues: readonly QueueTerms[];
   jobs: readonly Applicant[];
-  /** Tasks of deleted jobs, which will terminate without any action by the queue. */
+  /** Tasks whose job has been deleted. These tasks will terminate without any action by the queue. */
   leftovers?: readonly Leftover[];
   /** Tasks launched by Mesos frameworks. The queue never reclaims their capacity. */
   launched?: readonly Leftover[];
@@ -228,8 +228,8 @@ class ShareAllocator {
   }
 
   /**
-   * Grants one portion of spare capacity to a job. Returns false if the job needs no more tasks or the
-   * portion does not fit.
+   * Grants a job one portion of the spare capacity, measured in tasks. Returns false if the job needs no more
+   * tasks, or if the portion does not fit.
    */
   #grantPortion(queue: QueueTerms, job: Applicant, isAlone: boolean): boolean {
     const { requests, wanted, minMember } = job;
@@ -280,16 +280,20 @@ class ShareAllocator {
     return false;
   }
 
-  /** Removes one task from a job, or all of its tasks if a gang would fall below minMember. */
+  /**
+   * Reduces the number of tasks granted to a job by one. If that would leave a gang with fewer than minMember
+   * tasks, reduces the number to zero.
+   */
   #takeFrom(queue: QueueTerms, job: Applicant): void {
     const count = this.#countOf(job) - 1;
     this.#set(queue, job, count < job.minMember ? 0 : count);
   }
 
   /**
-   * Computes how many of the granted tasks can be admitted now. Tasks that have not terminated yet still use
-   * capacity, so the grants are applied in order for as long as they fit. Granted tasks that do not fit yet
-   * are recorded as reserved, to be admitted later.
+   * The fair-share algorithm grants each job a number of tasks. This method computes how many of those tasks
+   * can be admitted now. Some may have to wait, because tasks that have not terminated yet still use
+   * capacity. The grants are therefore applied in order for as long as they fit. The remaining granted tasks
+   * are recorded as reserved, and are admitted later.
    */
   #immediateShares(): Shares {
     const ledger = new Ledger(this.#queues, this.#previouslyAdmitted);
@@ -308,8 +312,8 @@ class ShareAllocator {
       const queue = terms.get(job.queue)!;
       const [before, counted] = [tasks.get(job.uid)!, held.get(job.uid)!];
       const most = counted - before + ledger.room(queue, job.requests);
-      // Admit no more than the job's final task count. A later step of the algorithm may have given part of
-      // this job's granted capacity to another job.
+      // Admit no more tasks than the job was finally granted. After making this grant, the algorithm may have
+      // reassigned part of the capacity to another job.
       const now = Math.min(this.#countOf(job), before + Math.min(count, most));
       if (now <= before || now < job.minMember) continue;
       tasks.set(job.uid, now);

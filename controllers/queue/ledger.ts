@@ -2,8 +2,9 @@
  * Tracks each queue's usage of the shared capacity, which is the sum of all queue guarantees. If no queue has
  * a guarantee for a resource, only the queues' limits constrain that resource.
  *
- * Jobs may already use more than the sum when a guarantee is lowered or newly added. The shared capacity is
- * then raised to their usage. No task is preempted until another queue claims its guarantee.
+ * When a guarantee is lowered or newly added, jobs may already be using more than the sum of the guarantees.
+ * In that case, the shared capacity is raised to the jobs' total usage. No task is preempted until another
+ * queue claims its guaranteed capacity.
  */
 import { addAmounts, type ResourceAmounts } from '../../api/meta/quantity.ts';
 
@@ -20,8 +21,8 @@ export class Ledger {
   readonly #used = new Map<string, ResourceAmounts>();
 
   /**
-   * Creates the ledger. `had` is the total resource usage of all jobs before this round of admission
-   * decisions.
+   * Creates the ledger, which tracks each queue's resource usage. `had` is the total usage of all jobs before
+   * the controller makes its current admission decisions.
    */
   constructor(queues: readonly QueueTerms[], had: ResourceAmounts = {}) {
     for (const { name, guaranteed } of queues) {

@@ -2,10 +2,11 @@
  * The queue controller. For all queues together, it decides how many tasks each queued job may run and which
  * standalone tasks may start (see fair-share.ts).
  *
- * The caches are used only to detect that there may be work to do. The decision is then repeated on live
- * reads of the queues and then the jobs. Admissions are written in one transaction with the queue's status.
- * The transaction fails if another writer, such as the Mesos task launcher, has allocated from the queue in
- * the meantime. A queue therefore never exceeds its limit.
+ * The informer caches are used only to detect that there may be work to do. The controller then reads the
+ * queues from the API server, reads the jobs after that, and makes the decision again with this fresh data.
+ * Admissions are written in one transaction with the queue's status. The transaction fails if another writer,
+ * such as the Mesos task launcher, has allocated from the queue in the meantime. A queue therefore never
+ * exceeds its limit.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { frameworkLabel, queueLabel, reservationLabel } from '../../api/kinds/jobs/job-labels.ts';
@@ -115,14 +116,15 @@ async function reconcileQueues({ cache, client, events }: Context): Promise<unde
     )
   )
     return;
-  // List the queues first, so that any allocation made after this read causes a conflict when the queue's
-  // status is written.
+  // List the queues before the jobs and tasks. If another writer allocates queue capacity after this read,
+  // the write of that queue's status then fails with a conflict.
   const { items: queues } = await client.list(Queue);
   const { items } = await client.list(Job, { fieldSelector: 'spec.queue!=' });
   const tasks = [
     ...tasksIn(queues).filter((task) => !isOfFramework(task) && !isStandalone(task)),
     ...(await launchedTasks(client)),
-    // List standalone tasks live, because the cache may not show the most recently admitted ones.
+    // List standalone tasks from the API server, because the cache may not yet show the tasks that were
+    // admitted most recently.
     ...(await client.list(Task, { labelSelector: `${queueLabel},${standaloneLabel}` })).items,
   ];
   const decisions = decideQueues({ queues, jobs: items, priorityClasses, tasks, preexisting }).filter(
@@ -140,8 +142,8 @@ async function reconcileQueues({ cache, client, events }: Context): Promise<unde
 }
 
 /**
- * Lists the tasks of Mesos frameworks from the API server. The cache may be missing recent tasks that the
- * queues already count.
+ * Lists the tasks that Mesos frameworks have launched. Reads from the API server, because the cache may be
+ * missing recent tasks that already count against a queue.
  */
 async function launchedTasks(client: Client): Promise<Task[]> {
   const frameworks = await client.list(Framework, { limit: 1 });
@@ -185,8 +187,8 @@ function newlyReserved(admissions: readonly Admission[]): number {
 }
 
 /**
- * Writes a queue's admissions in transactions that also update its status. The status changes on every write,
- * so if two writers decide from the same state, one fails with a conflict.
+ * Writes a queue's admission decisions. Each transaction also updates the queue's status, and always changes
+ * it. If two writers decide from the same state, one of them therefore fails with a conflict.
  */
 async function write(decision: QueueDecision, client: Client): Promise<void> {
   const { queue, status, admissions, released, preempted } = decision;

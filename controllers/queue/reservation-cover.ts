@@ -34,9 +34,15 @@ export interface Cover {
 }
 
 export interface Coverage {
-  /** How many tasks of each job or standalone task fit inside a Reservation, keyed by uid. */
+  /**
+   * The number of tasks that fit inside a Reservation, counted separately for each job and each standalone
+   * task. The key is the uid of that job or task.
+   */
   covers: ReadonlyMap<string, Cover>;
-  /** Whether the queue is over its limit and must give up the placeholder tasks of its Reservations. */
+  /**
+   * Whether the queue is over its limit. If so, it must give up the placeholder tasks that hold capacity for
+   * its Reservations.
+   */
   isOverdrawn: boolean;
 }
 
@@ -100,7 +106,7 @@ export function coverageIn({ limit }: QueueTerms, { applicants, tasks, launched 
   if (exceeds(used)) return { covers, isOverdrawn: false };
 
   // A Reservation holds resources, but does not reserve a number of pods. Tasks that use the Reservation
-  // therefore still count against the queue's `pods` limit.
+  // therefore still count against their queue's `pods` limit.
   let podsLeft = (limit['pods'] ?? Number.POSITIVE_INFINITY) - (used['pods'] ?? 0);
   for (const user of users) {
     const more = fill(roomsOf(user), user.requests, Math.min(user.wanted - user.held, podsLeft));

@@ -64,7 +64,10 @@ interface Outcome {
   usedByAll: ResourceAmounts;
 }
 
-/** Simulates the job's admission and the queues' usage after all preempted tasks have terminated. */
+/**
+ * Simulates the state after all preempted tasks have terminated. Returns how many of the job's tasks would
+ * then be admitted, and how much the queues would use.
+ */
 function outcomeOf(view: QueueView, { metadata, spec }: Job): Outcome {
   const decisions = settledQueues(view);
   const own = decisions.find(({ queue }) => queue.metadata.name === spec.queue);
@@ -160,7 +163,10 @@ function withRequests(job: Job, smaller: Record<string, string>): Job {
   };
 }
 
-/** Describes how much is left of each resource that is insufficient for one more task. */
+/**
+ * Finds the resources of which too little is left to admit one more task. Returns a description of how much
+ * is left of each.
+ */
 function fullOf(
   view: QueueView,
   { queue, used, requests }: QueueUsage,

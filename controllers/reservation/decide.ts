@@ -39,13 +39,13 @@ export interface ReservationView {
   /** Forecasts the capacity available to the Reservation at the given time. */
   forecastAt: (ms: number) => Forecast;
   /**
-   * Returns the time when a placeholder task's node became unreachable, or undefined if the node is
-   * reachable.
+   * Takes one of the placeholder tasks that hold the Reservation's capacity, and returns the time when its
+   * node became unreachable. Returns undefined if the node is reachable.
    */
   silentSince: (unit: Task) => number | undefined;
   /**
-   * Returns whether the task is on a node that the node pool would deprovision when idle. The task is a
-   * placeholder, which only holds capacity for the Reservation.
+   * Returns whether a placeholder task is on a node that its node pool would deprovision when the node is
+   * idle. A placeholder task runs nothing, and only holds capacity for the Reservation.
    */
   isOnAutoscaledNode: (unit: Task) => boolean;
   nowMs: number;
@@ -77,8 +77,9 @@ interface Acceptance {
   message: string;
   earliestMs?: number | undefined;
   /**
-   * Set if some placeholder tasks need new machines and are therefore created later, at `untilMs`.
-   * `meanwhile` is the number of placeholders to create before then.
+   * A Reservation holds capacity through placeholder tasks. This field is set if some placeholders need new
+   * machines, and their creation is therefore deferred until `untilMs`. `meanwhile` is the number of
+   * placeholders to create before that time.
    */
   deferred?: { meanwhile: number; untilMs: number };
 }
@@ -127,7 +128,8 @@ function withQueue(acceptance: Acceptance, units: readonly Task[]): Acceptance {
 }
 
 /**
- * Returns the decision with a NotAllowed condition. Used when the API server rejects a placeholder task
+ * Returns the decision with a status condition added, whose reason is NotAllowed. A Reservation holds
+ * capacity through placeholder tasks. This function is used when the API server rejects one of those tasks
  * because of a quota or an invalid Reservation spec.
  */
 export function withRefusal(

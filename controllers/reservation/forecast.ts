@@ -19,14 +19,14 @@ import { addAmounts, formatAmount, type ResourceAmounts, resourceAmounts } from 
 export interface ForecastCluster {
   nodes: readonly Node[];
   pools: readonly NodePool[];
-  /** The names of nodes that their pools would deprovision when idle. */
+  /** The names of the nodes that their node pool would deprovision once they become idle. */
   passing: ReadonlySet<string>;
   /**
    * Returns the tasks that hold resources on the named node, excluding this Reservation's own placeholder
    * tasks.
    */
   tasksOn: (node: string) => readonly Task[];
-  /** Returns the latest time at which a task will terminate. */
+  /** Returns the time by which the task will have terminated. */
   endOf: (task: Task) => number;
 }
 
@@ -53,13 +53,13 @@ export interface Forecast {
   /** The number of the Reservation's placeholder tasks that would fit in an empty cluster. */
   most: number;
   /**
-   * Why not all of the Reservation's placeholder tasks fit, if there is a reason other than the cluster's
-   * total size.
+   * The reason why some of the Reservation's placeholder tasks do not fit. Undefined unless there is a reason
+   * other than the cluster's total size.
    */
   lack: string | undefined;
   /**
-   * The earliest time, at or after the given time, at which all of the Reservation's placeholder tasks fit.
-   * Undefined if no such time is known.
+   * The earliest time at which all of the Reservation's placeholder tasks fit. It is never before the time
+   * that the forecast was requested for. Undefined if no such time is known.
    */
   earliestMs: number | undefined;
   /** The node pools whose machines can hold one of the Reservation's placeholder tasks. */
@@ -128,7 +128,7 @@ function suits({ spec }: ForecastRequest, pool: NodePool): boolean {
 
 /**
  * Returns the additional capacity that a node pool can still provision. Machines that are starting, draining
- * or unreachable are included in this capacity, because they will soon be ready or be replaced.
+ * or unreachable count as still to be provisioned, because they will soon be ready or be replaced.
  */
 function provisionableCapacity({ metadata, spec }: NodePool, nodes: readonly Node[]): MachineCapacity {
   const there = nodes.filter((node) => node.metadata.labels?.[poolLabel] === metadata.name && isOpen(node));

@@ -12,8 +12,8 @@ import { controller, type ReconcileContext } from '../../client/controller.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
 
 /**
- * The CA bundle as PEM, or a function that reads it. A function picks up CA rotations, which replace the
- * file.
+ * The CA bundle as PEM, or a function that reads it from a file. A CA rotation replaces that file, so only
+ * the function form picks up rotations.
  */
 export type RootCertificates = string | (() => Promise<string>);
 

@@ -1,7 +1,7 @@
 /**
  * The taint eviction controller. It evicts tasks from nodes that have a NoExecute taint, either immediately
- * or when their tolerationSeconds expire. The start time is stored in the taint's timeAdded, so it survives a
- * leader change.
+ * or when their tolerationSeconds expire. The toleration period starts at the taint's timeAdded. That time is
+ * stored in the Node, so it survives a leader change.
  */
 import { Node, Task } from '../../api/kinds/resources.ts';
 import { disruptionCondition } from '../../api/kinds/tasks/task-phase.ts';

@@ -1,9 +1,10 @@
 /**
- * Decides which running tasks of a job in vertical autoscaling mode Auto get new resources, and how. Pure
- * functions.
+ * Decides which running tasks of a job get new resources, and how. This applies to jobs whose vertical
+ * autoscaling mode is Auto. Pure functions.
  *
  * - A task is resized in place where possible.
- * - If resizing would restart its containers, the task is moved instead, and only if it needs more resources.
+ * - If resizing would restart a task's containers, the task is not resized. It is moved to another node if it
+ *   needs more resources, and is otherwise left alone.
  * - If a resize has waited too long for node capacity, the task is moved.
  *
  * A moved task is deleted after a correctly sized replacement is ready on another node.
@@ -49,8 +50,9 @@ const ownMargin = 1.15;
 const worthwhile = 0.9;
 
 /**
- * Maps a task to a recommendation that the task already satisfies, so that the task is not checked again. In
- * most reconciles, most tasks need no change.
+ * For each task, remembers a recommendation that the task is known to satisfy. The task then does not have to
+ * be checked against that recommendation again. This saves work, because in most reconciles most tasks need
+ * no change.
  */
 const fitting = new WeakMap<Task, Recommendation>();
 
@@ -79,8 +81,8 @@ export function decideSizes(job: Job, tasks: readonly Task[], nowMs: number): Si
 }
 
 /**
- * Returns the new requests for one container. A task that uses more than the job-wide recommendation keeps
- * enough for its own usage.
+ * Returns the new requests for one container of a task. If the task uses more than the job-wide
+ * recommendation, the requests stay high enough to cover the task's own usage.
  */
 function ownSizes(job: Job, task: Task, container: Container): ResourceAmounts {
   const sizes = requestOverrides(job, container);
@@ -136,8 +138,8 @@ function pairs(before: Task['spec'], next: Task['spec']): [Container, Container]
 
 /**
  * Returns whether one of the job's tasks can be moved to another node. The job must be fully ready, and must
- * be able to start a new task before it stops the old one. The job then keeps all its tasks even if no other
- * node has capacity.
+ * be able to start a new task before it stops the old one. These conditions ensure that the job loses no
+ * task, even if no other node has capacity for the new one.
  */
 function mayMove(job: Job): boolean {
   const { replicas = 0, readyReplicas = 0, updatedReplicas = 0, leavingReplicas = 0 } = job.status;

@@ -6,7 +6,10 @@ import type { Recommendation } from '../../api/kinds/autoscaling/job-sizing.ts';
 import type { UsageForecast } from '../../api/kinds/autoscaling/usage-forecast.ts';
 import type { ContainerUsageHistory, UsageHistory } from './usage-history.ts';
 
-/** A packed usage histogram: the peak, followed by pairs of bucket and weight. */
+/**
+ * A usage histogram packed into an array. The first element is the peak usage. The rest are pairs of a bucket
+ * index and that bucket's weight.
+ */
 type Packed = number[];
 
 interface Stored {
@@ -20,7 +23,10 @@ interface Restored {
   writtenMs: number;
 }
 
-/** Buckets with less than this fraction of the total weight are omitted. The peak is always stored. */
+/**
+ * When the usage history is stored, a histogram bucket is omitted if it has less than this fraction of the
+ * total weight. The peak usage is always stored.
+ */
 const leastShare = 0.002;
 
 export function historyOf({ atMs, runs, containers }: UsageHistory): string {

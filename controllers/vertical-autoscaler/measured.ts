@@ -52,8 +52,8 @@ type Quantiles = Pick<Usage, 'p50' | 'p95' | 'peak'>;
 const throttledShare = 0.95;
 const throttledGrowth = 1.5;
 /**
- * The percentile across tasks that defines current CPU usage, so that a few unusually busy tasks do not set
- * the size for all.
+ * A job's current CPU usage is this percentile of the usage of its tasks. A percentile is used so that a few
+ * unusually busy tasks do not determine the requests of all tasks.
  */
 const usualShare = 0.95;
 
@@ -142,9 +142,9 @@ export function longRunningContainers({
 }
 
 /**
- * Returns the number of seconds for which a task's reported usage counts during the measured period. A
- * running task counts for the whole period, and an unreachable task does not count. If the task terminated
- * during the period, its final usage report counts once.
+ * Returns how many seconds of the measured period a task's reported usage represents. For a running task,
+ * this is the whole period. For an unreachable task, it is 0. For a task that terminated during the period,
+ * it is the time span that the task's final usage report covers.
  */
 function countedSeconds({ status }: Task, { fromMs, toMs }: Span): number {
   const passed = (toMs - fromMs) / 1000;

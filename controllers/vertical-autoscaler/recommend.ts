@@ -64,8 +64,8 @@ const smallest: Record<SizedResource, number> = { cpu: 10, memory: 16 * 1024 ** 
 /** Recommendations are rounded up to whole millicores and MiB, with three significant digits. */
 const units: Record<SizedResource, number> = { cpu: 1, memory: 1024 ** 2 };
 /**
- * The minimum gap between a recommendation's target and its lowerBound: 10 millicores for CPU, and none for
- * memory, which is not compressible.
+ * The minimum gap between a recommendation's target and its lowerBound. The gap is 10 millicores for CPU. It
+ * is zero for memory, because memory is not a compressible resource.
  */
 const tolerable: Record<SizedResource, number> = { cpu: 10, memory: 0 };
 /**

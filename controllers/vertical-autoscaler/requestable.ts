@@ -1,6 +1,6 @@
 /**
- * Computes the range of requests that a job's containers can use. A size that violates a LimitRange or
- * exceeds every node would prevent new tasks from starting.
+ * Computes the range of resource requests that a job's containers can use. New tasks could not start if their
+ * requests violated a LimitRange or were too large for every node.
  */
 import { type Job, LimitRange } from '../../api/kinds/resources.ts';
 import {

@@ -29,8 +29,8 @@ export interface UsageHistory {
 const hourMs = 3600_000;
 
 /**
- * Decay half-lives. 24 hours captures daily usage patterns. Memory peaks decay more slowly, because too
- * little memory gets a container OOM-killed.
+ * The half-lives with which old usage samples lose their weight. A half-life of 24 hours captures daily usage
+ * patterns. Memory peaks decay more slowly, because a container with too little memory is OOM-killed.
  */
 const fading: Record<'cpu' | 'memory', ForecastDecay> = {
   cpu: { halfLifeMs: 24 * hourMs, peakHalfLifeMs: 6 * hourMs },
@@ -74,7 +74,10 @@ export function withMeasured(
   };
 }
 
-/** Advances the history's timestamps to `nowMs` without applying any decay. */
+/**
+ * Advances the usage history's timestamps to `nowMs`. The samples lose no weight for the time that is
+ * skipped.
+ */
 export function paused({ containers, ...evidence }: UsageHistory, nowMs: number): UsageHistory {
   const moved = Object.entries(containers).map(([name, { seconds, cpu, memory }]) => [
     name,

@@ -77,7 +77,9 @@ function remembered(job: Job, jobs: ObjectReader<Job>, nowMs: number): Known {
   return { uid, evidence: restored.evidence, sinceMs: restored.writtenMs, kills };
 }
 
-/** Returns the recommendation of the most recent job created by the same CronJob. */
+/**
+ * If a CronJob created this job, returns the most recent resource recommendation among that CronJob's jobs.
+ */
 function inherited(job: Job, jobs: ObjectReader<Job>): Recommendation | undefined {
   const owner = controllerOf(job);
   if (owner?.kind !== CronJob.kind || owner.apiVersion !== job.apiVersion) return undefined;

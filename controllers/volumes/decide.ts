@@ -124,8 +124,8 @@ function claimStatus(
 function isFreeFor({ metadata, spec }: PersistentVolume, claim: PersistentVolumeClaim): boolean {
   const { claimRef, storageClassName = '', accessModes, volumeMode } = spec;
   const isKept = claimRef?.name === claim.metadata.name && claimRef.namespace === claim.metadata.namespace;
-  // Also accept a claimRef with this claim's uid: an earlier bind may have updated the volume but not the
-  // claim.
+  // Also accept a volume whose claimRef already has this claim's uid. An earlier attempt to bind the two may
+  // have updated the volume but not the claim.
   const isOwn = claimRef?.uid === undefined || claimRef.uid === claim.metadata.uid;
   return (
     metadata.deletionTimestamp === undefined &&

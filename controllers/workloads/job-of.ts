@@ -57,7 +57,7 @@ export interface WorkloadJobOptions {
   replicas?: number;
   update: JobSpec['update'];
   template: PodTemplate;
-  /** Whether every node can give tasks their own network. */
+  /** Whether all nodes can run tasks in their own network namespaces, instead of on the host network. */
   haveNetworks: boolean;
 }
 
@@ -74,8 +74,8 @@ export function jobSpecOf({
 }
 
 /**
- * Annotates the pod template with its workload, so that pods can report their owner (see
- * api/kinds/pods/pod-owner.ts).
+ * Adds an annotation to the pod template that identifies the workload. The API uses this annotation to report
+ * the workload as the owner of the pods (see api/kinds/pods/pod-owner.ts).
  */
 export function belongingTo(workload: KubeObject, template: PodTemplate): PodTemplate {
   const annotations = {

@@ -23,7 +23,7 @@ export async function syncJob(
   try {
     await writeJob(owner, wanted, client);
   } catch (error) {
-    // Conflicts are transient and are retried without an event.
+    // Do not record an event for a conflict. Conflicts are transient, and the write is retried.
     if (!hasReason(error, 'Conflict'))
       events.record(owner, { type: 'Warning', reason: 'FailedCreate', message: messageOf(error) });
     throw error;
@@ -93,8 +93,9 @@ export async function createOwned<T extends KubeObject>(
 }
 
 /**
- * Returns whether a workload can adopt an ownerless object. A Gantry Job qualifies if it was originally
- * created for a workload and has the desired job type. A revision object always qualifies.
+ * Returns whether a workload can adopt an ownerless object. A Gantry Job can be adopted if it was originally
+ * created for a workload and has the desired job type. An object that stores a revision of a workload can
+ * always be adopted.
  */
 function isOrphan(object: KubeObject, wanted: Draft<KubeObject>): boolean {
   const { spec } = object as Partial<Job>;

@@ -25,7 +25,8 @@ export const madeFor = ({ metadata, spec }: Task): string[] =>
   spec.job === undefined ? [] : [`${metadata.namespace}/${spec.job}`];
 
 /**
- * Passes task updates that change the labels or the owner, which can cause a pod to be adopted or released.
+ * A watch filter that accepts only the task updates that change the task's labels or owner. Such an update
+ * can cause a workload to adopt or release the pod.
  */
 export const affectsOwnership: Predicate<Task> = (change) =>
   change.type === 'updated' &&
@@ -58,7 +59,8 @@ export async function syncPodOwnership(
     const metadata = {
       resourceVersion,
       ownerReferences: isOwn ? others : [...others, ownerReference(job)],
-      // Keep the job name label, which the job controller uses to find the task names that are in use.
+      // Keep the job name label. The job controller relies on this label to find out which task names are
+      // already taken.
       labels: { [jobNameLabel]: name },
     };
     await ignoringChanges(() => client.patch(Task, task.metadata, { type: 'merge', body: { metadata } }));

@@ -41,8 +41,9 @@ export interface Numbering<T extends Versioned> {
 }
 
 /**
- * Ensures that the newest revision matches the owner's template, by creating a revision or renumbering an old
- * one. Returns undefined after a write; the resulting watch event triggers another reconcile.
+ * Ensures that the newest ControllerRevision matches the workload's template, and returns that revision. If
+ * necessary, creates a revision or renumbers an old one. In that case, returns undefined, and the watch event
+ * for the write triggers another reconcile.
  */
 export async function newestRevision<T extends Versioned>(
   owner: T,

@@ -37,7 +37,8 @@ export function serveLogin(
         if (typeof value !== 'string' || value === '') throw invalid(field, 'must be a non-empty string');
         return value;
       };
-      // Call only providers that the cluster trusts, never a URL that the request names.
+      // Contact only identity providers that the cluster trusts. Never contact an arbitrary URL taken from
+      // the request.
       const provider = (await providers()).find(({ url }) => url === text('provider'));
       if (!provider) throw invalid('provider', 'must be a provider that the cluster trusts');
       return answer({ provider, text, page: `${authenticator.originOf(raw)}/ui/` });

@@ -1,6 +1,6 @@
 /**
- * A response cache shared by all viewers, so that many polling pages cause few requests to the cluster. A
- * page that already has the latest response gets 304 Not Modified.
+ * A response cache that all dashboard users share. Many browser pages can then poll the dashboard without
+ * causing many requests to the cluster. A page that already has the latest response gets 304 Not Modified.
  */
 import { createHash } from 'node:crypto';
 import { promisify } from 'node:util';
@@ -28,8 +28,8 @@ type Make = () => Promise<Buffer | string>;
 const entryTtlMs = 60_000;
 const maxCacheBytes = 128 * 1024 * 1024;
 /**
- * How long a successful authorization is cached. A user who loses a permission can see shared responses for
- * this long.
+ * How long a successful authorization is cached. A user who loses a permission can still get cached responses
+ * for this long.
  */
 const authorizationTtlMs = 30_000;
 /** The fastest gzip level compresses well enough. */
@@ -39,7 +39,7 @@ export class ResponseCache {
   readonly #clock: Clock;
   /** Cached responses by cache key, oldest first. */
   readonly #entries = new Map<string, CacheEntry>();
-  /** When the API server last authorized each user for each URL. */
+  /** The time at which the API server last authorized a user to read a URL, keyed by user and URL. */
   readonly #authorizedAtMs = new Map<string, number>();
 
   constructor(clock: Clock) {
@@ -67,8 +67,9 @@ export class ResponseCache {
     const { url } = reply.request;
     const proof = `${reader} ${url}`;
     const nowMs = this.#forgetOld();
-    // The shared response may have been requested with another user's credentials, and that user may have
-    // lost a permission. If that request fails, retry with this user's credentials.
+    // The cached response is shared between users, so it may have been requested with the credentials of
+    // another user who has since lost a permission. If that shared request fails, retry with the current
+    // user's credentials.
     const shared =
       this.#authorizedAtMs.has(proof) && (await this.#latest(url, reply, make).catch(() => undefined));
     if (shared) return sendResponse(reply, shared);
@@ -96,7 +97,7 @@ export class ResponseCache {
       ({ text, packed }) => {
         asked.bytes = text.length + packed.length;
       },
-      // Report a failure to the requests that are waiting for it, but do not cache it.
+      // Do not cache a failure. The requests that are already waiting for this response still get the error.
       () => this.#entries.get(cacheKey) === asked && this.#entries.delete(cacheKey),
     );
   }

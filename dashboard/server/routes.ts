@@ -63,8 +63,8 @@ const pages: ReadonlyMap<string, [file: string, type: string]> = new Map([
 const own = '/apis/gantry.dev/v1';
 const inNamespaces = ['jobs', 'tasks', 'workflows', 'cronjobs', 'frameworks'];
 /**
- * The API paths that the pages read. Their responses are the same for every authorized user, so they can
- * share a cache.
+ * The API paths that the dashboard's pages read. The response for each path is the same for every authorized
+ * user, so all users can share one cache.
  */
 const readable = [
   '/api/v1/nodes',

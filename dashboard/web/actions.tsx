@@ -8,14 +8,14 @@ import { streamText } from './authenticated-request.ts';
 import { usePolled } from './polled.ts';
 
 interface ActionsProps {
-  /** The object, such as `job/web`. */
+  /** The object that the actions apply to, such as `job/web`. */
   target: string;
   namespace?: string;
   /** The current number of replicas, if the target is a job. */
   replicas?: number | undefined;
   /** Actions to hide because they do not apply in the object's current state. */
   without?: readonly string[];
-  /** The containers of a running task, in which the user can open a shell. */
+  /** The containers in which the user can open a shell. Applies only to a running task. */
   shells?: readonly string[];
 }
 

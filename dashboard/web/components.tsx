@@ -6,7 +6,10 @@ import type { ObjectList } from '../../api/meta/object-meta.ts';
 import type { Polled } from './polled.ts';
 import { addressOf } from './routing.ts';
 
-/** The task properties that identify its owner, its node and why it is not running. */
+/**
+ * The names of the Task fields that are needed to show a task's owner, its node, and the reason why it is not
+ * running.
+ */
 export const taskProperties = [
   'labels',
   frameworkLabel,

@@ -51,7 +51,7 @@ export function byReason(tasks: readonly Task[]): Reason[] {
     .sort((left, right) => right.tasks.length - left.tasks.length);
 }
 
-/** Returns the state of the node, which is also its CSS class. */
+/** Returns the state of the node. The returned string is also used as a CSS class name. */
 export function nodeState({ spec, status }: Node): 'ready' | 'cordoned' | 'lost' {
   if (!isConditionTrue(status.conditions, 'Ready')) return 'lost';
   return spec.unschedulable ? 'cordoned' : 'ready';

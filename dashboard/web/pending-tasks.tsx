@@ -4,7 +4,10 @@ import { Listed, Table, TaskName, taskProperties } from './components.tsx';
 import { byReason } from './figures.ts';
 import { usePolledList } from './polled.ts';
 
-/** `api` is the API path prefix to which `/tasks` is appended. */
+/**
+ * Shows the pending tasks, grouped by reason. `api` is an API path prefix, and the tasks are listed from
+ * `<api>/tasks`.
+ */
 export function Waiting({ api, everyMs }: { api: string; everyMs: number }) {
   const waiting = usePolledList<Task>(
     `${api}/tasks`,

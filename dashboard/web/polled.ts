@@ -18,8 +18,8 @@ export interface PollOptions {
 }
 
 /**
- * Limits how often large responses are polled, because they cost the cluster more. The pause between polls
- * grows with the response: one millisecond for this many characters.
+ * Large responses put more load on the cluster, so they are polled less often. The pause between polls is the
+ * length of the response in characters divided by this constant, in milliseconds.
  */
 const mostCharactersPerMs = 10;
 const longestPauseMs = 60_000;
@@ -32,8 +32,8 @@ export function usePolled<T>(path: string, { everyMs = 3000 }: PollOptions = {})
     let tag: string | null = null;
     let pauseMs = everyMs;
     const answer = async (): Promise<Polled<T>> => {
-      // Allow the server to respond from its cache, which all dashboard users share. The first request does
-      // not allow this.
+      // When polling again, allow the server to respond from its cache, which all dashboard users share. The
+      // first request does not accept a cached response.
       const again = { 'cache-control': `max-age=${Math.floor(pauseMs / 1000) - 1}` };
       const given = await authenticatedRequest(
         path,

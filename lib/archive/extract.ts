@@ -66,7 +66,8 @@ async function checkParents(to: string, path: string): Promise<void> {
     const directory = join(to, ...parts.slice(0, length));
     await mkdir(directory, { recursive: length === 0 }).catch(ignoreExisting);
     const state = await lstat(directory);
-    // The target itself may be a symlink, because the user chose it.
+    // The top-level extraction directory may be a symlink, because the user chose it. The directories below
+    // it must be real directories.
     if (length > 0 && !state.isDirectory()) throw escapes(path);
   }
 }

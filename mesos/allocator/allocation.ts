@@ -1,8 +1,8 @@
 /**
  * Runs one allocation cycle, which offers free resources to Mesos frameworks. The cycle visits the nodes in
  * random order. Each node's remaining resources are offered to the next eligible framework in fair-share
- * order (see share-tree.ts). Roles that use less than their guaranteed quota are served first, and then all
- * roles are served.
+ * order (see share-tree.ts). Offers go first to roles that use less than their guaranteed quota. The
+ * resources that are left are then offered to all roles.
  */
 import { gpuMilli } from '../../api/kinds/tasks/devices.ts';
 import { addAmounts, type ResourceAmounts } from '../../api/meta/quantity.ts';
@@ -126,8 +126,8 @@ class Allocation {
 
   #addCandidate(framework: string, view: FrameworkView, role: string): void {
     const { refusals, patience } = this.#view;
-    // Avoid object spread: this object is read for every node, and objects built with spread are slow to
-    // read.
+    // Do not build this object with spread syntax. The object is read for every node, and objects built with
+    // spread syntax are slow to read.
     const seat = {
       framework,
       role,
@@ -242,9 +242,9 @@ class Allocation {
       return most !== undefined;
     });
     if (!choice && !isGuaranteed) node.unwanted = { amounts, untilMs, news: news.count };
-    // While serving only the roles that are below their guaranteed quota, skip frameworks that have
-    // repeatedly declined offers. Otherwise a role that does not use its quota would block offers to other
-    // roles.
+    // When offers are being made only to roles that are below their guaranteed quota, skip frameworks that
+    // have repeatedly declined offers. Otherwise a role that does not use its quota would block offers to
+    // other roles.
     return isGuaranteed && choiceTurn !== firstRank ? undefined : choice;
   }
 

@@ -126,12 +126,12 @@ export class Allocator {
   }
 
   /**
-   * Returns an offer to the allocator after the framework has accepted or declined it. The offer's unused
-   * resources can be offered to other frameworks immediately. They can be offered to the same framework after
+   * Gives an offer back to the allocator after the framework has accepted or declined it. The offer's unused
+   * resources can be offered to other frameworks immediately, and to the same framework after
    * `refuseSeconds`.
    *
-   * If the framework launched tasks with the offer, call `setNode` first. Then only the unused resources
-   * count as declined.
+   * If the framework launched tasks with the offer, first call `setNode` to update the node's free resources.
+   * Only the unused part of the offer then counts as declined.
    */
   giveBack(offer: OfferedResources, { refuseSeconds = 0 }: { refuseSeconds?: number } = {}): void {
     this.#forget(offer);
@@ -139,13 +139,16 @@ export class Allocator {
     if (!free || !this.#frameworks.has(offer.framework)) return;
     const isWhole = covers(free, offer.amounts);
     const left = isWhole ? offer.amounts : smallerAmounts(offer.amounts, free);
-    // The framework may have used only part of the offer to launch tasks. In that case, the unused part
-    // counts as declined only if the framework set `refuseSeconds`.
+    // If the framework launched tasks with only part of the offer, the unused part counts as declined only if
+    // the framework set `refuseSeconds`.
     if (refuseSeconds > 0 || isWhole) this.#refusals.add(offer, left, refuseSeconds);
     if (!isWhole) this.#refusals.endRound(offer.node);
   }
 
-  /** Returns the offers rescinded since the last call. They do not need to be passed to `giveBack`. */
+  /**
+   * Returns the offers that have been rescinded since the last call. The caller does not need to release
+   * their resources with `giveBack`.
+   */
   takeRescinded(): OfferedResources[] {
     this.#endUnanswered();
     const taken = this.#rescinded;

@@ -10,11 +10,10 @@ import {
 } from './offered-resources.ts';
 
 /**
- * Records that no framework wants an offer of `amounts` (or less) from a node. The record saves repeating the
- * search for a framework, and is valid until `untilMs`.
+ * A cached result: no framework wants an offer of `amounts` (or less) from this node. It saves the allocator
+ * from searching the frameworks again, and is valid until `untilMs`.
  *
- * Every change that may increase a framework's demand gets a sequence number. `news` is the latest such
- * number at the time of the search. A framework with a later change must be checked again.
+ *  Every change that may increase a framework's demand gets a sequence number. The `news` field holds the latest sequence number at the time of the search. If a framework has changed since then, it must be checked again.
  */
 export interface Unwanted {
   amounts: ResourceAmounts;
@@ -58,8 +57,8 @@ export class NodeView {
   }
 
   /**
-   * Returns the outstanding offers that no longer fit in the node's free resources. Older offers take
-   * precedence, so the result contains the newer offers.
+   * Returns the outstanding offers that no longer fit in the node's free resources. The resources are
+   * assigned to offers from oldest to newest, so newer offers are the first to stop fitting.
    */
   offersThatDoNotFit(): OfferedResources[] {
     const left = { ...this.room.free };

@@ -3,9 +3,10 @@
  * role and node. Until it expires, the filter blocks offers that are no larger than the declined offer. It
  * does not block an offer that has more of any resource.
  *
- * If a framework declines a node's resources twice, other frameworks are offered them first. This lasts until
- * a task is launched on that node. Without this rule, the resources would circulate forever among idle
- * frameworks, which have the lowest shares.
+ * If a framework declines a node's resources twice, those resources are offered to other frameworks first.
+ * This lasts until a task is launched on that node. The rule is needed because offers go first to the
+ * frameworks that use the smallest share of the cluster. Without it, the resources would circulate forever
+ * among idle frameworks.
  */
 
 import type { ResourceAmounts } from '../../api/meta/quantity.ts';
@@ -23,7 +24,10 @@ interface DeclineFilter {
 }
 
 interface NodeDeclines extends DeclineFilter {
-  /** The number of declines since a task was last launched on the node. */
+  /**
+   * The number of times that the framework has declined this node's resources since a task was last launched
+   * on the node.
+   */
   times: number;
   /**
    * The unexpired filters from the framework's earlier declines on this node. They apply to different
@@ -32,10 +36,13 @@ interface NodeDeclines extends DeclineFilter {
   before: DeclineFilter[];
 }
 
-/** The filters of one framework in one role, by node name. */
+/** The filters that one framework set by declining offers for one role, keyed by node name. */
 type ByNode = Map<string, NodeDeclines>;
 
-/** A framework's rank for offers of a node. Lower ranks are served first, and 0 means no penalty. */
+/**
+ * A framework's position in the order in which a node's resources are offered. Frameworks with lower ranks
+ * get offers first. A rank of 0 means that the framework is not penalized for earlier declines.
+ */
 export type OfferRank = number;
 export const firstRank: OfferRank = 0;
 
@@ -64,15 +71,19 @@ export class DeclineFilters {
   }
 
   /**
-   * Records an expired offer as two declines. Two declines rank a framework after all others for that node,
-   * so other frameworks are offered the resources first.
+   * Records an offer that expired without a response as if the framework had declined it twice. After two
+   * declines, a framework ranks last for that node's offers, so other frameworks are offered the resources
+   * first.
    */
   addUnanswered(offer: OfferedResources, amounts: ResourceAmounts): void {
     this.add(offer, amounts, 0);
     this.add(offer, amounts, 0);
   }
 
-  /** Returns the filters of a framework in a role, for repeated lookups across nodes. */
+  /**
+   * Returns the filters that a framework has set in one role by declining offers. The result is indexed by
+   * node, so the caller can reuse it to check many nodes.
+   */
   of(framework: string, role: string): ByNode {
     const roles = this.#all.get(framework) ?? new Map<string, ByNode>();
     const nodes: ByNode = roles.get(role) ?? new Map();
@@ -80,7 +91,10 @@ export class DeclineFilters {
     return nodes;
   }
 
-  /** Returns the time until which these resources of the node are filtered, or 0 if no filter applies. */
+  /**
+   * Returns the time until which a decline filter blocks offers of these resources on the node. Returns 0 if
+   * no filter applies.
+   */
   untilMs(nodes: ByNode, node: string, amounts: ResourceAmounts): number {
     const refused = nodes.get(node);
     if (!refused) return 0;
@@ -92,9 +106,9 @@ export class DeclineFilters {
   }
 
   /**
-   * Returns the framework's rank for offers of this node, based on its past declines. Frameworks with lower
-   * ranks get offers first. Call this only if no active decline filter blocks the offer of these resources to
-   * the framework.
+   * Returns the framework's rank in the order in which frameworks are offered this node. The rank depends on
+   * the framework's past declines, and lower ranks get offers first. The caller must first check that no
+   * active decline filter prevents these resources from being offered to the framework.
    */
   turn(nodes: ByNode, node: string, amounts: ResourceAmounts): OfferRank {
     const refused = nodes.get(node);
@@ -106,7 +120,10 @@ export class DeclineFilters {
     this.#cycle++;
   }
 
-  /** Resets the decline counts for a node after a task was launched on it. */
+  /**
+   * Resets the count of how often each framework has declined this node's resources. Called after a task was
+   * launched on the node.
+   */
   endRound(node: string): void {
     for (const roles of this.#all.values()) {
       for (const nodes of roles.values()) {

@@ -15,15 +15,15 @@ export class OfferThrottle {
   readonly #forMs: number;
   readonly #limits = new Map<string, Limit>();
 
-  /** `forMs` is how long a limit stays in effect. */
+  /** `forMs` is how long a limit on a framework's outstanding offers stays in effect. */
   constructor(clock: Pick<Clock, 'monotonicMs'>, forMs: number) {
     this.#clock = clock;
     this.#forMs = forMs;
   }
 
   /**
-   * Halves the number of outstanding offers that the framework may hold. `held` is the number that it was
-   * holding when an offer expired.
+   * Halves the number of outstanding offers that the framework may hold. Called when the framework lets an
+   * offer expire. `held` is the number of offers that the framework was holding at that time.
    */
   lose(framework: string, held: number): void {
     for (const [other, { untilMs }] of this.#limits)

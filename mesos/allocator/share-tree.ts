@@ -51,8 +51,8 @@ export class ShareTree<Leaf extends Contender> {
   }
 
   /**
-   * Adds a framework. If `isAsked` is false, it receives no offers, but its usage still counts toward its
-   * role.
+   * Adds a framework. If `isAsked` is false, the framework receives no offers, but its usage still counts
+   * toward the share of its role.
    */
   add(leaf: Leaf, isAsked = true): void {
     let branch = this.#child(this.#branchOf(leaf.role), own, 1);
@@ -77,7 +77,10 @@ export class ShareTree<Leaf extends Contender> {
     return this.#find(role)?.used ?? {};
   }
 
-  /** Charges an offer to the leaf and its ancestors, and re-sorts them. */
+  /**
+   * Adds the offered resources to the usage of a framework (a leaf of the tree) and of its ancestors. Then
+   * restores the fair-share order among each of these and its siblings.
+   */
   offered(leaf: Leaf, amounts: ResourceAmounts): void {
     let branch = this.#parentBranches.get(leaf);
     charge(branch, amounts, 1);
@@ -182,8 +185,8 @@ function inTurn(left: Ranked, right: Ranked): number {
 }
 
 /**
- * Moves an item toward the end of the list until the list is sorted again. An item that receives an offer can
- * only sort later, so the other direction is not checked.
+ * Moves an item toward the end of the list until the list is sorted again. Receiving an offer can only move
+ * an item later in the fair-share order, so this function never moves an item toward the front.
  */
 function moveBack<Item extends Ranked>(items: Item[], item: Item): void {
   let at = items.indexOf(item);

@@ -46,8 +46,8 @@ export function parseCredentials(text: string): ReadonlyMap<string, string> {
 }
 
 /**
- * Returns an authenticator that returns the caller's principal or throws MesosHttpError. Without credentials,
- * the principal is undefined.
+ * Returns a function that authenticates a request. The function returns the caller's principal or throws
+ * MesosHttpError. If the master has no credentials configured, the principal is undefined.
  */
 export function requestAuthenticator(
   credentials: ReadonlyMap<string, string> | undefined,
@@ -56,9 +56,9 @@ export function requestAuthenticator(
 }
 
 /**
- * Returns the function that checks each connection when the master has no credentials configured. Tasks and
- * other users on this machine can also reach the loopback address. The function rejects their connections
- * with MesosHttpError.
+ * Returns a function that checks each connection to a master that has no credentials configured. Listening on
+ * the loopback address is not enough, because tasks and other users on this machine can reach that address
+ * too. The returned function rejects their connections with MesosHttpError.
  */
 export function operatorOnly(): (socket: Socket) => Promise<void> {
   const callers = new LocalCallers();

@@ -33,7 +33,7 @@ const maxUnreadBytes = 64 * 1024 ** 2;
 const headersTimeoutMs = 60_000;
 const requestTimeoutMs = 300_000;
 
-/** Throws ApiError Conflict if the port is not available. */
+/** Starts the Mesos HTTP server. Throws ApiError Conflict if the port is not available. */
 export async function listen(options: ServerOptions): Promise<MesosServer> {
   const { host, port, tls } = options;
   const server = httpServer({
@@ -56,7 +56,7 @@ export async function listen(options: ServerOptions): Promise<MesosServer> {
 
 function serve(server: HttpServer, { admit, admitConnection, answer }: ServerOptions): void {
   server.decorateRequest('principal', undefined);
-  // Runs before the body is read.
+  // This hook authenticates the request. It runs before the request body is read.
   server.addHook('onRequest', async (request) => {
     request.setDecorator('principal', admit(headersOf(request.raw)));
     await admitConnection?.(request.raw.socket);
@@ -70,7 +70,8 @@ function serve(server: HttpServer, { admit, admitConnection, answer }: ServerOpt
   server.setErrorHandler((error, _request, reply) => {
     const refusal = refusalOf(error);
     if (refusal) send(reply, { status: refusal.status, headers: refusal.headers, body: refusal.message });
-    // The client has disconnected, or its request target is not a URL.
+    // Close the connection without a response, because the client has disconnected or its request target is
+    // not a URL.
     else reply.hijack().raw.destroy();
   });
   server.all<{ Body: Buffer | undefined }>('/', async (request, reply) => {
@@ -102,7 +103,8 @@ function refusalOf(error: unknown): MesosHttpError | undefined {
 function send(reply: HttpReply, { status, headers = {}, body = '' }: MesosResponse): HttpReply {
   if (typeof body === 'string' || Buffer.isBuffer(body)) {
     if (typeof body === 'string' && body !== '') reply.type('text/plain; charset=utf-8');
-    // Given a string, fastify would add a charset to `application/json`, which frameworks compare literally.
+    // Send the body as bytes. For a string body, Fastify would append a charset to the Content-Type
+    // `application/json`, but Mesos frameworks require exactly that value.
     const bytes = typeof body === 'string' ? Buffer.from(body) : body;
     return reply
       .code(status)

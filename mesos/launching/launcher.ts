@@ -35,9 +35,10 @@ export interface LauncherOptions {
 }
 
 /**
- * Limits on the number of concurrent launch batches and on their size. The limits are low enough to leave API
- * server capacity for other requests, including the master's own lease renewal. They are high enough to keep
- * the API server busy while this process reads launched tasks or makes offers.
+ * Limits on how many batches of task launches run concurrently, and on the size of each batch. The limits are
+ * low enough to leave API server capacity for other requests, including the Mesos master's own lease renewal.
+ * They are high enough to keep the API server busy while the master is doing other work, such as reading the
+ * launched tasks or making offers.
  */
 const limits = { inFlight: 4, size: 50 };
 
@@ -50,12 +51,13 @@ export class Launcher {
    */
   readonly #open = new Map<string, Launch | undefined>();
   /**
-   * The launches whose API requests are still in flight. The `settle` method, which resolves launches with an
-   * unknown outcome, must skip them. Otherwise it could try to bind a task a second time, fail, and report
-   * the task as dropped although the first bind succeeded.
+   * The launches whose API requests are still in flight. The `settle` method resolves launches whose outcome
+   * is unknown, and it must skip the launches in this set. Otherwise `settle` could try to bind a task a
+   * second time. That bind would fail, and the task would be reported as dropped although the first bind
+   * succeeded.
    */
   readonly #inFlight = new Set<Launch>();
-  /** The `framework/taskId` keys of the in-flight launches. */
+  /** The tasks that are currently being launched, each as a `framework/taskId` key. */
   readonly #wanted = new Set<string>();
 
   readonly #batches = new Batches<Launch>({
@@ -79,7 +81,9 @@ export class Launcher {
       if (originOf(task) && isUnbound(task)) this.#open.set(keyOf(task), undefined);
   }
 
-  /** Returns whether a launch of this task is pending, so that the task may still appear in the cache. */
+  /**
+   * Returns whether a launch of this task is still pending. If it is, the task may appear in the cache later.
+   */
   isOpen(framework: string, taskId: string): boolean {
     if (this.#wanted.has(`${framework}/${taskId}`)) return true;
     for (const launch of this.#open.values())
@@ -88,8 +92,8 @@ export class Launcher {
   }
 
   /**
-   * Resolves when every task is bound or rejected, or its outcome is unknown. `settle` handles the unknown
-   * outcomes later.
+   * Launches the tasks. Resolves when each task has been bound, has been rejected, or has an unknown outcome.
+   * `settle` resolves the unknown outcomes later.
    */
   async launch(launches: readonly Launch[]): Promise<void> {
     for (const launch of launches) {
@@ -174,8 +178,9 @@ export class Launcher {
   }
 
   /**
-   * Creates each task and binds it to its node in a single write. If that is not possible for a task, the
-   * task is created without a node. A second write then binds it or marks it as dropped.
+   * Creates each task and binds it to its node in a single write. If a task cannot be bound in that write, it
+   * is created without a node. A second write then binds the task, or marks it as dropped to report that its
+   * launch failed.
    */
   async #createAll(drafts: readonly Draft<Task>[]): Promise<(Task | ApiError)[]> {
     const results = await this.#tasks.createAll(
@@ -237,8 +242,8 @@ export class Launcher {
   async #drop(task: Task, message: string): Promise<void> {
     const { client, cell, logger } = this.#options;
     const status = { phase: 'Failed', reason: droppedReason, message };
-    // Patch only if the task is unchanged since the bind failed, because a bind that got no response may have
-    // succeeded.
+    // A bind request that got no response may have succeeded anyway. So use a precondition to mark the task
+    // as failed only if it has not changed since the bind attempt.
     const { uid, resourceVersion } = task.metadata;
     const body = { metadata: { uid, resourceVersion }, status };
     try {

@@ -66,7 +66,10 @@ export function launchesOf(
   return { launches, refused, reserved };
 }
 
-/** Returns the tasks of an operation, which need a status update if the offers are invalid. */
+/**
+ * Returns the tasks that an operation would launch. If the operation uses invalid offers, the master must
+ * send a status update for each of these tasks.
+ */
 export function tasksOf({ launch, launch_group }: Operation): readonly TaskInfo[] {
   return launch?.task_infos ?? launch_group?.task_group.tasks ?? [];
 }

@@ -18,8 +18,8 @@ import { createTasks } from './task-writes.ts';
 /** A transaction allows 100 writes, and one of them updates the queue. */
 const tasksPerWrite = 99;
 /**
- * The maximum number of attempts after a write conflict. Conflicts are rare, because other writers update the
- * queue only when they grant or release quota.
+ * The maximum number of attempts to create tasks when the update of their Queue object hits a write conflict.
+ * Conflicts are rare, because other writers update the Queue only when they grant or release quota.
  */
 const maxTries = 10;
 
@@ -33,8 +33,8 @@ export class QueuedTasks {
   readonly #client: Client;
   readonly #cluster: ClusterCache;
   /**
-   * Pending requests to create tasks, keyed by quota queue. Each request waits until the current transaction
-   * for its queue has finished.
+   * The task creation requests that are waiting, keyed by the queue that the task is charged to. Each request
+   * waits until the transaction in progress for that queue has finished.
    */
   readonly #waiting = new Map<string, PendingCreate[]>();
 

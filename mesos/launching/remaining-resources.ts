@@ -1,4 +1,7 @@
-/** Tracks the resources that remain in a scheduler's accepted offers as each operation is applied. */
+/**
+ * Tracks the resources that remain in the offers that a scheduler has accepted. The remainder is updated as
+ * each of the scheduler's operations is applied.
+ */
 import { addAmounts, type ResourceAmounts } from '../../api/meta/quantity.ts';
 import { portsOf, scalarsOf } from '../../client/mesos/amounts.ts';
 import type { Range, Resource } from '../../client/mesos/messages.ts';

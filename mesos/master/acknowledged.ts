@@ -38,7 +38,10 @@ interface Note {
 export class Acknowledgements {
   readonly #client: Client;
   readonly #logger: Logger;
-  /** The acknowledged IDs by task UID, including writes that the cache may not show yet. */
+  /**
+   * The Mesos task IDs whose status updates have been acknowledged, keyed by the UID of the Task object. This
+   * includes acknowledgements that the cached Task may not show yet.
+   */
   readonly #written = new Map<string, Set<string>>();
   readonly #batches = new Batches<Note>({ run: (notes) => this.#write(notes), inFlight: 2, size: 50 });
 

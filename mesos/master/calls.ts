@@ -84,8 +84,8 @@ export const handlers: Readonly<Record<string, Handler>> = {
 };
 
 /**
- * The types of scheduler calls that run only after all earlier calls have finished. Such a call refers to
- * tasks or operations, and an earlier call may still be creating them.
+ * The types of scheduler calls that must wait until all earlier calls have finished. Calls of these types
+ * refer to tasks or operations, which an earlier call may still be creating.
  */
 export const orderedCallTypes: ReadonlySet<string> = new Set([
   'KILL',
@@ -165,7 +165,7 @@ interface Outcome {
    * are never attempted.
    */
   wrong: (operation: Operation) => string | undefined;
-  /** The error message, set if the valid operations were attempted and failed. */
+  /** The error message if applying the valid operations failed. Unset otherwise. */
   failure?: string | undefined;
   agent?: string;
 }
@@ -221,7 +221,10 @@ function isTaken({ cell, launcher }: CallContext, { id }: Session, taskId: strin
   return !reportsOf(task).some((status) => status.task_id.value === taskId && hasEnded(status));
 }
 
-/** Sends the scheduler a status update for a launch whose task was not created. */
+/**
+ * Sends a status update that tells the framework's scheduler that its launch was rejected, so that no task
+ * was created.
+ */
 export function reportRejectedLaunch(
   context: Pick<CallContext, 'clock'>,
   session: Session,

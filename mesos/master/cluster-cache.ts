@@ -140,7 +140,10 @@ export class ClusterCache {
     return task !== undefined && controllerOf(task)?.uid !== framework.metadata.uid;
   }
 
-  /** Searches both caches. The master's own recent writes take precedence over the informer cache. */
+  /**
+   * Searches for tasks in two caches: the informer cache, and the tasks that the master itself has recently
+   * written. If a task is in both, the master's own write takes precedence.
+   */
   #find(search: (tasks: ObjectReader<Task>) => Task[]): Task[] {
     const seen = search(this.tasks.cache);
     if (this.#written.size === 0) return seen;

@@ -55,8 +55,8 @@ export function messagesPath({ namespace = '', name }: { namespace?: string; nam
 }
 
 /**
- * Finds the executor among this framework's tasks only, because a task of another framework can have the same
- * name.
+ * Finds the task that runs an executor. Only this framework's tasks are searched, because a task of another
+ * framework can have the same name.
  */
 function ownExecutor(
   cell: ClusterCache,

@@ -1,5 +1,6 @@
 /**
- * Relays messages from executors to their connected schedulers, with one stream from each executor's node.
+ * Relays messages from Mesos executors to the schedulers of their frameworks, while those schedulers are
+ * connected. For each executor, the master opens one stream to the executor's node.
  */
 import type { Task } from '../../api/kinds/resources.ts';
 import type { Client } from '../../client/client.ts';
@@ -26,7 +27,10 @@ export class ExecutorMessages {
     this.#options = options;
   }
 
-  /** Opens a stream to each running executor whose scheduler is connected, and closes all other streams. */
+  /**
+   * Opens a message stream to each running executor whose framework's scheduler is connected to the master.
+   * Closes the streams to all other executors.
+   */
   keep(): void {
     const wanted = new Map(this.#executors().map((task) => [task.metadata.uid ?? '', task]));
     for (const [uid, end] of this.#streams) if (!wanted.has(uid)) end.abort();

@@ -25,9 +25,9 @@ export interface FrameworksOptions {
 }
 
 /**
- * How long a new master waits before it deletes any disconnected framework, even if the framework's failover
- * timeout is shorter. A scheduler can take five heartbeat intervals to notice that the previous master has
- * stopped.
+ * The minimum time that a new master waits before it deletes a disconnected framework. This applies even if
+ * the framework's failover timeout is shorter. The delay is needed because a framework's scheduler can take
+ * five heartbeat intervals to notice that the previous master has stopped.
  */
 const graceMs = 75_000;
 
@@ -124,8 +124,9 @@ export class Frameworks {
   }
 
   /**
-   * Returns the disconnection time on the monotonic clock. The wall clock is read only once, so that a clock
-   * jump cannot shorten or extend the failover timeout.
+   * Returns the time at which a framework disconnected, converted from wall-clock time to the monotonic
+   * clock. The conversion is done only once per disconnection, so that a later clock jump cannot shorten or
+   * extend the failover timeout.
    */
   #absentSinceMs(uid: string, since: string): number {
     const { clock } = this.#options;

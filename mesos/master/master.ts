@@ -141,8 +141,9 @@ export class Master {
   }
 
   /**
-   * The Task resourceVersion up to which status updates have been delivered. If a task was deleted at or
-   * before this version, its scheduler has acknowledged its terminal status update.
+   * The master has delivered all status updates for Task changes up to this resourceVersion. If a task was
+   * deleted at or before this version, the framework's scheduler has acknowledged the task's terminal status
+   * update.
    */
   get deliveredVersion(): string {
     const { cell } = this.#options;

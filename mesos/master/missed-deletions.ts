@@ -1,7 +1,8 @@
 /**
  * Finds tasks that were deleted while no master was the leader, so that their schedulers still get a terminal
- * status update. The leader records its progress in delivering status updates on its Lease, as a Task
- * resourceVersion. The next leader finds the missed deletions by starting a watch at that version.
+ * status update. The leader stores a Task resourceVersion on its Lease. That version records how far the
+ * leader has got in delivering status updates. The next leader finds the missed deletions by starting a watch
+ * at that version.
  */
 import { Task } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
@@ -11,15 +12,21 @@ import { originOf } from '../tasks/origin.ts';
 import type { ClusterCache } from './cluster-cache.ts';
 import { trustedTask } from './trusted-objects.ts';
 
-/** The Lease annotation that holds the Task resourceVersion up to which updates were delivered. */
+/**
+ * The Lease annotation that records the master's progress in sending task status updates. Its value is a Task
+ * resourceVersion: all updates up to that version have been delivered.
+ */
 export const deliveredVersionAnnotation = 'gantry.dev/mesos-told-until';
 
-/** The watch timeout. Past events arrive immediately, so a short watch is enough. */
+/**
+ * The timeout of the watch that replays past task deletions. Past events arrive immediately, so a short
+ * timeout is enough.
+ */
 const timeoutSeconds = 1;
 
 /**
- * Returns the last state of the framework tasks deleted after `resourceVersion`. Returns none if that version
- * is unset or has expired.
+ * Returns the last state of each Mesos framework task that was deleted after `resourceVersion`. Returns an
+ * empty list if `resourceVersion` is unset or has expired.
  */
 export async function missedDeletions(
   { client, cell }: { client: Client; cell: ClusterCache },

@@ -46,8 +46,8 @@ export function offerMessage({ id, room, node, framework, executors }: Offered):
 }
 
 /**
- * Returns whether the framework is MULTI_ROLE. Other frameworks have a single role and receive no
- * `allocation_info`.
+ * Returns whether the framework has the Mesos capability MULTI_ROLE. A framework without it has a single
+ * role, and receives no `allocation_info` in its offers.
  */
 function isMultiRole({ spec }: Framework): boolean {
   return spec.capabilities.includes('MULTI_ROLE');

@@ -25,8 +25,8 @@ export interface OfferObjectsOptions {
 
 const shownAfterMs = 1000;
 /**
- * An offer that has been outstanding for this long always gets an Offer API object. This applies even if its
- * framework is busy responding to other offers.
+ * The master publishes outstanding offers as Offer API objects. An offer that has been outstanding for this
+ * long is always published, even if its framework is busy responding to other offers.
  */
 const leftOutMs = 30_000;
 
@@ -52,7 +52,8 @@ export class OfferObjects {
     for (const [name, offer] of waiting) {
       const session = sessionOf(offer.room.framework);
       if (!session || !isHeldTooLong(offer, session, nowMs) || this.#shown.has(name)) continue;
-      // The framework may have responded to this offer while earlier objects were being written.
+      // Check that the offer is still open. The framework may have responded to it while this loop was
+      // creating the Offer objects for other offers.
       if (!openOffers().has(offer.id)) continue;
       const { metadata } = await client.create(Offer, draftOf(offer, session));
       this.#shown.set(name, metadata);

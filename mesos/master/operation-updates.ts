@@ -17,8 +17,8 @@ export interface OperationUpdatesOptions {
 interface Waiting {
   status: OperationStatus;
   /**
-   * When to resend the update, on the monotonic clock. `pauseMs` is the delay between that retry and the
-   * following one.
+   * `dueMs` is the time at which to resend the update, on the monotonic clock. `pauseMs` is the delay between
+   * that retry and the following one.
    */
   dueMs: number;
   pauseMs: number;
@@ -56,8 +56,9 @@ export class OperationUpdates {
   }
 
   /**
-   * Sends the status of the listed operations, or of all unacknowledged ones if the list is empty. These
-   * updates need no acknowledgement.
+   * Sends a framework the status of the listed operations. If the list is empty, sends the status of every
+   * operation that has an unacknowledged update. The framework does not need to acknowledge the updates sent
+   * here.
    */
   reconcile(framework: string, named: readonly { operation_id: Value }[]): void {
     const own = this.#waiting.get(framework);

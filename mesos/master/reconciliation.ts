@@ -34,7 +34,10 @@ export function reconcile(
   for (const status of statuses) session.send({ type: 'UPDATE', update: { status: asAnswer(status) } });
 }
 
-/** Returns a task's status, or nothing while its launch is in progress. Schedulers retry reconciliation. */
+/**
+ * Returns the status of a task for a reconciliation request. Returns no status while the task is being
+ * launched. That is safe, because Mesos schedulers repeat their reconciliation requests.
+ */
 function statusOf(session: Session, wanted: TaskReference, options: ReconciliationOptions): TaskStatus[] {
   const { cell, clock, isLaunching, endOf } = options;
   const { task_id } = wanted;

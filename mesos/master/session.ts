@@ -1,6 +1,6 @@
 /**
- * A connected scheduler. The session orders its calls so that each sees the effects of the earlier calls that
- * it depends on.
+ * A session represents a framework scheduler that is connected to the master. The session orders the
+ * scheduler's calls, so that a call that depends on earlier calls sees their effects.
  */
 import type { Framework } from '../../api/kinds/resources.ts';
 import type { SchedulerEvent } from '../../client/mesos/messages.ts';
@@ -74,7 +74,7 @@ export class Session {
     if (isAboutTasks) this.#barrier = call;
   }
 
-  /** Resolves when the calls made so far are done. */
+  /** Resolves when all calls received from the framework's scheduler so far have been processed. */
   async whenIdle(): Promise<void> {
     await this.#calls;
   }

@@ -27,8 +27,8 @@ export function lastReportsOf(task: Task, isNodeGone: boolean): TaskStatus[] {
 }
 
 /**
- * Builds a status that originates from the master, for a task that has no object. It is sent once and not
- * acknowledged.
+ * Builds a status update for a Mesos task that has no Task object. The master itself is the source of the
+ * update. The update is sent once, and the scheduler does not acknowledge it.
  */
 export function masterStatus(
   { task_id, agent_id }: Pick<TaskInfo, 'task_id'> & Partial<Pick<TaskInfo, 'agent_id'>>,
@@ -49,7 +49,10 @@ function isDropped({ spec, status }: Task): boolean {
   return status.reason === droppedReason && spec.nodeName === undefined;
 }
 
-/** Returns TASK_DROPPED statuses, or TASK_LOST if the framework is not PARTITION_AWARE. */
+/**
+ * Returns a status for each Mesos task of a dropped launch. The state is TASK_DROPPED, or TASK_LOST if the
+ * framework is not PARTITION_AWARE.
+ */
 function droppedReports(task: Task): TaskStatus[] {
   const { agent = '', capabilities = [], tasks = [] } = originOf(task) ?? {};
   const state = capabilities.includes('PARTITION_AWARE') ? 'TASK_DROPPED' : 'TASK_LOST';

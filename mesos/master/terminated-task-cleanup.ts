@@ -1,8 +1,9 @@
 /**
  * Garbage-collects the tasks of Mesos frameworks. It deletes a task in two cases:
- * - The task was reported to its scheduler as terminated, but has not stopped on its node.
- * - The task has terminated, and its scheduler has acknowledged the final status update. The most recent of
- *   these tasks are retained, so that their logs stay readable.
+ * - The master has told the framework's scheduler that the task has terminated, but the task has not stopped
+ *   on its node.
+ * - The task has terminated, and the scheduler has acknowledged its final status update. In this case, the
+ *   most recent tasks of each framework are retained, so that their logs stay readable.
  */
 import { Task } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';

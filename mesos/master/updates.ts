@@ -1,7 +1,7 @@
 /**
- * Delivers task status updates to schedulers: in order, one at a time per task, with retries until each is
- * acknowledged. Acknowledged terminal updates are recorded on the task. All other state is derived from the
- * task's status.
+ * Delivers task status updates to framework schedulers. The updates of each task are sent in order, one at a
+ * time. Each update is retried until the scheduler acknowledges it. When a terminal update is acknowledged,
+ * the master records this on the Task object. All other delivery state is derived from the task's status.
  */
 import type { Task } from '../../api/kinds/resources.ts';
 import type { Client } from '../../client/client.ts';

@@ -38,7 +38,8 @@ export async function drain(master: MasterView, agent: string): Promise<undefine
 
 export async function cordon(master: MasterView, agent: string, unschedulable: boolean): Promise<undefined> {
   const { cell, client } = master.facts;
-  // Check that the node exists first, because the ID becomes part of an API path.
+  // The agent ID is used as the node name in an API request path. Check first that a node with this name
+  // exists.
   if (!cell.nodes.cache.get(agent))
     throw new ApiError('NotFound', `No agent found with ID ${JSON.stringify(agent)}`);
   await client.patch(Node, { name: agent }, { type: 'merge', body: { spec: { unschedulable } } });

@@ -62,8 +62,8 @@ export class EventFeed implements ResponseStream {
   }
 
   /**
-   * Returns whether the subscriber may see the task. The task's framework may no longer exist, because a
-   * framework is deleted before its tasks terminate.
+   * Returns whether the subscriber may see the task. This must also work if the task's framework no longer
+   * exists, because a framework is deleted before its tasks terminate.
    */
   #canSee(task: TaskState): boolean {
     const { framework } = this.#master.speakerOf(task.framework);

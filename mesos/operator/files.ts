@@ -10,7 +10,10 @@ import type { ClusterCache } from '../master/cluster-cache.ts';
 import { stateOf, type TaskState } from './cluster-state.ts';
 import type { MasterView } from './master-view.ts';
 
-/** Maps each file name to the log stream name in the API. */
+/**
+ * Maps the name of each log file that Mesos clients can request to the name of the log stream in Gantry's
+ * API.
+ */
 const streams: Readonly<Record<string, string>> = { stdout: 'Stdout', stderr: 'Stderr' };
 /** The maximum number of bytes in one response. */
 const maxLength = 4 * 1024 ** 2;

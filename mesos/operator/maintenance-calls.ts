@@ -1,9 +1,10 @@
 /**
- * The Mesos maintenance calls. A schedule specifies when machines will be unavailable, and frameworks learn
- * of it through offers and inverse offers. The operator then starts and stops the maintenance. Repeating an
- * interrupted call completes it.
+ * Handlers for the Mesos maintenance calls. A maintenance schedule specifies when machines will be
+ * unavailable. Frameworks learn of the schedule through offers and inverse offers (requests to give resources
+ * back). The operator then starts and stops the maintenance. If a call is interrupted, sending it again
+ * completes the operation.
  *
- *   up ──schedule──▶ draining ──start──▶ down ──stop──▶ up
+ *    up ──schedule──▶ draining ──start──▶ down ──stop──▶ up
  */
 import { Node } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
@@ -47,7 +48,10 @@ export async function updateSchedule(master: MasterView, schedule: Schedule | un
   for (const [node, planned] of wanted) await note(master, node, { ...before.get(node), ...planned });
 }
 
-/** Marks the machines as down, cordons them and evicts their framework tasks. */
+/**
+ * Starts Mesos maintenance on the machines. Marks them as down, cordons them, and evicts the tasks that Mesos
+ * frameworks run on them.
+ */
 export async function startMaintenance(
   master: MasterView,
   machines: readonly MachineId[] = [],
@@ -60,7 +64,7 @@ export async function startMaintenance(
   for (const node of named.keys()) await drain(master, node);
 }
 
-/** Uncordons the machines and removes them from the schedule. */
+/** Uncordons the machines and removes them from the maintenance schedule. */
 export async function stopMaintenance(
   master: MasterView,
   machines: readonly MachineId[] = [],

@@ -11,7 +11,11 @@ export interface MasterView extends Pick<Master, 'id' | 'facts' | 'speakerOf'> {
   canAccess(framework: Framework): boolean;
 }
 
-/** `principal` is undefined on a master without credentials, which serves only the user who started it. */
+/**
+ * Returns the view of the master that this caller may see. `principal` is undefined if the master has no
+ * credentials configured. Such a master serves only the user who started it, and treats that user as an
+ * operator.
+ */
 export function viewFor(
   master: Master,
   principal: string | undefined,

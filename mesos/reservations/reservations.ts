@@ -1,8 +1,9 @@
 /**
- * Persists reservations, and creates and deletes persistent volumes. Changes to one agent are serialized. If
- * a master crashes partway through an operation, repeating the operation completes it.
+ * Stores Mesos resource reservations, and creates and deletes persistent volumes. Changes to one agent are
+ * serialized. If a master crashes partway through an operation, repeating the operation completes it.
  *
- * CREATE and DESTROY both change the PersistentVolumeClaim first and then update the Reservation.
+ * The Mesos volume operations, CREATE and DESTROY, both change the PersistentVolumeClaim first and then
+ * update the Reservation object.
  */
 import { PersistentVolumeClaim, Reservation } from '../../api/kinds/resources.ts';
 import { ApiError, hasReason, undefinedIfNotFound } from '../../api/meta/api-error.ts';
@@ -38,7 +39,10 @@ const maxTries = 10;
 
 export class Reservations {
   readonly #options: ReservationsOptions;
-  /** The latest in-flight change for each agent. */
+  /**
+   * For each agent, the latest in-flight change to the agent's reserved resources. The next change waits for
+   * it to finish.
+   */
   readonly #changes = new Map<string, Promise<void>>();
 
   constructor(options: ReservationsOptions) {
@@ -85,8 +89,9 @@ export class Reservations {
   }
 
   /**
-   * Updates the Reservation object for an agent and role by adding the resource amounts in `room`. If no
-   * resources remain, deletes the Reservation and returns undefined.
+   * Updates the Reservation object for an agent and role. The `room` field holds the resource amounts to add,
+   * which are negative to release resources. If no resources remain, deletes the Reservation and returns
+   * undefined.
    */
   async #write({ agent, role, room: change }: StoredReservation): Promise<Reservation | undefined> {
     const { client, namespace } = this.#options;

@@ -12,9 +12,12 @@ import type { Resource } from '../../client/mesos/messages.ts';
 
 export type ReservationInfo = NonNullable<Resource['reservations']>[number];
 
-/** The decoded key of a reserved resource. */
+/**
+ * A reserved resource is identified by a JSON key that encodes the resource name and its reservations. This
+ * type is the decoded form of that key.
+ */
 export interface Reserved {
-  /** The name of the underlying node resource, or `volume`. */
+  /** The name of the node resource that is reserved, or `volume` for a persistent volume. */
   is: string;
   /** The reservation stack. The last entry is in effect, and earlier entries belong to ancestor roles. */
   reservations: ReservationInfo[];
@@ -75,8 +78,9 @@ function plainReservation({
 }
 
 /**
- * Returns an error message for the first invalid resource, or undefined. Negative amounts are rejected
- * because they could cancel out a resource that was not offered, such as another role's volume.
+ * Returns an error message for the first invalid resource, or undefined if all are valid. Negative amounts
+ * are invalid. A framework could otherwise use one to cancel out its request for a resource that it was not
+ * offered, such as another role's volume.
  */
 export function invalidResource(resources: readonly Resource[]): string | undefined {
   for (const { name, scalar } of resources) {
@@ -116,8 +120,8 @@ function volumeName({ disk = {}, scalar }: Resource, reservations: ReservationIn
 }
 
 /**
- * Converts the reserved entries of `room` to Mesos resources. `isRefined` selects the newer
- * RESERVATION_REFINEMENT format.
+ * Converts the reserved resources in `room` (a map of resource amounts) to Mesos resources, and skips the
+ * unreserved ones. If `isRefined` is true, the result uses the newer RESERVATION_REFINEMENT format.
  */
 export function reservedResources(room: ResourceAmounts, { isRefined }: { isRefined: boolean }): Resource[] {
   return Object.entries(room).flatMap(([name, amount]): Resource[] => {
@@ -138,8 +142,8 @@ function olderForm(reservations: readonly ReservationInfo[]): Pick<Resource, 'ro
 }
 
 /**
- * Returns the node capacity that the resources use, ignoring reservations. Volumes are excluded, because they
- * have their own storage.
+ * Returns how much node capacity the resources use. Reserved resources are counted like unreserved resources
+ * of the same type. Volumes are excluded, because they have their own storage.
  */
 export function withoutReservations(room: ResourceAmounts): ResourceAmounts {
   const plain: ResourceAmounts = {};

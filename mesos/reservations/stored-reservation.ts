@@ -83,7 +83,7 @@ export function storedReservationOf({
 
 /**
  * Returns whether the Reservation's full capacity is held on the agent. A Reservation holds capacity through
- * a placeholder task, which this function looks for in `tasks`, the agent's tasks.
+ * a placeholder task. This function looks for that placeholder in `tasks`, which lists the agent's tasks.
  */
 export function isHeld(reservation: Reservation, tasks: readonly Task[]): boolean {
   const unit = unitOf(reservation, tasks);
@@ -101,7 +101,8 @@ function unitOf({ metadata }: Reservation, tasks: readonly Task[]): Task | undef
 }
 
 /**
- * Returns the reserved resources on an agent that no task uses. `tasks` are all the tasks bound to the agent.
+ * Returns the reserved resources on an agent that are not used by any task. `tasks` lists all the tasks that
+ * are bound to the agent.
  */
 export function unusedReservedResources(
   reservations: readonly Reservation[],

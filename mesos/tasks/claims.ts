@@ -1,5 +1,6 @@
 /**
- * Maps Mesos persistent volumes to PersistentVolumeClaims whose names are derived from the volume's identity.
+ * Maps Mesos persistent volumes to PersistentVolumeClaims. A claim's name is derived from the volume's agent,
+ * role and persistence ID.
  */
 import { createHash } from 'node:crypto';
 import type { PersistentVolumeClaim } from '../../api/kinds/resources.ts';
@@ -24,8 +25,8 @@ export function claimName({ agent, role, id }: VolumeIdentity): string {
 }
 
 /**
- * Returns the claim for a new persistent volume. The volume is provisioned on the node of the first task that
- * uses it.
+ * Returns the PersistentVolumeClaim to create for a new Mesos persistent volume. The volume is provisioned on
+ * the node of the first task that uses it.
  */
 export function claimDraft(
   resource: Resource,

@@ -10,9 +10,9 @@ export type Run = Pick<Container, 'command' | 'args' | 'workingDir'>;
 export const shell = ['/bin/sh', '-c'];
 
 /**
- * A prefix for shell commands. If the image sets no working directory, the prefix changes to the Mesos
- * sandbox directory. The shell makes this check because the image's working directory can be detected only
- * inside the container.
+ * A shell snippet that is prepended to shell commands. If the image sets no working directory, the snippet
+ * runs `cd` into the Mesos sandbox directory. The check runs in the shell because the image's working
+ * directory can be detected only inside the container.
  */
 const intoSandbox = '[ "$PWD" != / ] || cd "$MESOS_SANDBOX"; ';
 

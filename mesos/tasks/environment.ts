@@ -52,7 +52,7 @@ function givenVariables(
     field('MESOS_AGENT_ID', 'spec.nodeName'),
     field('MESOS_SLAVE_ID', 'spec.nodeName'),
     text('MESOS_ALLOCATION_ROLE', role),
-    // The node agent expands `$(MESOS_TASK_ID)`.
+    // The value refers to another variable, `$(MESOS_TASK_ID)`. The node agent expands that reference.
     ...(container?.type === 'DOCKER'
       ? [{ name: 'MESOS_CONTAINER_NAME', value: 'mesos-$(MESOS_TASK_ID)' }]
       : []),

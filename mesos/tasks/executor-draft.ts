@@ -27,8 +27,8 @@ export function isCustom(executor: ExecutorInfo | undefined): executor is Custom
 }
 
 /**
- * Returns the task name for an executor. It includes the agent, because executor IDs are unique only per
- * agent.
+ * Returns the name of the Task that runs a Mesos executor. The name includes the agent's name, because
+ * executor IDs are unique only within one agent.
  */
 export function executorName(framework: Framework, executorId: string, agent: string): string {
   return taskName(framework.metadata.name, `${executorId}@${agent}`);

@@ -16,11 +16,14 @@ const program = 'gantry-fetch';
 
 /**
  * The minimum memory limit for the init container that downloads a task's URIs. This limit may be higher than
- * the task's own, because the main container starts only after the init container exits.
+ * the task's own limit. That is safe, because the main container starts only after the init container exits.
  */
 const leastMemoryBytes = 256 * 1024 ** 2;
 
-/** Returns the fetcher init container for `main`, or undefined if there are no URIs. */
+/**
+ * Returns the init container that downloads the task's URIs before the `main` container starts. Returns
+ * undefined if the task has no URIs.
+ */
 export function fetchDraft(
   { command: { uris = [] } = {} }: TaskInfo,
   main: Container,

@@ -13,7 +13,10 @@ export type Probes = Pick<Container, 'startupProbe' | 'livenessProbe' | 'readine
 type Probe = NonNullable<Probes['livenessProbe']>;
 type Handler = Pick<Probe, 'exec' | 'httpGet' | 'tcpSocket'>;
 
-/** The host and port mapping that a probe connects to. */
+/**
+ * The target of a probe: the host to connect to, and a function that maps a health check's port to the port
+ * to connect to.
+ */
 interface Target {
   host: { host?: string };
   portOf: (port: number) => number;
@@ -23,9 +26,10 @@ interface Target {
 const loopback: Target = { host: { host: '127.0.0.1' }, portOf: (port) => port };
 
 /**
- * Returns the address and port to probe for a task with its own network namespace. Probes connect to the
- * task's IP, because reaching its loopback address would need a new process for each probe. If a check
- * specifies a host port, as some schedulers do, the probe uses the corresponding container port.
+ * Returns the address and port to probe for a task that has its own network namespace. Probes connect to the
+ * task's IP, because reaching the task's loopback address would require starting a new process for each
+ * probe. Some Mesos schedulers specify a host port in a health check. The probe then uses the corresponding
+ * container port.
  */
 function ownAddress(ports: Container['ports'] = []): Target {
   const isOwn = (port: number): boolean => ports.some(({ containerPort }) => containerPort === port);
@@ -33,12 +37,15 @@ function ownAddress(ports: Container['ports'] = []): Target {
   return { host: {}, portOf: (port) => (isOwn(port) ? port : (leading(port) ?? port)) };
 }
 
-/** The probe timeout for a check with a timeout of 0, which means unlimited in Mesos. */
+/**
+ * In Mesos, a check with a timeout of 0 has no time limit. The probe for such a check gets this timeout
+ * instead.
+ */
 const noTimeoutSeconds = 86_400;
 
 /**
- * Returns the probes for a task. `isIsolated` is whether it has its own network namespace, with its own IP
- * and `ports`.
+ * Returns the probes for a task. `isIsolated` is whether the task has its own network namespace. If so, the
+ * probes use the task's own IP address and its container ports (`ports`).
  */
 export function probesOf(
   { health_check: health, check }: TaskInfo,

@@ -12,8 +12,8 @@ export interface Health {
 }
 
 /**
- * Returns the health fields for a status update. As during a Mesos grace period, no result is reported until
- * the check has passed once.
+ * Returns the health fields for a Mesos status update. No result is reported until the check has passed once.
+ * This matches how Mesos behaves during a health check's grace period.
  */
 export function healthOf(task: Task, member: Member): Health {
   const { isHealthChecked, check } = member;
@@ -43,7 +43,8 @@ function passesOf(task: Task, member: Member): boolean | undefined {
 }
 
 /**
- * Returns a partial check result. Nodes report only whether a probe passed, not its exit code or HTTP status.
+ * Builds the result of a Mesos check. The result is incomplete, because nodes report only whether a probe
+ * passed, not its exit code or HTTP status.
  */
 function resultOf(check: NonNullable<Member['check']>, passes: boolean | undefined): object {
   if (check === 'TCP') return { tcp: passes === undefined ? {} : { succeeded: passes } };

@@ -9,7 +9,7 @@ import { LaunchError } from './launch.ts';
 
 type Port = NonNullable<Container['ports']>[number];
 
-/** The API's limit on the number of ports. */
+/** The maximum number of container ports that Gantry's API accepts. */
 const maxPorts = 100;
 
 const protocols = ['TCP', 'UDP', 'SCTP'] as const;
@@ -20,8 +20,8 @@ export function hasOwnNetwork({ docker, network_infos: networks = [] }: Containe
 }
 
 /**
- * Returns whether the task explicitly needs host networking. A task that does not need it gets its own
- * network namespace if its API namespace forbids host networking.
+ * Returns whether the task explicitly needs host networking. If it does not, and the task's Kubernetes
+ * namespace forbids host networking, the task gets its own network namespace.
  */
 export function needsHostNetwork({ container, resources = [] }: TaskInfo): boolean {
   return container?.docker?.network === 'HOST' || portsOf(resources).length > 0;

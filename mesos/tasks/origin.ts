@@ -4,7 +4,10 @@ import type { Labels, TaskInfo } from '../../client/mesos/messages.ts';
 
 export const originAnnotation = 'gantry.dev/mesos';
 
-/** A Mesos task within a Gantry task. A task group has several. */
+/**
+ * A Mesos task that runs as part of a Gantry task. A Gantry task that runs a Mesos task group has several of
+ * these.
+ */
 export interface Member {
   id: string;
   name: string;

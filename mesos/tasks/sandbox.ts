@@ -1,6 +1,6 @@
 /**
- * The Mesos sandbox: a directory that lasts as long as its task and is mounted at the path that Mesos images
- * expect. Each task in a task group has its own sandbox inside the executor's.
+ * The Mesos sandbox is a directory that lasts as long as its task. It is mounted at the path that Mesos
+ * images expect. In a task group, each task's sandbox is a subdirectory of the executor's sandbox.
  */
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import { sandboxPath } from '../../client/mesos/sandbox-path.ts';
@@ -10,8 +10,8 @@ export type VolumeMount = NonNullable<Container['volumeMounts']>[number];
 export const sandboxVolume = 'sandbox';
 
 /**
- * The sandbox's subpath in the volume. Undefined for a task outside a task group, which uses the whole
- * volume.
+ * The path of a Mesos task's sandbox directory within the sandbox volume. Undefined if the task is not in a
+ * task group, because such a task uses the whole volume.
  */
 export type SandboxPlace = string | undefined;
 

@@ -18,8 +18,8 @@ export function securityContextOf({ command, container }: TaskInfo, launch: Laun
 }
 
 /**
- * Returns the user to run as. Docker containers use the image's user. Others use `command.user`, or else the
- * framework's user.
+ * Returns the user that the container runs as. A Docker container runs as the image's user. Any other
+ * container runs as `command.user`, or as the framework's user if `command.user` is unset.
  */
 function userOf(
   own: string | undefined,
@@ -30,8 +30,9 @@ function userOf(
   const number = userNumber(own ?? framework.spec.user ?? '');
   if (number === knownUsers['nobody']) return { runAsUser: number, runAsGroup: number };
   if (number !== undefined) return { runAsUser: number };
-  // If the unknown user name came from the framework and not from `command.user`, ignore it. A framework's
-  // user name comes from the scheduler's host, and need not exist on any node.
+  // The user name is not known. If it came from the framework and not from `command.user`, ignore it. A
+  // framework's user name comes from the host that runs the framework's scheduler, so that user may not exist
+  // on any node.
   if (!own) return {};
   throw new LaunchError(
     `command.user: unknown user ${JSON.stringify(own)}; specify root, nobody or a numeric UID`,

@@ -126,7 +126,8 @@ function graceOf(infos: readonly TaskInfo[]): number {
 }
 
 /**
- * Returns the deadline. A task group uses the shortest, because one member's failure fails the whole group.
+ * Returns the maximum run time in seconds. A task group uses the shortest limit among its members, because
+ * the failure of one member fails the whole group.
  */
 function deadlineOf(infos: readonly TaskInfo[]): number | undefined {
   const seconds = infos.flatMap(({ max_completion_time: most }) => secondsOf(most) ?? []);

@@ -152,8 +152,9 @@ function exitOf(end: Terminated, { failedProbe }: ContainerStatus): TaskStateInf
 }
 
 /**
- * Returns why the container cannot start, or undefined if there is no permanent problem. Fetcher init
- * container failures take precedence.
+ * Returns the reason why the container cannot start, or undefined if there is no permanent problem. An init
+ * container fetches the task's files. If that container has failed, its failure is reported in preference to
+ * any other problem.
  */
 export function launchProblem({ status }: Task, container: ContainerStatus | undefined): string | undefined {
   const initial = status.initContainerStatuses ?? [];

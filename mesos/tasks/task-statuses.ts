@@ -1,6 +1,6 @@
 /**
- * Derives the latest Mesos TaskStatus of each task from its object. The functions are pure, so repeated calls
- * produce identical statuses.
+ * Derives the latest Mesos TaskStatus of each task from the Task object in the API. The functions are pure,
+ * so repeated calls produce identical statuses.
  */
 
 import { createHash } from 'node:crypto';
@@ -99,8 +99,8 @@ function statusOf(
     agent_id: { value: origin.agent },
     executor_id: { value: origin.executor ?? member.id },
     ...(timestamp === undefined ? {} : { timestamp }),
-    // Skip the UUID for TASK_STAGING. This runs several times per launch, and hashing would dominate the
-    // cost.
+    // Omit the UUID for TASK_STAGING. This status is built several times per task launch, and hashing it for
+    // a UUID would take most of that time.
     ...(state === 'TASK_STAGING'
       ? {}
       : { uuid: uuidOf(statusIdentity(task, member, { ...told, timestamp })) }),
@@ -131,8 +131,8 @@ function containerStatusOf(task: Task, member: Member): Pick<TaskStatus, 'contai
 }
 
 /**
- * Returns the time, in seconds, at which the task entered this state. It comes from the object, so that
- * repeated updates are identical.
+ * Returns the time, in seconds, at which the task entered this state. The time is read from the Task object
+ * instead of the clock, so that repeated status updates are identical.
  */
 function timeOf(task: Task, member: Member, state: TaskState): number | undefined {
   const { metadata, status } = task;
@@ -160,8 +160,9 @@ function statusIdentity(
     timestamp,
   }: TaskStateInfo & { healthy?: boolean; timestamp: number | undefined },
 ): string[] {
-  // For a terminal state, omit the reason, health and timestamp. Otherwise a later change to one of them
-  // would produce a second status update.
+  // For a terminal state, leave the reason, health and timestamp out of the values that identify the status
+  // update. Otherwise, a later change to one of those fields would produce a second update for the same
+  // terminal state.
   const news = isFinal(state) ? [] : [reason, `${healthy}`, `${timestamp}`];
   return [metadata.uid ?? '', id, state, ...news];
 }

@@ -17,7 +17,10 @@ export interface Mounted {
   mounts: VolumeMount[];
 }
 
-/** Returns a task's volumes and mounts. The container name `container` prefixes the volume names. */
+/**
+ * Returns a task's volumes and mounts. `container` is the container's name, which is used as a prefix of the
+ * volume names.
+ */
 export function mountedBy(info: TaskInfo, container: string, place: SandboxPlace): Mounted {
   const { container: { volumes = [] } = {}, resources = [] } = info;
   const parts = [

@@ -124,8 +124,8 @@ function groupsBelow(directory: string): string[] {
 }
 
 /**
- * Kills processes repeatedly until the cgroup is empty, because they may fork in between. Throws if any
- * remain after the timeout.
+ * Kills the cgroup's processes. Repeats until the cgroup is empty, because a process may fork before it is
+ * killed. Throws if any processes remain after the timeout.
  */
 export async function killProcesses(directory: string, clock: Clock): Promise<void> {
   const untilMs = clock.monotonicMs() + killLimitMs;

@@ -89,8 +89,8 @@ export class CpuPool {
   }
 
   /**
-   * Updates the cpuset of each running container. Compares with the kernel's current value, not with the last
-   * value written.
+   * Updates the cpuset of each running container. To decide whether a cpuset needs an update, this method
+   * reads the current value from the kernel. It does not rely on the value that it last wrote.
    */
   async #settle(): Promise<void> {
     const { records, cgroups, groupOf, logger } = this.#options;

@@ -42,7 +42,7 @@ export class DevicePool {
     return Object.fromEntries([...counts].map(([resource, count]) => [resource, String(count)]));
   }
 
-  /** Returns the shared devices, for the node's status. */
+  /** Returns the devices that several tasks can share, for reporting in the node's status. */
   shared(): NonNullable<NodeStatus['devices']> {
     return this.#shared.map((device) => ({ name: qualifiedName(device) }));
   }
@@ -69,8 +69,9 @@ export class DevicePool {
   }
 
   /**
-   * Returns the shared GPUs named in the task's spec if this container requests a fraction of a GPU, and
-   * otherwise an empty list. Returns undefined if a named GPU is no longer on the node.
+   * Returns the shared GPUs that the container uses. If the container requests a fraction of a GPU, these are
+   * the GPUs named in the task's spec. Otherwise the list is empty. Returns undefined if a named GPU is no
+   * longer on the node.
    */
   #sharedDevicesOf(
     { resources }: Container,

@@ -23,8 +23,9 @@ interface Components {
 }
 
 /**
- * Creates the credential loops, which the caller starts and stops. Throws ApiError BadRequest if
- * `--rotate-certificates` is set but the node's certificates are not in files that the agent can replace.
+ * Creates the background loops that keep the node's credentials up to date. The caller starts and stops the
+ * loops. Throws ApiError BadRequest if `--rotate-certificates` is set but the node's certificates are not in
+ * files that the agent can replace.
  */
 export async function credentialLoops(
   { flags, config, client, serving, logger }: AgentContext,
@@ -48,8 +49,8 @@ export async function credentialLoops(
         onChange: (bundle) => apiAccess.trust(bundle),
       }),
     );
-  // Renew certificates only with `--rotate-certificates`. On a control plane machine, the process that
-  // supervises the components replaces the certificate files, so the agent does not.
+  // Renew certificates only if `--rotate-certificates` is set. On a control plane machine the agent does not
+  // renew them, because the process that supervises Gantry's components replaces the certificate files there.
   if (flags.rotateCertificates) {
     const certificates = ownCertificates(flags, config);
     loops.push(

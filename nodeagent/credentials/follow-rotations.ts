@@ -1,5 +1,6 @@
 /**
- * The node's side of rotating the cluster CA and the service account keys (api/kinds/access/rotations.ts).
+ * Performs a node's part in the rotation of the cluster CA and of the service account keys
+ * (api/kinds/access/rotations.ts).
  */
 import { readFile } from 'node:fs/promises';
 import { entryIn } from '../../api/kinds/access/credentials-record.ts';
@@ -42,9 +43,9 @@ export interface NodeFiles {
 }
 
 /**
- * How often the loop for a CA or key rotation runs when nothing has changed. The loop reports this node's
- * progress in an annotation on the Node object. The periodic run is needed only to restore that annotation if
- * the Node was recreated.
+ * The interval of the loop that performs this node's steps of a CA or key rotation, when nothing has changed.
+ * The loop reports the node's progress in an annotation on the Node object. The periodic run is needed only
+ * to restore that annotation if the Node was recreated.
  */
 const intervalMs = 5 * 60_000;
 

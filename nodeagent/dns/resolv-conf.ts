@@ -57,9 +57,9 @@ export interface ResolutionFacts {
 
 /**
  * Returns a task's resolv.conf. With the ClusterFirst policy, the search list lets the task resolve short
- * names such as `web`, `web.ns` and `web.ns.svc`. The list uses cluster.local instead of the cluster's name,
- * because that name may also be a public domain. For example, in a cluster named `dev`, a lookup of
- * `example.com` must not resolve to `example.com.dev`.
+ * names such as `web`, `web.ns` and `web.ns.svc`. The search domains end in cluster.local, not in the
+ * cluster's own name, because the cluster's name may also be a public domain. For example, in a cluster named
+ * `dev`, a lookup of `example.com` must not resolve to `example.com.dev`.
  */
 export function taskResolvConf(
   { dnsPolicy = 'ClusterFirst', dnsConfig = {} }: { dnsPolicy?: string; dnsConfig?: DnsConfig },

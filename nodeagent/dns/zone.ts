@@ -2,17 +2,17 @@
  * Resolves cluster DNS names. The result depends only on the node's view of Services. These names are
  * supported:
  *
- *   <service>.<ns>.svc.<zone>          the cluster IP, or the endpoints of a headless Service
- *   <host>.<service>.<ns>.svc.<zone>   one endpoint, by host name or by address (10-0-0-7)
- *   <index>.<job>.<ns>.task.<zone>     one task of a job (its IPv4 address, if it has one)
- *   <job>.<ns>.task.<zone>             all tasks of a job
- *   <address>.<ns>.pod.<zone>          that address, written as 10-0-0-7 or fd00--7
- *   _<port>._<protocol>.<any above>    SRV records for that port
+ *    <service>.<ns>.svc.<zone>          the cluster IP, or the endpoints of a headless Service
+ *    <host>.<service>.<ns>.svc.<zone>   one endpoint, by host name or by address (10-0-0-7)
+ *    <index>.<job>.<ns>.task.<zone>     one task of a job (its IPv4 address, if it has one)
+ *    <job>.<ns>.task.<zone>             all tasks of a job
+ *    <address>.<ns>.pod.<zone>          that address, written as 10-0-0-7 or fd00--7
+ *    _<port>._<protocol>.<any above>    SRV records for that port
  *
- * Every name exists in two zones. One zone is named after the cluster. The other is cluster.local, which
- * Kubernetes manifests expect. The server is authoritative for all of cluster.local. The cluster's name may
- * also be a public domain, such as `dev` or `app`. In that zone, the server therefore answers only for names
- * of the forms above.
+ * Every name exists in two zones. The first is cluster.local, which Kubernetes manifests expect. The server
+ * is authoritative for all of that zone. The second zone is named after the cluster. There the server answers
+ * only for names of the forms above, because the cluster's name may also be a public domain, such as `dev` or
+ * `app`.
  */
 import { isIP } from 'node:net';
 import type { Answer } from 'dns-packet';
@@ -109,9 +109,10 @@ const isRoot = (label: string | undefined): label is Root =>
   label === 'svc' || label === 'task' || label === 'pod';
 
 /**
- * Returns whether a DNS name, given as a list of labels, has the form of an in-cluster name. The zone alone
- * does not show this, because the zone is named after the cluster and may also be a public top-level domain.
- * For example, in a cluster named `dev`, `www.svc.dev` may be a public name.
+ * Returns whether a DNS name, given as a list of labels, has the form of an in-cluster name. It is not enough
+ * that the name is in the cluster's DNS zone. The zone is named after the cluster, so it may have the same
+ * name as a public top-level domain. For example, in a cluster named `dev`, `www.svc.dev` may be a public
+ * name.
  */
 function isClusterName(names: ServiceNames, labels: readonly string[]): boolean {
   const [namespace = '', root] = labels.slice(-2);
@@ -157,8 +158,8 @@ function portOf(labels: string[]): { name: string; protocol: string } | undefine
 }
 
 /**
- * Returns the Service's cluster IPs (one per IP family) if they are routed on this node, and otherwise its
- * endpoints.
+ * Returns the Service's cluster IPs (one per IP family) if this node routes Service IPs. Otherwise returns
+ * the Service's endpoints.
  */
 function serviceTargets({ names, hasVirtualIps, random }: ZoneOptions, service: Service): Target[] {
   const { metadata, spec } = service;
@@ -201,8 +202,9 @@ function targetOf({ addresses: [address = ''], hostname }: Endpoint, ports: read
 }
 
 /**
- * Returns the endpoints with the given host name or dashed address. Endpoints have DNS names even if their
- * Service has a cluster IP.
+ * Returns the endpoints that a DNS host label refers to. The label is either an endpoint's host name, or its
+ * IP address written with dashes, such as `10-0-0-7`. Endpoints have DNS names even if their Service has a
+ * cluster IP.
  */
 function targetsWithHost(
   all: readonly Target[],

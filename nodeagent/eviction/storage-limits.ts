@@ -1,7 +1,7 @@
 /**
  * Checks whether a task exceeds a local storage limit: the `sizeLimit` of an emptyDir volume, or the
- * `ephemeral-storage` limit of the task or a container. Uses the kubelet's rules, order and messages, and
- * appends the usage. Pure functions.
+ * `ephemeral-storage` limit of the task or a container. The rules, their order and the eviction messages are
+ * the same as in the kubelet. Gantry appends the measured usage to each message. Pure functions.
  */
 
 import type { Task } from '../../api/kinds/resources.ts';

@@ -24,7 +24,10 @@ export type Step =
 export interface ExecutorsState {
   /** All tasks on the node that Mesos executors run. */
   handed: readonly DelegatedTask[];
-  /** The records of the tasks that run in containers, including the executors themselves. */
+  /**
+   * The agent's on-disk records of the tasks that run in containers. The Mesos executors themselves are among
+   * these tasks.
+   */
   records: readonly TaskRecord[];
   /**
    * Returns whether the executor with this uid is subscribed, which means that it has an open connection for

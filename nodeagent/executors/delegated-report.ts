@@ -11,7 +11,7 @@ import { delegatedStatus } from './delegated-status.ts';
 import { type DelegatedTask, isEnded } from './delegated-task.ts';
 import type { Executors } from './executors.ts';
 
-/** The client, the current time and the node's addresses, as needed to report a status. */
+/** The inputs for reporting a task's status: the API client, the current time and the node's addresses. */
 export interface Report extends Addresses {
   client: Pick<Client, 'patch'>;
   nowMs: number;

@@ -26,7 +26,7 @@ export interface DelegatedTask {
   said: TaskStatus[];
   /** The UUIDs of recent status updates, used to ignore duplicates that the executor resends. */
   uuids: string[];
-  /** The grace period in seconds, set when the task must terminate. */
+  /** The task's grace period in seconds. Set only once the task must terminate. */
   stopWithin?: number;
   /** The grace period in seconds of the last KILL event sent to the executor. */
   killedWithin?: number;
@@ -42,8 +42,8 @@ export function newDelegatedTask(task: Task, nowMs: number): DelegatedTask {
 }
 
 /**
- * Returns the task's Mesos TaskInfo, or an empty object if it cannot be parsed. The executor then reports the
- * error.
+ * Returns the task's Mesos TaskInfo. If the TaskInfo cannot be parsed, returns an empty object and leaves it
+ * to the executor to report the error.
  */
 export function taskInfoOf({ spec }: Task): Partial<TaskInfo> {
   return parsed<TaskInfo>(spec.executor?.info);

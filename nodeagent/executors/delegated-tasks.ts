@@ -45,7 +45,10 @@ export class DelegatedTasks {
     return [...this.#known.values()];
   }
 
-  /** Saves the task. Throws if the disk is full, in which case the caller must not report the change. */
+  /**
+   * Saves the task's state to disk. Throws if the disk is full. The caller must then not report the unsaved
+   * change of state.
+   */
   save(handed: DelegatedTask): void {
     const path = this.#pathOf(handed.uid);
     writeFileSync(`${path}.part`, JSON.stringify(handed), { mode: 0o600 });

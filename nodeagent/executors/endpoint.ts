@@ -22,8 +22,8 @@ const addressesPerPort = 8;
  */
 export function endpointFor(uid: string, attempt: number): { address: string; port: number } {
   const [one = 0, two = 0, three = 0] = createHash('sha256').update(`${uid}/${attempt}`).digest();
-  // Use the upper half of 127.0.0.0/8, because manually configured addresses tend to be in 127.0.0.0/16 and
-  // nearby.
+  // Use the upper half of 127.0.0.0/8, to avoid loopback addresses that were configured manually. Those tend
+  // to be in or near 127.0.0.0/16.
   const address = `127.${(one % 127) + 128}.${two}.${(three % 254) + 1}`;
   return { address, port: firstExecutorPort + Math.floor(attempt / addressesPerPort) };
 }

@@ -1,6 +1,6 @@
 /**
- * A Mesos executor runs its tasks inside its own container. These pure functions add the tasks' resources to
- * that container.
+ * A Mesos executor runs its tasks inside the executor's own container. These pure functions add the tasks'
+ * resources to that container.
  */
 import type { Task } from '../../api/kinds/resources.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
@@ -16,7 +16,10 @@ type Resources = Container['resources'];
 /** The default PID limit of a container that specifies none. */
 const defaultPidLimit = 1024;
 
-/** Returns the executor's Task with the resources of `tasks` added to its first container. */
+/**
+ * Returns a copy of the Task that runs a Mesos executor. In the copy, the resources of `tasks` are added to
+ * those of the first container.
+ */
 export function withTaskResources(executor: Task, tasks: readonly Task[]): Task {
   const [first, ...others] = executor.spec.containers;
   if (!first || tasks.length === 0) return executor;

@@ -48,7 +48,8 @@ export class ExecutorServer {
   constructor(options: ExecutorServerOptions) {
     this.#options = options;
     this.#server = createServer((request, response) => this.#take(request, response));
-    // Never close idle connections. A client could reuse one just as it closes and lose its call.
+    // Never close idle connections. If a client reused a connection just as the server was closing it, the
+    // client's request would be lost.
     this.#server.keepAliveTimeout = 0;
   }
 
@@ -120,7 +121,8 @@ export class ExecutorServer {
     const shown = headers.authorization;
     if (shown !== undefined && shown !== `Bearer ${token}`)
       throw new HttpError(401, 'the bearer token does not match MESOS_EXECUTOR_AUTHENTICATION_TOKEN');
-    // The Mesos executor library prefixes the path with the agent's process name.
+    // Allow one extra segment at the start of the path, because the Mesos executor library puts the agent's
+    // process name there.
     if (!/^(\/[^/]+)?\/api\/v1\/executor$/.test(url))
       throw new HttpError(404, 'unknown path; the executor API is at /api/v1/executor');
     if (method !== 'POST') throw new HttpError(405, `Expecting 'POST', received '${method}'`);

@@ -100,9 +100,9 @@ export class Executors {
   }
 
   /**
-   * Accepts the complete list of the node's tasks, and takes over the tasks that Mesos executors run. Returns
-   * the remaining tasks, which include the executors themselves. Each returned executor has its resources
-   * increased to fit the tasks that it runs.
+   * Receives the complete list of the node's tasks. This class manages the tasks that run inside Mesos
+   * executors, and returns all other tasks. The returned tasks include the executors themselves. Each
+   * returned executor has its resources increased to fit the tasks that it runs.
    */
   follow(tasks: readonly Task[]): Task[] {
     const handed = tasks.filter(({ spec }) => spec.executor);
@@ -114,7 +114,7 @@ export class Executors {
     return tasks.filter(({ spec }) => !spec.executor).map((task) => this.#withResources(task));
   }
 
-  /** Whether the API server has a terminal status for every task that executors run. */
+  /** Whether every task that a Mesos executor runs on this node has a terminal status in the API server. */
   get hasReportedTerminalStatuses(): boolean {
     return this.#tasks.list().every(({ task }) => isTerminal(task.status.phase));
   }
@@ -227,9 +227,9 @@ export class Executors {
   }
 
   /**
-   * Opens and closes the HTTP endpoints at which executors connect to the agent. Reopens the endpoint of an
-   * executor that kept running through an agent restart, and closes the endpoint of an executor that has
-   * exited. Returns false if an address is still in use, possibly by the previous agent process.
+   * Opens and closes the HTTP endpoints at which executors connect to the agent. If an executor kept running
+   * while the agent restarted, its endpoint is reopened. If an executor has exited, its endpoint is closed.
+   * Returns false if an endpoint's address is still in use, possibly by the previous agent process.
    */
   async #syncEndpoints(records: readonly TaskRecord[]): Promise<boolean> {
     const live = new Map(

@@ -60,7 +60,10 @@ export class Fence {
     this.#deadline = deadline;
   }
 
-  /** Creates the Fence, resuming from the fencing deadline that the previous agent process saved. */
+  /**
+   * Creates the Fence, which kills this node's AtMostOnce tasks if the node fails to renew its lease by a
+   * deadline. The initial deadline is the one that the previous agent process saved.
+   */
   static async open(options: FenceOptions): Promise<Fence> {
     await mkdir(join(options.directory, 'tasks'), { recursive: true });
     const text = await readFile(join(options.directory, 'deadline'), 'utf8').catch(() => '');
@@ -106,9 +109,9 @@ export class Fence {
   }
 
   /**
-   * Claims a task for this node before its first start, by writing a Claimed condition to its status. The
-   * claim fails if the task was deleted or declared lost. The write also changes the task's resourceVersion.
-   * If a controller tries to declare the task lost at the same time, it therefore gets a conflict.
+   * Claims a task for this node before the task first starts, by writing a Claimed condition to its status.
+   * The claim fails if the task was deleted or declared lost. The write also changes the task's
+   * resourceVersion, so a controller that concurrently tries to declare the task lost gets a conflict.
    *
    * Returns false if the task must not start now. Throws if an API request fails.
    */
@@ -122,8 +125,8 @@ export class Fence {
       type: 'Claimed',
       status: 'True' as const,
       reason: 'LeaseHeld',
-      // Include a timestamp so that every claim changes the task's resourceVersion. An update with identical
-      // content would not change it.
+      // Include a timestamp, so that every write of the Claimed condition changes the task's resourceVersion.
+      // An update with identical content would not change it.
       message: `claimed at ${microTimestamp(clock.now())}`,
     };
     const conditions = withCondition(task.status.conditions, claimed, clock.now());

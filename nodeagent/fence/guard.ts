@@ -19,9 +19,10 @@ import { isRunning, type ProcessId } from '../runtime/process-id.ts';
 const endPollMs = 10;
 
 /**
- * The guard's script, in POSIX shell so that it runs in both busybox and dash. After the deadline passes, it
- * kills the tasks' processes repeatedly until the deadline is extended, because a process may fork between
- * two kills.
+ * The script of the guard process, which kills tasks once their deadline has passed. It is written in POSIX
+ * shell, so that it runs in both busybox and dash. A single kill is not enough, because a process may fork
+ * before it is killed. The script therefore keeps killing the tasks' processes until the deadline is
+ * extended.
  */
 const script = `
 cd "$1" || exit 1
@@ -42,7 +43,10 @@ while :; do
   sleep 1
 done 2>/dev/null`;
 
-/** Starts the guard process unless it is already running. */
+/**
+ * Starts the guard process unless it is already running. The guard kills this node's AtMostOnce tasks if the
+ * node fails to renew its lease in time.
+ */
 export async function ensureGuard(directory: string): Promise<void> {
   const known = await knownGuard(directory);
   if (known && isRunning(known)) return;

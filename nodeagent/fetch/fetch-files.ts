@@ -7,7 +7,9 @@ import { isPacked, unpack } from './unpack.ts';
 
 export interface FetchOptions {
   directory: string;
-  /** Returns the path of a copy in the shared cache. If unset, nothing is cached. */
+  /**
+   * Returns the path of a file's copy in the shared cache. If this function is unset, no files are cached.
+   */
   cached?: (from: string) => Promise<string>;
   /** Receives progress messages, and warnings about skipped archive entries. */
   tell: (message: string) => void;

@@ -17,8 +17,8 @@ export interface CacheOptions {
 }
 
 /**
- * Returns the path of the cached copy, downloading it first if needed. `own` is a temporary file suffix
- * unique to this process.
+ * Returns the path of the file's cached copy, and downloads the file first if it is not cached. `own` is the
+ * suffix for the temporary download file, and is unique to this process.
  */
 export async function cachedCopy(from: string, own: string, options: CacheOptions): Promise<string> {
   const { directory, clock } = options;

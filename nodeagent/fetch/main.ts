@@ -1,6 +1,6 @@
 /**
- * The `gantry-fetch` program, which nodes provide to containers without an image. On failure it also writes
- * the error as the container's termination message.
+ * The `gantry-fetch` program. Nodes make it available in containers that have no image. If the program fails,
+ * it prints the error and also writes the error as the container's termination message.
  */
 import { randomUUID } from 'node:crypto';
 import { writeFile } from 'node:fs/promises';

@@ -10,7 +10,10 @@ import type { ContainerRoot, ContainerSpec, ContainerStartFailure } from '../run
 import type { ContainerRecord, TaskRecord } from '../task/task-record.ts';
 import type { TaskVolumes } from '../volumes/task-volumes.ts';
 
-/** The state of one attempt to start a container. Each hook adds to it. */
+/**
+ * The state of one attempt to start a container. Starting a container runs a series of steps, called hooks,
+ * and each hook adds its results to this object.
+ */
 export interface Start {
   readonly node: NodeFacts;
   readonly record: TaskRecord;
@@ -53,7 +56,7 @@ export interface Postponement extends ContainerStartFailure {
 }
 
 /**
- * A start hook. Returns undefined on success, or the reason why the container cannot start yet, in which case
- * the runner retries later.
+ * A hook that runs before a container starts. It returns undefined on success. Otherwise it returns the
+ * reason why the container cannot start yet, and the task runner retries later.
  */
 export type StartHook = (start: Start) => Promise<Postponement | undefined>;

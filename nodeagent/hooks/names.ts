@@ -41,7 +41,8 @@ function filesOf({ node, record }: Pick<Start, 'node' | 'record'>): Record<strin
   const hostname = taskHostName(record.task);
   const { zone = kubernetesZone } = resolution ?? {};
   const nameIn = (each: string): string => `${hostname}.${spec.subdomain}.${namespace}.svc.${each}`;
-  // Also include the cluster.local name, which programs written for Kubernetes expect.
+  // In /etc/hosts, also list the task's name under the cluster.local domain, because programs written for
+  // Kubernetes expect that name.
   const names =
     spec.subdomain === undefined
       ? [hostname]

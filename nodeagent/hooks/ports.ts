@@ -11,8 +11,9 @@ import type { StartHook } from './hook.ts';
 
 export const portsHook: StartHook = async ({ container, node, record }) => {
   const { spec } = record.task;
-  // Skip the check if the task has its own network namespace. The portmap CNI plugin forwards the host ports
-  // of such a task without binding them. The forwarding begins when the task's first container starts.
+  // Do not check for port conflicts if the task has its own network namespace. For such a task, the portmap
+  // CNI plugin forwards the host ports without binding them. The forwarding begins when the task's first
+  // container starts.
   if (spec.hostNetwork === false) return undefined;
   for (const port of container.ports ?? []) {
     const error = await bindError(port);

@@ -1,13 +1,13 @@
 /**
- * Mounts the node directories given with `gantry up --mount` into containers without an image, at the same
- * paths.
+ * Mounts the node directories that the user specified with `gantry up --mount`. They are mounted only into
+ * containers that have no image. Each directory has the same path in the container as on the node.
  */
 import { stat } from 'node:fs/promises';
 import type { StartHook } from './hook.ts';
 
 export const sharedDirectoriesHook: StartHook = async ({ node, root, spec }) => {
-  // Skip two cases: containers that have an image, and tasks that run as plain host processes. A plain host
-  // process already sees the node's file system.
+  // Do not mount the shared directories if the container has an image. Also do not mount them if the task
+  // runs as a plain host process, because such a process already sees the node's file system.
   if (!node.cgroups || root.from !== 'host') return undefined;
   const mounts = spec.mounts ?? [];
   for (const { path, writable } of node.sharedDirectories ?? []) {

@@ -1,9 +1,10 @@
 /**
- * Start hooks prepare everything that a container needs before it is created, with one file per concern. The
- * runner calls them in the order of `startHooks`, and each fills in its part of the container's spec.
+ * Start hooks prepare everything that a container needs before the container is created. Each hook handles
+ * one concern and has its own file. The agent's task runner calls the hooks in the order of `startHooks`, and
+ * each hook fills in its part of the container's spec.
  *
- * Invariant: a hook may be interrupted at any point and run again. The task runner or the driver cleans up
- * what it created.
+ * Invariant: a hook may be interrupted at any point and run again. Anything that a hook creates is cleaned up
+ * by the task runner or the runtime driver.
  */
 import { taskHostName } from '../../api/kinds/tasks/task-address.ts';
 import { messageOf } from '../../lib/errors.ts';
@@ -30,7 +31,8 @@ import { usersHook } from './users.ts';
 import { volumesHook } from './volumes.ts';
 
 /**
- * Cheap checks come first. The cgroup is created last, so that a rejected start does not leave one behind.
+ * The steps that prepare a container's start, in the order in which they run. Cheap checks come first. The
+ * cgroup is created last, so that no cgroup is left behind if an earlier step rejects the start.
  */
 export const startHooks: readonly StartHook[] = [
   portsHook,
@@ -55,8 +57,9 @@ export const startHooks: readonly StartHook[] = [
 ];
 
 /**
- * Runs the hooks and returns the complete container spec, or the first hook's reason for not starting. An
- * exception (such as a full disk) becomes a CreateContainerError.
+ * Runs the start hooks and returns the complete container spec. If a hook reports that the container cannot
+ * start yet, stops and returns that hook's reason. If a hook throws, for example because the disk is full,
+ * the reason is CreateContainerError.
  */
 export async function prepare(start: Start): Promise<{ spec: ContainerSpec } | { refusal: Postponement }> {
   for (const hook of startHooks) {

@@ -49,8 +49,8 @@ export async function readTerminationMessage(end: TerminatedContainer): Promise<
 }
 
 /**
- * Deletes the termination message file. Call it only after the termination is recorded, so that an agent that
- * crashes in between can read it again.
+ * Deletes the termination message file. Call this function only after the container's termination has been
+ * recorded. If the agent crashes before recording the termination, it must be able to read the file again.
  */
 export async function removeTerminationMessage({
   node,
@@ -66,8 +66,8 @@ function lines(log: string): string {
 }
 
 /**
- * Returns the directory with the termination message files of a task's containers. The size of those files is
- * not limited.
+ * Returns the directory that holds the termination message files of a task's containers. These files have no
+ * size limit.
  */
 export function terminationMessageDirectory(directory: string): string {
   return join(directory, 'termination');

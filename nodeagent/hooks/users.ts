@@ -8,12 +8,13 @@ import type { StartHook } from './hook.ts';
 export const usersHook: StartHook = async ({ node, record, container, root, spec, tasks }) => {
   const problem = node.userNamespaces?.problem;
   const canHaveOwn = node.userNamespaces !== undefined && problem === undefined;
-  // If the task's containers share a process namespace, create it with the task's user ID range, so that
-  // every container of the task can join it.
+  // If the task's containers share a process namespace, create that namespace with the task's user ID range.
+  // Every container of the task can then join the namespace.
   if (spec.sharedProcesses && canHaveOwn && !record.task.spec.hostUsers)
     spec.sharedProcesses.userRange = userRangeOf(record, tasks);
-  // To join the process namespace of another container, a container needs privileges over that container's
-  // users. It must therefore run either in that container's user namespace or in the host's user namespace.
+  // A container can join the process namespace of a target container only if it has privileges over the
+  // target's users. The joining container must therefore run in the target's user namespace or in the host's
+  // user namespace.
   if (spec.processesOf !== undefined && spec.networkNamespace?.users === undefined) return undefined;
   // Do not give a container with devices its own user namespace, because the device files are owned by users
   // of the host.

@@ -7,8 +7,8 @@ import { mkdir, readFile, rename, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 
 /**
- * Writes a file atomically. The temporary file is created in `directory`, the image store, so that it is on
- * the same file system.
+ * Writes a file atomically, by renaming a temporary file. `directory` is the root of the image store. The
+ * temporary file is created under that root, so that it is on the same file system as the destination.
  */
 export async function writeStoreFile(
   directory: string,

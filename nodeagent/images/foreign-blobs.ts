@@ -1,15 +1,17 @@
 /**
  * Finds the stored blobs that belong only to other tenants' private images. A pull may reuse a blob of a
- * private image only if the pull has access to that image. Without this rule, a crafted manifest could expose
- * another tenant's layers. That is because a manifest can reference any digest, even one that its registry
- * does not have.
+ * private image only if the pull has access to that image.
+ *
+ * This rule is needed because an image manifest can reference any digest, even one that its registry does not
+ * have. A crafted manifest could otherwise expose another tenant's layers.
  */
 import { isAllowed, readAccess } from './image-access.ts';
 import { blobsOf, listImages } from './image-store.ts';
 
 /**
- * Returns the digests of stored blobs that a pull must not reuse. `fingerprint` identifies the pull's
- * credentials, and is unset for an anonymous pull.
+ * Returns the digests of the stored blobs that belong only to private images that this pull may not access.
+ * The pull must not reuse those blobs. `fingerprint` identifies the pull's credentials, and is unset for an
+ * anonymous pull.
  */
 export async function foreignBlobs(directory: string, fingerprint?: string): Promise<ReadonlySet<string>> {
   const [own, others] = [new Set<string>(), new Set<string>()];

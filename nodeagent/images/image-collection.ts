@@ -31,7 +31,10 @@ export interface ImageGcResult {
   freedBytes: number;
 }
 
-/** The minimum age at which files left by interrupted pulls and loads are deleted. */
+/**
+ * Interrupted image pulls and loads can leave files behind. Those files are deleted once they are at least
+ * this old.
+ */
 const leftoverMs = 3_600_000;
 
 export async function collectImages(directory: string, collection: ImageGcOptions): Promise<ImageGcResult> {
@@ -39,7 +42,8 @@ export async function collectImages(directory: string, collection: ImageGcOption
   const collected: ImageGcResult = { removed: [], freedBytes: 0 };
   for (const digest of await byLastUse(directory)) {
     if (collected.freedBytes >= bytes) break;
-    // Check each image just before removing it, because earlier removals may have taken a long time.
+    // Check whether each image is in use just before removing it. Earlier removals may have taken a long
+    // time, so an earlier check could be out of date.
     if (await isUsed(directory, digest, collection)) continue;
     const sizeBytes = (await imageSizeBytes(directory, digest)) ?? 0;
     const names = await removeImage(directory, digest);
@@ -87,7 +91,8 @@ async function removeImage(directory: string, digest: string): Promise<string[]>
   await mkdir(join(directory, 'tmp'), { recursive: true });
   await rename(imageDirectory(directory, digest), trashPath);
   for (const name of names) await removeName(directory, name);
-  // Delete the access list after the image, so that a private image never appears public.
+  // Delete the image's access list only after the image itself. A private image without its access list would
+  // appear to be public.
   await rm(join(directory, 'access', `${digest.slice('sha256:'.length)}.json`), { force: true });
   const wanted = await referencedBlobs(directory);
   for (const blob of blobs) if (!wanted.has(blob)) await rm(blobPath(directory, blob), { force: true });

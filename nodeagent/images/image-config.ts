@@ -8,7 +8,7 @@ export interface ImageConfig {
   Cmd?: string[];
   Env?: string[];
   WorkingDir?: string;
-  /** `name`, `name:group`, `uid` or `uid:gid`. */
+  /** The user to run as, in the form `name`, `name:group`, `uid` or `uid:gid`. */
   User?: string;
   /** The paths that the image declares as volumes, to be stored outside its root filesystem. */
   Volumes?: Record<string, object> | null;

@@ -174,8 +174,8 @@ function partPath({ scratch }: Pick<ScratchOptions, 'scratch'>, { digest }: Desc
 }
 
 /**
- * Returns the path where a partial blob is stored for the next pull to resume. Garbage collection deletes it
- * if no pull does.
+ * Returns the path at which a partially downloaded blob is saved, so that the next pull can resume the
+ * download. If no pull resumes it, garbage collection deletes the file.
  */
 function savedPartPath({ directory, user }: FetchOptions, { digest }: Descriptor): string {
   return join(directory, 'tmp', `part-${user}-${digest.replace(':', '-')}`);

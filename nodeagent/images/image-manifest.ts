@@ -54,7 +54,10 @@ export function sha256(bytes: Buffer): string {
   return `sha256:${createHash('sha256').update(bytes).digest('hex')}`;
 }
 
-/** Hashes `bytes` with the same algorithm as `digest`. Returns undefined if `digest` is a tag. */
+/**
+ * Hashes `bytes` with the algorithm that `digest` uses. Returns undefined if the `digest` argument is an
+ * image tag rather than a digest.
+ */
 export function digestAs(digest: string, bytes: Buffer): string | undefined {
   const [, algorithm] = /^(sha256|sha384|sha512):[a-f0-9]+$/.exec(digest) ?? [];
   return algorithm && `${algorithm}:${createHash(algorithm).update(bytes).digest('hex')}`;

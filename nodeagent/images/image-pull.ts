@@ -68,7 +68,8 @@ export class ImagePulls {
     try {
       return await this.#pull(params);
     } catch (error) {
-      // Make the next pull reload the TLS certificates, which may have caused this failure.
+      // Make the next pull reload the TLS certificates, because the currently loaded certificates may have
+      // caused this failure.
       this.#connections = undefined;
       throw error;
     }
@@ -106,7 +107,8 @@ export class ImagePulls {
 
   /**
    * Returns the digest of the local image with this name. Returns undefined if there is no such image, or if
-   * the pull's credential may not use it. `print` is the fingerprint of that credential.
+   * the registry credential of this pull does not give access to the image. `print` is the fingerprint of
+   * that credential.
    */
   async #usable(name: string, print: string | undefined): Promise<string | undefined> {
     const { directory } = this.#options;

@@ -166,7 +166,10 @@ export class ImagePuller {
     return { state: 'waiting', reason, message, retryAtMs: this.#options.clock.now() + pauseMs };
   }
 
-  /** Returns the waiting state after a failed pull, or undefined once the backoff has expired. */
+  /**
+   * Returns the container's waiting state (reason and message) after a failed image pull. Returns undefined
+   * once the backoff has expired.
+   */
   #pauseAfter(pull: Extract<Pull, { state: 'failed' }>, normal: string): EnsureImageResult | undefined {
     const { failedMs, failures, reason, message } = pull;
     const agoMs = this.#options.clock.monotonicMs() - failedMs;

@@ -45,7 +45,10 @@ export async function inScratch<T>(directory: string, work: (scratch: string) =>
   }
 }
 
-/** Lists all images, sorted by their first name. */
+/**
+ * Lists all images. An image can have several names, so the list is sorted by each image's alphabetically
+ * first name.
+ */
 export async function listImages(directory: string): Promise<Image[]> {
   const named = new Map<string, string[]>();
   for (const [name, { digest }] of await readNames(directory))

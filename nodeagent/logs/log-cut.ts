@@ -27,7 +27,9 @@ export async function trimToTail(path: string, maxBytes: number): Promise<void> 
   }
 }
 
-/** Returns the offset of the first log entry that starts after byte `behind`. */
+/**
+ * Returns the offset of the first log entry that starts after a given byte offset (the parameter `behind`).
+ */
 async function nextEntry(path: string, behind: number): Promise<number> {
   const file = await open(path, 'r');
   try {
@@ -35,7 +37,8 @@ async function nextEntry(path: string, behind: number): Promise<number> {
       const { bytesRead, buffer } = await file.read(Buffer.allocUnsafe(blockBytes), 0, blockBytes, at);
       const end = buffer.subarray(0, bytesRead).indexOf(newline);
       if (end >= 0) return at + end + 1;
-      // The rest of the file is a single line, so cut in the middle of it.
+      // No newline follows the offset, so the rest of the file is a single line. Cut the log in the middle of
+      // that line.
       if (bytesRead === 0) return behind;
     }
   } finally {

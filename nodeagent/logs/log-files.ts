@@ -16,13 +16,17 @@ export function rotatedPaths(path: string): string[] {
 export interface LogPaths {
   current(start: number): string;
   /**
-   * Lists the log files of all container runs whose number is lower than `start`. The list includes the
-   * checkpoint files, which record how much of each log has been shipped.
+   * Lists the log files of the container's earlier runs. Runs are numbered, and only runs with a number below
+   * `start` are included. The list also contains the checkpoint files, which record how much of each log has
+   * been shipped.
    */
   olderThan(start: number): Promise<string[]>;
   /** Lists the log files of one container run, oldest first. */
   of(start: number): Promise<string[]>;
-  /** Lists the numbers of the container runs that have a log, newest first. */
+  /**
+   * Each start of a container has a sequence number. Lists the numbers of the starts that have a log, newest
+   * first.
+   */
   starts(): Promise<number[]>;
 }
 

@@ -13,7 +13,9 @@
 export type LogFormat = 'k8s-file' | 'plain';
 
 export interface LogEntry {
-  /** RFC 3339 with nanoseconds; '' in plain text. */
+  /**
+   * The entry's timestamp, in RFC 3339 format with nanoseconds. Empty if the log is in the plain-text format.
+   */
   time: string;
   stream: 'stdout' | 'stderr';
   text: Buffer;
@@ -24,8 +26,8 @@ export interface LogEntry {
 const newline = 0x0a;
 const space = 0x20;
 /**
- * The buffer limit for one entry. conmon's entries are much shorter, but plain-text lines can be of any
- * length.
+ * The maximum number of bytes to buffer for one log entry. Entries written by conmon (the container monitor)
+ * are much shorter, but a line in a plain-text log can be of any length.
  */
 const maxEntryBytes = 64 * 1024;
 

@@ -47,7 +47,8 @@ export class LogOffsets {
   readonly #marks = new Map<string, Mark[]>();
 
   /**
-   * Yields the log's current output from the offset. Yields nothing if the log is shorter than the offset.
+   * Yields the log's formatted output, from the requested byte offset to the log's current end. Yields
+   * nothing if the output is shorter than the offset.
    */
   async *read(source: LogSource, query: OffsetQuery): AsyncGenerator<Buffer> {
     const files = await openAll(source.files);

@@ -104,8 +104,8 @@ function sendNow(reply: HttpReply, text: AsyncIterable<Buffer | string>): HttpRe
 }
 
 /**
- * Returns the number of the requested container run: the latest or the previous one. Throws ApiError
- * BadRequest if there is none.
+ * A container has one log per start. Returns the zero-based number of the requested start, which is either
+ * the latest or the previous one. Throws ApiError BadRequest if that start does not exist.
  */
 function requestedStart(
   { task }: TaskRecord,

@@ -24,9 +24,9 @@ export interface LogRotationOptions {
 
 const tenMegabytes = 10 * 1024 ** 2;
 /**
- * Some logs are rotated by copying and then truncating them. The process may write more output during the
- * copy, and this is the maximum number of such bytes that are also copied. Any further output is lost,
- * because the process is writing faster than the agent can copy.
+ * Some logs are rotated by copying and then truncating them. The container may write more output during the
+ * copy. The agent copies that additional output too, up to this many bytes. If there is more, the container
+ * is writing faster than the agent can copy, and the rest is lost.
  */
 const longestTail = 16 * 1024 ** 2;
 
@@ -37,8 +37,8 @@ export function logRotation(options: LogRotationOptions): Loop {
 }
 
 /**
- * Rotates or trims the logs of all containers. The `left` set records which stopped containers have already
- * had their logs trimmed.
+ * Rotates or trims the logs of all containers. The parameter `left` is the set of stopped containers whose
+ * logs have already been trimmed.
  */
 async function rotateAll(options: LogRotationOptions, left: WeakSet<ContainerLife>): Promise<void> {
   const { records, logDirectory, logger, maxBytes = tenMegabytes } = options;
@@ -99,8 +99,10 @@ async function ageLogs(path: string): Promise<void> {
 }
 
 /**
- * Appends any output written during the copy, then truncates the log immediately. Output written in the
- * microseconds between the last read and the truncation is lost, as is output beyond `longestTail`.
+ * Finishes a log rotation after the log has been copied. Appends to the copy any output that was written in
+ * the meantime, and then truncates the log immediately. At most `longestTail` bytes are appended, and any
+ * further output is lost. Output that is written in the microseconds between the last read and the truncation
+ * is lost too.
  */
 function cutLog(path: string, to: string): void {
   const [log, copy] = [openSync(path, 'r+'), openSync(to, 'a')];

@@ -10,7 +10,10 @@ import { type LogStorage, logSource } from './log-source.ts';
 export interface StartsQuery extends LogQuery {
   /** The number of the first container run to read. */
   start: number;
-  /** With `follow`, whether to continue with the next run when the container restarts. */
+  /**
+   * Whether to continue with the log of the container's next run when the container restarts. Applies only if
+   * `follow` is set.
+   */
   restarts: boolean;
 }
 
@@ -24,7 +27,8 @@ export async function* readStarts(
   let { start, limitBytes: leftBytes = Number.POSITIVE_INFINITY, ...rest } = query;
   for (;;) {
     let source = await logSource({ record, container, start }, place);
-    // The start count is incremented before the log file is created, so wait for the file.
+    // The container's start count is incremented before the log file for that start is created. The file may
+    // therefore not exist yet, so wait for it.
     while (query.follow && source.files.length === 0 && source.isLive() && !signal.aborted) {
       await sleep(clock, pollMs, signal);
       source = await logSource({ record, container, start }, place);
@@ -39,7 +43,8 @@ export async function* readStarts(
       await sleep(clock, pollMs, signal);
     }
     start++;
-    // tailLines and sinceMs apply only to the first run; later runs are read in full.
+    // tailLines and sinceMs apply only to the first container run that is read. The logs of later runs, after
+    // a restart, are read in full.
     const { tailLines: _lines, sinceMs: _since, ...always } = rest;
     rest = always;
   }

@@ -1,7 +1,7 @@
 /**
- * Copies a container's output to the files `stdout` and `stderr` in its sandbox directory, where Mesos tools
- * expect them. The log itself is unaffected. The copies are rewritten when the agent restarts and deleted
- * with the task.
+ * Copies a container's output to the files `stdout` and `stderr` in the container's sandbox directory, where
+ * Mesos tools expect them. The container's regular log is unaffected. The agent rewrites the two files when
+ * it restarts, and deletes them together with the task.
  */
 import { constants } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
@@ -44,7 +44,8 @@ export class OutputFiles {
     // Nothing needs copying on a node without cgroups: tasks there run as plain processes, and their sandbox
     // directory already links to their log.
     if (!this.#options.node.cgroups) return;
-    // Skip init containers: they share the sandbox, and their output is only in their own logs.
+    // Skip init containers. They share the Mesos sandbox directory with the main containers, so their output
+    // is not copied there and appears only in their own logs.
     for (const container of this.#record.containers.filter(isMain)) {
       const cid = liveCid(container);
       const place = cid === undefined ? undefined : this.#sandboxOf(container);

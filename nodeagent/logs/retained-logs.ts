@@ -57,7 +57,10 @@ export class RetainedLogs {
     await rename(`${path}.part`, path);
   }
 
-  /** Returns the record of a deleted task whose logs are retained, or undefined if there is none. */
+  /**
+   * Returns the agent's saved state of a deleted task whose logs are still retained. Returns undefined if
+   * there is no such task.
+   */
   async find(uid: string): Promise<TaskRecord | undefined> {
     if (!/^[\w-]+$/.test(uid)) return undefined;
     try {
@@ -65,7 +68,8 @@ export class RetainedLogs {
         await readFile(join(this.#options.logDirectory, uid, recordFile), 'utf8'),
       ) as TaskRecord;
     } catch {
-      // Also ignore a record that a crash left corrupt, so that it does not block other tasks' logs.
+      // Ignore a task record that is missing, and also one that a crash left corrupt. A corrupt record must
+      // not block access to the logs of other tasks.
       return undefined;
     }
   }

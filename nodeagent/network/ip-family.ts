@@ -8,7 +8,10 @@ import { type Family, familyOf, rangeFamily } from '../../lib/ip-address.ts';
 
 export interface FamilySyntax {
   family: Family;
-  /** The nftables keyword for both the table family and the IP header. */
+  /**
+   * The nftables keyword for this IP family. nftables uses the same keyword to name a table's family and to
+   * match fields of the IP header.
+   */
   nft: 'ip' | 'ip6';
   /** The nftables type of an address in a set. */
   element: 'ipv4_addr' | 'ipv6_addr';

@@ -275,7 +275,8 @@ export class NodeNetwork {
       try {
         await dns.listen(address, dnsPort);
         this.#dns = [...this.#dns, dns];
-        // Give tasks only one nameserver, because some programs query all of them every time.
+        // Give tasks only one nameserver, because some programs send every query to all configured
+        // nameservers.
         this.#resolution ??= { nameservers: [address], zone: cell };
       } catch (error) {
         this.#dnsProblem = `DNS cannot listen on ${address}: ${(error as Error).message}`;

@@ -11,7 +11,7 @@ import type { CniResult, PluginConfig } from './cni.ts';
 const burstShare = 0.1;
 /** The minimum burst size: the largest packet that the kernel passes unsegmented (64 KiB). */
 const leastBurstBits = 8 * 64 * 1024;
-/** The maximum burst size, because the kernel stores it in 32 bits. */
+/** The maximum burst size. The limit is needed because the kernel stores the burst size in 32 bits. */
 const mostBurstBits = 2 ** 31;
 
 export function hasRates({ ingress, egress }: NetworkRates): boolean {
@@ -19,8 +19,8 @@ export function hasRates({ ingress, egress }: NetworkRates): boolean {
 }
 
 /**
- * Returns the `bandwidth` plugin's configuration. A configuration without rates can be used to remove a
- * limit.
+ * Returns the configuration for the `bandwidth` CNI plugin. A configuration without rates can be used to
+ * remove a limit.
  */
 export function rateLimit({ ingress, egress }: NetworkRates): PluginConfig {
   return {
@@ -35,8 +35,8 @@ function burstOf(rate: number): number {
 }
 
 /**
- * Removes the qdiscs from the host end of the task's veth pair. The plugin does not, because the interface is
- * normally deleted at the same time.
+ * Removes the qdiscs from the host end of the task's veth pair. The `bandwidth` CNI plugin does not remove
+ * these qdiscs, because normally the whole interface is deleted when a rate limit is removed.
  */
 export async function removeQueues({ interfaces = [] }: CniResult): Promise<void> {
   const ends = interfaces.filter(({ name, sandbox }) => !sandbox && name.startsWith('veth'));

@@ -16,7 +16,10 @@ import { removeTaskBridge, TaskNetworks } from './task-networks.ts';
 const ownNetwork = '/proc/self/ns/net';
 const claimIn = (runDirectory: string): string => join(runDirectory, 'network-namespace');
 
-/** Records which network namespace the agent configures. Call it before creating anything there. */
+/**
+ * Records which network namespace the agent configures. Must be called before the agent creates anything in
+ * that namespace.
+ */
 export async function claimNetwork(runDirectory: string): Promise<void> {
   await writeFile(claimIn(runDirectory), await readlink(ownNetwork));
 }

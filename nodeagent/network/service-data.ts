@@ -1,7 +1,7 @@
 /**
- * The node's cache of Services and EndpointSlices, which DNS and the service proxy read. While the API server
- * is unreachable, it serves the last known state. It is also stored on disk, for an agent that starts during
- * an outage.
+ * The node's cache of Services and EndpointSlices. The DNS server and the service proxy read from it. While
+ * the API server is unreachable, the cache serves the last known state. The cache is also saved to disk, so
+ * that an agent that starts during an outage can use it.
  */
 import { readFile, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -52,7 +52,10 @@ export class ServiceData implements ServiceNames {
   readonly #file: string;
   readonly #logger: Logger;
   readonly #copying: Loop;
-  /** The data loaded from disk, used until the informers have synced. Undefined if there is no copy. */
+  /**
+   * The Services and EndpointSlices that were loaded from disk. They are used until the informers have
+   * synced. Undefined if no copy was saved on disk.
+   */
   #copied: Caches | undefined;
   #isCopied = true;
 

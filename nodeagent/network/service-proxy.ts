@@ -47,8 +47,8 @@ export interface ServiceProxyOptions {
 }
 
 /**
- * The resync interval, which restores the rules if another program flushed them. Service changes are applied
- * immediately.
+ * The interval between periodic resyncs. A resync restores the nftables rules if another program has flushed
+ * them. Service changes do not wait for a resync, but are applied immediately.
  */
 const intervalMs = 60_000;
 /**
@@ -71,7 +71,10 @@ export class ServiceProxy {
   readonly #options: ServiceProxyOptions;
   readonly #loop: Loop;
   readonly #routes: Loop;
-  /** The Service CIDR to route, keyed by the node address in the same IP family. */
+  /**
+   * Maps each of the node's addresses to the Service CIDR of the same IP family. These are the CIDRs that
+   * need a route.
+   */
   readonly #ranges = new Map<string, string>();
   readonly #demand: Demand;
   readonly #waker: Waker;
@@ -130,7 +133,8 @@ export class ServiceProxy {
 
   async #apply(): Promise<void> {
     const { data, node, nodeAddresses } = this.#options;
-    // While the Services are unknown, leave the rules of the previous agent process in place.
+    // Until the agent has loaded the Services, do not change the nftables rules that the previous agent
+    // process installed.
     const services = data.isKnown ? data.services() : undefined;
     if (services === undefined) return this.#probe();
     const slicesOf = (namespace: string, name: string) => data.slicesOf(namespace, name);
@@ -178,8 +182,9 @@ export class ServiceProxy {
   }
 
   /**
-   * Replaces the rules while preserving session affinity. If that fails because the table is not in the
-   * expected state, recreates the table.
+   * Replaces the Service rules in the nftables table, and preserves the session affinity state. The
+   * replacement fails if the table is not in the expected state. In that case, this method recreates the
+   * whole table.
    */
   async #replaceRules(
     table: FamilyTable,
@@ -213,7 +218,8 @@ export class ServiceProxy {
   }
 
   /**
-   * Checks that nftables accepts the table, without installing it. Only the primary IP family is required.
+   * Checks that nftables accepts the table of Service rules, without installing it. Only the primary IP
+   * family is checked, because only that family is required.
    */
   async #probe(): Promise<void> {
     const [nodeAddress = ''] = this.#options.nodeAddresses;

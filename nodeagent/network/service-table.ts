@@ -26,7 +26,10 @@ export interface TableFacts {
   taskRange?: string | undefined;
   /** The cluster's Service CIDR, if known. */
   serviceRange?: string | undefined;
-  /** The ports on which the agent holds connections to Services that are scaled to zero (waker.ts). */
+  /**
+   * The ports on which the agent accepts connections to Services that are scaled to zero. The agent keeps
+   * those connections waiting until a task is ready (waker.ts).
+   */
   wakerPorts?: readonly number[];
 }
 
@@ -87,8 +90,8 @@ export function serviceTable(
     ...chain('output', 'type nat hook output priority -100; policy accept;', ['jump services']),
     ...chain('filter_output', 'type filter hook output priority filter; policy accept;', [
       'jump unreachable',
-      // Drop ICMP "port unreachable" for DNS, so that while the agent restarts, clients retry instead of
-      // failing.
+      // Drop ICMP "port unreachable" responses to DNS queries. DNS clients then retry while the agent
+      // restarts, instead of failing.
       `${nft} saddr ${nodeAddress} ${icmp.name} type destination-unreachable @th,${icmp.toPort},16 53 drop`,
     ]),
     ...chain('filter_forward', 'type filter hook forward priority filter; policy accept;', [

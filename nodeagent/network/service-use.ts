@@ -1,6 +1,6 @@
 /**
- * The nftables rules that detect traffic to Services. They cover only Services whose jobs can scale to zero,
- * because they inspect every packet. Pure functions.
+ * Builds the nftables rules that detect traffic to Services. The rules inspect every packet, so they are
+ * created only for Services whose jobs can scale to zero. Pure functions.
  */
 import { familySyntax } from './ip-family.ts';
 import type { ServicePortRule } from './virtual-ips.ts';

@@ -24,7 +24,10 @@ import { type TaskLink, taskLinks } from './task-networks.ts';
 const name = 'gantry-sources';
 const inTable = `bridge ${name}`;
 
-/** Renders the table for `nft -f -`. The result does not depend on the order of `links`. */
+/**
+ * Renders the nftables table that checks the source addresses of task traffic, as input for `nft -f -`. The
+ * result does not depend on the order of `links`.
+ */
 export function sourceTable(links: readonly TaskLink[]): string {
   const hasIpv6 = links.some(({ addresses }) => addresses.some(isIpv6));
   return [
@@ -97,7 +100,7 @@ export class SourceGuard {
   readonly #links = new Map<string, TaskLink>();
   /** Serializes nft updates, so that replacing the table cannot lose an interface that is being added. */
   readonly #updates = new InFlightLimit(1);
-  /** The text of the table at its last full replacement. */
+  /** The definition of the nftables table, as it was written when the whole table was last replaced. */
   #text = '';
   #problem: string | undefined;
 
@@ -119,8 +122,8 @@ export class SourceGuard {
   }
 
   /**
-   * Installs the table for existing tasks and starts the resync loop. A failure is reported through
-   * `problem`.
+   * Installs the nftables table with the anti-spoofing rules for existing tasks, and starts the resync loop.
+   * If the installation fails, the `problem` property holds the error message.
    */
   async start(): Promise<void> {
     for (const each of await taskLinks(this.#options.runDirectory)) this.#links.set(each.link, each);
@@ -157,8 +160,8 @@ export class SourceGuard {
   #resync(): Promise<void> {
     return this.#updates.run(async () => {
       const { exitCode } = await tryCommand('nft', ['list', 'chain', 'bridge', name, 'prerouting']);
-      // Read the list of interfaces synchronously. During an asynchronous read, a task could add an interface
-      // that the list lacks, and that interface would be treated as deleted.
+      // Read the list of interfaces synchronously. During an asynchronous read, a starting task could add an
+      // interface. That interface would be missing from the list, and so would be treated as deleted.
       const present = readFileSync('/proc/self/net/dev', 'utf8');
       for (const link of this.#links.keys()) if (!present.includes(`${link}:`)) this.#links.delete(link);
       if (exitCode === 0 && this.#text === sourceTable([...this.#links.values()])) return;

@@ -27,8 +27,9 @@ export function serviceTargets(
 const entry = /dst=(\S+) sport=\d+ dport=(\d+) .*?src=(\S+) dst=\S+ sport=(\d+)/;
 
 /**
- * Finds the conntrack entries that point to an endpoint that their Service port no longer has. Returns one
- * `conntrack` filter for each such combination of Service port and endpoint.
+ * Finds stale conntrack entries. An entry is stale if it sends the traffic for a Service port to an endpoint
+ * that no longer belongs to that port. Returns one `conntrack` filter for each stale pair of Service port and
+ * endpoint.
  */
 export function staleConntrackEntries(listed: string, targets: ServiceTargets): Set<string> {
   const ways = listed.split('\n').flatMap((line) => {

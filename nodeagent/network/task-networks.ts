@@ -30,7 +30,7 @@ import { hasRates, rateLimit, removeQueues } from './rate-limit.ts';
 import { taskBridge } from './service-table.ts';
 
 export interface TaskNetworksOptions {
-  /** A directory that a reboot clears, just as it destroys the namespaces. */
+  /** A directory that is cleared on reboot, when the tasks' network namespaces are destroyed too. */
   runDirectory: string;
   /**
    * Returns the CIDRs for task addresses, such as `10.88.1.0/24`, one per IP family. Empty until they are
@@ -50,9 +50,9 @@ export interface TaskNetworksOptions {
 
 /** The veth pair that connects a task to the bridge. */
 export interface TaskLink {
-  /** The name of the interface at the host end. */
+  /** The name of the interface at the host's end of the veth pair. */
   link: string;
-  /** The MAC address of the task's end. */
+  /** The MAC address of the veth interface on the task's side. */
   mac: string;
   addresses: string[];
 }
@@ -117,8 +117,8 @@ export class TaskNetworks {
    */
   readonly #inProgress = new Map<string, Promise<TaskNetwork>>();
   /**
-   * Limits how many task networks are checked or removed concurrently. Without the limit, these operations
-   * would starve the agent's other work after a restart.
+   * Limits how many task networks are checked or removed concurrently. After the agent restarts, an unlimited
+   * number of these operations would starve its other work.
    */
   readonly #checks = new InFlightLimit(parallelChecks);
   readonly #acceptsForwarded = new Set<FamilySyntax>();
@@ -285,8 +285,8 @@ export class TaskNetworks {
   }
 
   /**
-   * Removes orphaned task networks, which an interrupted deletion leaves. A failure to remove one does not
-   * affect the others.
+   * Removes orphaned task networks, which are left behind when a deletion is interrupted. If one network
+   * cannot be removed, the others are still removed.
    */
   async removeStrays(known: Pick<ReadonlySet<string>, 'has'>): Promise<void> {
     const names = await readdir(this.#directory).catch(() => []);
@@ -353,8 +353,8 @@ function namespaceSysctls(families: readonly Family[]): string[] {
 }
 
 /**
- * Unmounts the tasks' namespace files, for `gantry down`. The bridge, rules and addresses are deleted with
- * the node's network namespace.
+ * Unmounts the files of the tasks' network namespaces, as part of `gantry down`. The bridge, rules and
+ * addresses need no cleanup here, because they are deleted together with the node's network namespace.
  */
 export async function unmountTaskNetworks(runDirectory: string): Promise<void> {
   const directory = networkDirectory(runDirectory);

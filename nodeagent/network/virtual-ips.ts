@@ -146,8 +146,8 @@ function externalAddressRules(service: Service, { slicesOf, node }: VirtualIpInp
     const family = familyOf(address);
     return family !== undefined && ipFamilies.includes(familyNames[family]);
   };
-  // An external load balancer may translate between IP families, so skip addresses outside the Service's
-  // families.
+  // Skip addresses that are not in one of the Service's IP families. The Service can have such addresses,
+  // because an external load balancer may translate between IP families.
   const balanced = balancedAddresses(service).filter(isOfFamily);
   const others = externalAddresses(service).filter((each) => isOfFamily(each) && !balanced.includes(each));
   if (balanced.length + others.length === 0) return [];
@@ -219,8 +219,8 @@ function targetsOf(slices: readonly EndpointSlice[], wanted: TargetQuery): Targe
       return (
         endpoints
           .filter((endpoint) => wanted.isNear(endpoint) && isGood(endpoint))
-          // Skip host names and addresses of the other IP family, which manually written slices may contain.
-          // They would make the rule invalid.
+          // Skip entries that are host names, and addresses that belong to the other IP family. Manually
+          // written EndpointSlices may contain both, and either would make the nftables rule invalid.
           .flatMap(({ addresses: [address = ''] }) =>
             familyOf(address) === family ? [`${address} . ${port}`] : [],
           )

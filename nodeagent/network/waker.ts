@@ -27,8 +27,9 @@ export interface WakerOptions {
    */
   demand: (jobs: readonly string[]) => Promise<void>;
   /**
-   * Returns whether network policies allow the client to connect to the target (`10.0.0.1 . 8080`). The agent
-   * must check this because it makes the connection itself. Defaults to allowing all.
+   * Returns whether network policies allow the client to connect to the target, which is an address and port
+   * such as `10.0.0.1 . 8080`. The agent must do this check, because the agent itself connects to the target
+   * on the client's behalf. By default, all connections are allowed.
    */
   isAllowed?: (client: string, target: string) => boolean;
   clock: Clock;
@@ -46,8 +47,8 @@ export interface WakerOptions {
 }
 
 /**
- * How often the scale-up request is repeated while a connection waits, in case an earlier request had no
- * effect.
+ * The agent holds a client's connection open while a job scales up from zero. During that time, it repeats
+ * the scale-up request at this interval, in case an earlier request had no effect.
  */
 const repeatMs = 2_000;
 /** The delay between attempts to connect to a ready endpoint. */
@@ -82,8 +83,8 @@ export class Waker {
   }
 
   /**
-   * Returns the listener ports for an IP family, so that the nftables table can block direct connections to
-   * them.
+   * The agent listens on local ports to hold connections to Services that are scaled to zero. Returns those
+   * ports for one IP family, so that the nftables table can block direct connections to them.
    */
   portsOf(family: Family): number[] {
     const listeners = [...this.#listeners.values()].filter(

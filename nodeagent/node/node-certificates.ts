@@ -122,8 +122,8 @@ export function certificateCondition(
 }
 
 /**
- * Returns the node's client and serving certificates for renewal. Throws ApiError BadRequest unless each is
- * in its own file.
+ * Returns the files and identities needed to renew the node's client certificate and serving certificate.
+ * Throws ApiError BadRequest unless the two certificates are stored in separate files.
  */
 export function ownCertificates(
   flags: { name: string; address: string; pkiDirectory: string },

@@ -68,17 +68,20 @@ export interface NodeFacts {
   /** The parent cgroup of all tasks. */
   cgroupParent: string;
   /**
-   * User namespace support. `problem` is the reason why it is unavailable. If unset, tasks get no user
-   * namespaces.
+   * The node's support for user namespaces. If this field is unset, tasks get no user namespaces. If user
+   * namespaces are unavailable, `problem` gives the reason.
    */
   userNamespaces?: { problem?: string };
   /** The reason why this node cannot run images. Unset if it can. */
   imageProblem?: string;
   /** Serves Mesos executors. If unset, executors cannot run on this node. */
   executors?: {
-    /** Opens the endpoint at which the executor reaches the agent. */
+    /** Starts listening on the endpoint that a Mesos executor uses to connect to the agent. */
     open(record: TaskRecord): Promise<void>;
-    /** Asks the executor to shut down. Returns false if it is not subscribed. */
+    /**
+     * Asks a Mesos executor to shut down. Returns false if the executor is not subscribed to this agent's
+     * events.
+     */
     shutDown(uid: string): boolean;
   };
   /** Gantry's helper programs, which containers without an image can run. If unset, they are unavailable. */
@@ -88,8 +91,8 @@ export interface NodeFacts {
   /** Manages the node's cgroups. Unset with the `unconfined` driver, which runs tasks as plain processes. */
   cgroups?: Cgroups;
   /**
-   * The device number of the disk that holds task files, such as `254:0`. Unset if it does not support I/O
-   * limits.
+   * The device number of the disk that holds task files, such as `254:0`. Unset if the disk does not support
+   * I/O limits.
    */
   disk?: string;
   /**

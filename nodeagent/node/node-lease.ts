@@ -34,8 +34,8 @@ export interface NodeLeaseOptions {
   agent: string;
   leaseDurationSeconds: number;
   /**
-   * The component that announces load balancer IPs through ARP and NDP. While it announces any, the node's
-   * lease is renewed more often.
+   * The component that announces load balancer IPs through ARP and NDP. The agent renews the node's lease
+   * more often while at least one IP is being announced.
    */
   answered?: Pick<L2Announcer, 'links' | 'isAnswering' | 'onChange' | 'heard'> | undefined;
   /**

@@ -67,8 +67,8 @@ export interface NodeResources {
 }
 
 /**
- * Creates the resource managers and sets the limits on the parent cgroup of all tasks, which also apply to
- * running tasks.
+ * Creates the node's resource managers, and sets the limits on the parent cgroup of all tasks. These limits
+ * also apply to tasks that are already running.
  */
 export async function nodeResources(options: NodeResourcesOptions): Promise<NodeResources> {
   const { flags, cgroups, capacity, logger } = options;
@@ -99,8 +99,8 @@ export async function nodeResources(options: NodeResourcesOptions): Promise<Node
 }
 
 /**
- * The fraction of allocatable memory to keep free in addition to the eviction threshold. This memory is not
- * overcommitted, so that tasks have room to grow.
+ * The fraction of allocatable memory to keep free, in addition to the eviction threshold. This memory is
+ * never offered for overcommit, so that the memory usage of running tasks can still grow.
  */
 const lendingReserve = 0.05;
 

@@ -61,7 +61,10 @@ export interface NodeSetup extends Preflight {
   cpus?: CpuPool;
   /** Whether tasks can have their own IP addresses. */
   hasTaskNetworks: boolean;
-  /** The task CIDR from `--task-cidr`. Unset if the controllers allocate it or there is none. */
+  /**
+   * The task CIDR from `--task-cidr`. Unset if the controllers allocate the node's task CIDR, or if the node
+   * has none.
+   */
   taskRange?: string;
   /** The node's configuration and services that task runners use. */
   facts: NodeFacts;

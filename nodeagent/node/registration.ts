@@ -31,7 +31,7 @@ export interface RegistrationOptions {
 }
 
 const statusIntervalMs = 10_000;
-/** How often the agent logs a warning while its Node is deleted. */
+/** How often the agent repeats its warning that its Node object has been deleted. */
 const outIntervalMs = 600_000;
 
 export class Registration {
@@ -108,8 +108,9 @@ export class Registration {
   }
 
   /**
-   * Patches the Node object with any of the agent's labels, taints and task CIDR that it lacks. Ignores a
-   * Forbidden error, which the API server returns if an administrator has changed one of the labels.
+   * Patches the Node object to add any missing labels, taints and task CIDR from the agent's configuration.
+   * Ignores a Forbidden error. The API server returns that error if an administrator has changed one of the
+   * labels.
    */
   async #mark(node: Node): Promise<void> {
     const { client, identity, logger } = this.#options;

@@ -113,7 +113,7 @@ const starvingShare = 0.1;
 const starvingMs = 5 * 60_000;
 
 /**
- * Returns the time since which the tasks that run on overcommitted capacity have been starved of CPU, or
+ * Returns the time at which the tasks that run on overcommitted capacity began to be starved of CPU. Returns
  * undefined if they are not starved.
  */
 export function starvingSince(now: CpuView, since: number | undefined): number | undefined {

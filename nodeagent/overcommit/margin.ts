@@ -39,8 +39,9 @@ const memoryDays = 30;
 const first = 0.5;
 const least = 0.1;
 /**
- * Each eviction above the target rate multiplies the safety margin by `growth`. While the rate is within the
- * target, the margin halves every `shrinkDays`.
+ * The factor by which the safety margin for overcommit grows. While the eviction rate is above its target,
+ * each eviction multiplies the margin by this factor. While the rate is within the target, the margin halves
+ * every `shrinkDays` days.
  */
 const growth = 1.25;
 const shrinkDays = 30;
@@ -50,8 +51,9 @@ export function newMargin(atMs: number): Margin {
 }
 
 /**
- * Returns the safety margin, adjusted for the time since its last update. `budget` is the target eviction
- * rate, in evictions per day of run time of overcommitted tasks.
+ * Returns the overcommit safety margin, adjusted for the time since its last update. `budget` is the target
+ * eviction rate. Its unit is evictions per task-day, where a task-day is one overcommitted task running for
+ * one day.
  */
 export function marginAfterTime(
   before: Margin,

@@ -117,8 +117,8 @@ export class OvercommitManager {
     this.#options = options;
     this.#clock = options.clock ?? systemClock;
     this.#state = learnt ?? { forecasts: {}, margin: newMargin(this.#clock.now()), told: zeroAmounts };
-    // Continue counting time from the timestamp in the saved state. That way, recorded usage peaks decay only
-    // while the agent runs, and changes to the system clock do not affect them.
+    // Use a clock that continues from the timestamp in the saved state, instead of the system clock. Recorded
+    // usage peaks then decay only while the agent runs, and changes to the system clock do not affect them.
     this.#offsetMs = this.#state.margin.atMs - this.#clock.monotonicMs();
     const loop = { clock: this.#clock, logger: options.logger };
     this.#watch = new Loop({ ...loop, name: 'lent-memory', intervalMs: watchMs, step: () => this.watch() });

@@ -50,9 +50,9 @@ export function updatedForecasts(
 }
 
 /**
- * Returns the CPU and memory that tasks request but are not expected to use. `surging` is a fraction of the
- * tasks. That many tasks are assumed to spike to their full request at the same time, so their unused
- * resources are not counted.
+ * Returns the CPU and memory that tasks request but are not expected to use. Some tasks are assumed to spike
+ * to their full request at the same time, so their unused resources are not counted. `surging` is the
+ * fraction of all tasks that are assumed to spike.
  */
 export function reclaimable(
   forecasts: Forecasts,
@@ -81,8 +81,8 @@ const stepShare = 0.05;
 const grains: Amounts = { cpuMilli: 100, memoryBytes: 32 * 1024 ** 2 };
 
 /**
- * Returns the CPU and memory to offer for overcommit in the node's status. Small changes from the previous
- * report are ignored.
+ * Returns the amounts of CPU and memory that the node's status should report as available for overcommit. If
+ * an amount has changed only slightly, the previously reported amount is kept.
  */
 export function told(before: Amounts, now: Amounts, allocatable: Amounts): Amounts {
   const next = { ...before };

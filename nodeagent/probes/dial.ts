@@ -1,6 +1,6 @@
 /**
- * Opens connections for probes and lifecycle hooks that specify a host. They are made from the task's network
- * namespace, so that a probe cannot reach anything that the task itself could not.
+ * Opens connections for probes and lifecycle hooks that specify a host. The connections are made from the
+ * task's network namespace, so that a probe cannot reach anything that the task itself could not reach.
  */
 import { lookup } from 'node:dns/promises';
 import { once } from 'node:events';
@@ -74,8 +74,8 @@ async function dialFrom(network: string, peer: Peer, signal: AbortSignal): Promi
 }
 
 /**
- * Ignores the stream's error events. Active readers and writers still get the error, and errors after they
- * finish do not matter.
+ * Ignores the stream's error events. A read or write that is in progress still receives the error. An error
+ * that occurs after all reads and writes have finished does not matter.
  */
 function quiet(stream: Duplex): Duplex {
   return stream.on('error', () => {});

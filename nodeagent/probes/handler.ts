@@ -107,8 +107,8 @@ function hostOf({ address }: Pick<HandlerTarget, 'address'>): string {
 }
 
 /**
- * Returns the host and port to connect to. `isOther` is true if the handler specifies a host, which may not
- * be the task itself.
+ * Returns the host and port to connect to. `isOther` is true if the handler specifies its own host. That host
+ * can be something other than the task.
  */
 function peerOf(
   { host, port }: { host?: string; port: number | string },
@@ -119,8 +119,8 @@ function peerOf(
 }
 
 /**
- * Resolves a container port, given by name or number, to the port that the task listens on. Any other number
- * is returned unchanged.
+ * Resolves a container port, given by name or number, to the port that the task listens on. A number that is
+ * not one of the container's declared ports is returned unchanged.
  */
 function portNumber(port: number | string, { container, hostNetwork }: HandlerTarget): number {
   const own = container.ports?.find(({ name, containerPort }) => name === port || containerPort === port);
@@ -187,8 +187,9 @@ interface HttpResponse {
 }
 
 /**
- * Returns the connection options for a request. Requests to a specified host are dialed from the task's
- * network namespace; others connect directly.
+ * Returns the connection options for the HTTP request of a probe or lifecycle hook. If the probe or hook
+ * specifies a host, the connection is opened from the task's network namespace. Otherwise the agent connects
+ * to the task directly.
  */
 async function connectionOptions(
   { protocol }: URL,

@@ -24,7 +24,7 @@ export interface Command {
 
 /**
  * A client attached to a running container. The container never blocks on the client, and keeps running after
- * it detaches.
+ * the client detaches.
  */
 export interface Attachment {
   /** Writes to the container's standard input. Null if the client may not write to it. */

@@ -69,7 +69,10 @@ export class ExitFiles {
     }
   }
 
-  /** Records an exit that the container's supervisor could not record. Never overwrites an existing file. */
+  /**
+   * Writes a container's exit code to its exit file, for cases in which the process that supervises the
+   * container could not. Never overwrites an existing file.
+   */
   async write(cid: string, exitCode: number): Promise<void> {
     await writeFile(join(this.directory, cid), `${exitCode}`, { flag: 'wx' }).catch(() => {});
   }

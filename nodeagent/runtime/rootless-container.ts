@@ -44,7 +44,7 @@ export async function prepareRootless(
   const host = await readHostFacts();
   const seccomp = await chosenSeccomp(security, { host, directory: seccompDirectory });
   if (seccomp && 'reason' in seccomp) return seccomp;
-  // Only UID 0 is mapped, so run as that user regardless of the image's user.
+  // The container's user namespace maps only UID 0. Run as that user, whichever user the image specifies.
   const wanted = { ...spec, user: { uid: 0, gid: 0 }, security: { ...security, groups: [] } };
   const config = configJson(wanted, { host, rootPath: join(directory, 'root'), sysfs: '/sys', seccomp });
   const text = JSON.stringify(withoutRoot(config as Config));
@@ -77,7 +77,10 @@ function withoutRoot({ mounts, process, linux, ...config }: Config): object {
   return { ...config, mounts: ownMounts, process: ownProcess, linux: ownLinux };
 }
 
-/** Returns the builder of interactive exec commands for the rootless container in `directory`. */
+/**
+ * Returns a function that builds the command line for an interactive exec in a rootless container.
+ * `directory` is the container's directory.
+ */
 export async function rootlessExec(directory: string): Promise<PrepareExec> {
   const enter = await nsenterPrefix(directory);
   return runcExec(dirname(directory), { name: 'runc', root: join(directory, 'runc'), enter });

@@ -53,7 +53,10 @@ export interface ContainerSpec {
   deviceEdits?: ContainerEdits[];
 }
 
-/** A file or directory of the node, owned by the agent, that the container sees at `destination`. */
+/**
+ * A file or directory on the node that is mounted into the container at `destination`. The agent owns the
+ * file or directory.
+ */
 export interface BindMount {
   source: string;
   destination: string;
@@ -113,7 +116,10 @@ export type AttachStreamOptions = Pick<ExecRequest, 'stdin' | 'tty'>;
 
 export interface Runtime {
   readonly name: DriverName;
-  /** How logs are rotated: the supervisor reopens the file, or the agent copies and truncates it. */
+  /**
+   * How container logs are rotated. With `reopen`, the process that supervises the container reopens the log
+   * file. With `truncate`, the agent copies the file and then truncates it.
+   */
   readonly logRotation: 'reopen' | 'truncate';
   /** Returns the runtime name and version, such as `runc://1.1.5`. */
   version(): Promise<string>;
@@ -129,7 +135,7 @@ export interface Runtime {
    * first 10 KB of output. Never throws.
    */
   run(cid: string, command: readonly string[], signal: AbortSignal): Promise<BoundedOutcome>;
-  /** Kills the container if it is running, and removes everything except its log. */
+  /** Kills the container if it is running. Then removes all of the container's state except its log. */
   delete(cid: string): Promise<void>;
   state(cid: string): Promise<ContainerState>;
   /**
@@ -141,7 +147,10 @@ export interface Runtime {
   list(): Promise<string[]>;
   /** Starts an interactive command in a running container. Throws ApiError if it cannot be run. */
   exec(cid: string, request: ExecRequest): Promise<Command>;
-  /** Attaches to a running container. `stdin` and `tty` require a container that was created with them. */
+  /**
+   * Attaches to a running container. `stdin` and `tty` can be requested only if they were enabled when the
+   * container was created.
+   */
   attach(cid: string, streams: AttachStreamOptions): Promise<Attachment>;
   /** Makes the container write to a new log file after the old one was renamed. */
   reopenLog(cid: string): Promise<void>;

@@ -120,10 +120,12 @@ export class UnconfinedRuntime implements Runtime {
   async signal(cid: string, signal: Signal): Promise<void> {
     const identity = await this.#identity(cid);
     if (!identity || !isRunning(identity)) return;
-    // A rootless container has its own session and runc cannot forward SIGKILL, so kill its process directly.
+    // Send SIGKILL directly to the container's process. Signaling runc's process group would not reach that
+    // process: a rootless container has its own session, and runc cannot forward SIGKILL.
     if (signal === 'KILL') signalProcess(await pidIn(join(this.#directory(cid), 'pid')), signal);
     signalProcess(-identity.pid, signal);
-    // SIGKILL also kills the wrapper, so write the exit file here.
+    // The shell script that wraps the process normally writes the exit code to a file. SIGKILL kills that
+    // script too, so write the file here.
     if (signal === 'KILL') await this.#exits.write(cid, 137);
   }
 
@@ -169,7 +171,8 @@ export class UnconfinedRuntime implements Runtime {
 
   async state(cid: string): Promise<ContainerState> {
     const identity = await this.#identity(cid);
-    // Check the process before the exit file, because the wrapper writes that file and then exits.
+    // Check whether the process is alive before reading its exit file. The process is a wrapper that writes
+    // the exit file and then exits. In the opposite order, an exit between the two checks would be missed.
     const isAlive = identity && isRunning(identity);
     const exit = this.#exits.read(cid);
     if (exit) return { status: 'exited', ...exit, oomKilled: false };
@@ -197,14 +200,17 @@ export class UnconfinedRuntime implements Runtime {
   }
 
   /**
-   * Returns an attachment without stdin or a terminal, which plain processes lack. Output is read from the
-   * log.
+   * Returns an attach session that has no stdin and no terminal, because this driver's plain processes have
+   * neither. The output is read from the container's log.
    */
   async attach(): Promise<Attachment> {
     return { stdin: null, resize: async () => {}, leave: async () => {} };
   }
 
-  /** Never called: this driver's logs are truncated, not reopened. */
+  /**
+   * This method is never called. The driver rotates a log by truncating it, so the log does not have to be
+   * reopened.
+   */
   async reopenLog(): Promise<void> {}
 
   watchExits(listener: (cid: string) => void): Promise<void> {
@@ -244,7 +250,8 @@ export class UnconfinedRuntime implements Runtime {
 
   /**
    * Returns a container's directory. The other runtime drivers keep their containers in a different parent
-   * directory. That way, a driver never deletes a container that it is unable to stop.
+   * directory. A driver cannot stop another driver's containers, and the separate directories ensure that it
+   * never deletes them.
    */
   #directory(cid = ''): string {
     return join(this.#options.rootDirectory, 'p', cid);

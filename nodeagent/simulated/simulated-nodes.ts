@@ -15,7 +15,10 @@ import { type ControllerDefinition, controller } from '../../client/controller.t
 import { taints as readTaints } from '../flag-values.ts';
 import { decideSimulated } from './decide.ts';
 
-/** A long lease, because many nodes renewing at the normal rate would keep the API server busy. */
+/**
+ * Simulated nodes use a long lease. With the normal duration, the renewals of many nodes would keep the API
+ * server busy.
+ */
 const leaseDurationSeconds = 300;
 const racksPerZone = 10;
 const writesAtOnce = 100;
@@ -29,7 +32,7 @@ const readyStatus = (resources: ResourceList): Patch => ({
   body: { status: { capacity: resources, allocatable: resources, conditions } },
 });
 
-/** Returns the Node, without a status, for the given 1-based number. */
+/** Builds the Node object, without a status, for the simulated node with this number. Numbers start at 1. */
 function simulatedNode(number: number): Draft<Node> & { metadata: { name: string } } {
   const name = `sim-${number}`;
   const zone = `z${number % 3}`;

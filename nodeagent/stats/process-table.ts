@@ -1,6 +1,6 @@
 /** Lists the machine's processes with their CPU and memory usage. */
-// Uses child_process instead of execa, which would have to be imported at startup because a synchronous call
-// cannot wait for a lazy import.
+// This module uses child_process instead of the execa library. The module runs its command synchronously, so
+// it cannot wait for a lazy import. execa would therefore have to be imported at startup.
 import { execFileSync } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import { procStatSync } from '../../lib/proc-stat.ts';

@@ -40,8 +40,8 @@ export interface TaskDirectories {
   volumes: ReadonlyMap<string, string>;
   logs: ReadonlyMap<string, string>;
   /**
-   * The task's other directories. A volume or log directory may be nested inside one of them. Its files are
-   * still counted only once.
+   * The task's directories other than its volume and log directories. A volume or log directory may be nested
+   * inside one of these directories. Files in a nested directory are still counted only once.
    */
   others: readonly string[];
 }
@@ -85,8 +85,8 @@ const intervalMs = 10_000;
 const freshMs = 2000;
 const diskIntervalMs = 60_000;
 /**
- * The minimum sampling window before usage is reported in a task's status. A shorter one would not be
- * representative.
+ * The minimum time for which a task's usage must be sampled before it is reported in the task's status. A
+ * shorter period would not be representative.
  */
 const shortestStatusMs = 30_000;
 
@@ -315,8 +315,9 @@ export class UsageSampler {
   }
 
   /**
-   * Returns the paths to measure. Nested directories come first, because `du` counts a file only for the
-   * first path containing it.
+   * Returns the task's paths whose disk usage is measured. If a file is under several of the paths, `du`
+   * counts it only for the first one. Nested directories therefore come before the directories that contain
+   * them.
    */
   #pathsOf(record: TaskRecord): string[] {
     const { filesOf, directoriesOf } = this.#options;

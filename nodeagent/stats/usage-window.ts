@@ -16,8 +16,8 @@ export interface Sample {
 /** The latest sample, with the rates since the previous sample. */
 export interface UsageMeasurement extends Sample {
   /**
-   * The average CPU usage over `spanMs`, in millicores. Unset for a first sample if the start time is
-   * unknown.
+   * The average CPU usage over `spanMs`, in millicores. The first sample has no earlier sample to compare
+   * with, so its value is unset unless the start time is known.
    */
   cpuMilli?: number;
   spanMs?: number;

@@ -27,7 +27,8 @@ export class AttachedContainer implements Command {
   readonly stdout: Readable;
   readonly stderr: Readable;
   /**
-   * Resolves when the container exits. The container's exit code is in the task's status, not reported here.
+   * Resolves when the container exits. The result does not include the container's exit code, which is
+   * reported in the task's status.
    */
   readonly exited: Promise<ExecEnd>;
   readonly #attachment: Attachment;

@@ -9,8 +9,8 @@ import { writable } from './exec-session.ts';
 const portBytes = 2;
 
 /**
- * Connects to a port on the node's loopback or a task's IP address. Throws ApiError ServiceUnavailable if the
- * connection fails.
+ * Connects to a port, either on the node's loopback address or on a task's IP address. Throws ApiError
+ * ServiceUnavailable if the connection fails.
  */
 export async function connectPort(port: number, host = '127.0.0.1'): Promise<Socket> {
   const socket = connect({ host, port, allowHalfOpen: true });

@@ -5,8 +5,10 @@
  *   GET /attach/{namespace}/{task}/{container}?uid=&stdin=&stdout=&stderr=&tty=
  *   GET /portforward/{namespace}/{task}?uid=&ports=
  *
- * Requests are rejected with an HTTP error, before the WebSocket upgrade. Invariant: open streams never
- * exceed the limits, and exec commands are killed when the client disconnects or the agent stops.
+ * If the agent rejects a request, it responds with an HTTP error before the WebSocket upgrade.
+ *
+ * Invariant: the number of open streams never exceeds the per-task and per-node limits. Exec commands are
+ * killed when the client disconnects or the agent stops.
  */
 import type { IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';

@@ -89,8 +89,8 @@ export class ContainerTerminator {
    */
   async remove(cid: string): Promise<void> {
     const { runtime, node, volumes, save } = this.#options;
-    // Save the task's state before deleting the container. `save` does not throw on a full disk, so a
-    // container that has filled the disk is still deleted.
+    // Save the task's state before deleting the container. If the disk is full, `save` fails without
+    // throwing. A container that has filled the disk is therefore still deleted.
     await save();
     await runtime.delete(cid);
     await volumes.release(cid);

@@ -56,7 +56,7 @@ export class LifecycleHooks {
     return undefined;
   }
 
-  /** Cancels the hooks of all containers except these. */
+  /** Cancels the lifecycle hooks of all containers whose IDs are not in `cids`. */
   keepOnly(cids: ReadonlySet<string>): void {
     for (const [key, { abort }] of this.#runs) {
       if (cids.has(key.slice(0, key.indexOf(' ')))) continue;

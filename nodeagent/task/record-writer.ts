@@ -23,8 +23,9 @@ export class RecordWriter {
 
   /** Writes the record. Throws if that fails, for example on a full disk. */
   async write(): Promise<void> {
-    // Clear `isBehind` before the write, not after it. The task's state may change during the write. Such a
-    // change is not in the file, so it must be able to set `isBehind` again.
+    // Clear `isBehind`, which marks the file as out of date, before the write and not after it. The task's
+    // state may change during the write. That change is not in the file, so it sets `isBehind` again, and the
+    // flag must stay set.
     this.isBehind = false;
     try {
       await this.#options.records.save(this.#record);

@@ -75,8 +75,8 @@ export class Resizer {
   async attend(): Promise<void> {
     const open = this.#record.containers.flatMap((container) => {
       const { life } = container;
-      // Return early if the container has no pending resize. That avoids reading its memory usage, which
-      // costs more than all the rest of a sync that has nothing to do.
+      // Return early if the container has no pending resize. This avoids reading the container's memory
+      // usage. That read alone costs more than an entire sync in which there is nothing to do.
       if (isInPlace(this.#record, container)) return [];
       if (life.state !== 'running' || life.stop || !life.resources) return [];
       const spec = containerSpec(this.#record, container);
@@ -117,8 +117,8 @@ export class Resizer {
   }
 
   /**
-   * Sets the task's cgroup limits. `loosen` uses the larger of the current and new limits; `exact` uses the
-   * new ones.
+   * Sets the task's cgroup limits. If `how` is `loosen`, each limit is set to the larger of its current and
+   * its new value. If `how` is `exact`, the new values are used.
    */
   async #limitTask(how: 'loosen' | 'exact'): Promise<void> {
     const { node } = this.#options;

@@ -4,8 +4,8 @@
  */
 
 /**
- * Returns a user-facing version of a start error. Paths under `directories`, the agent's own directories, are
- * hidden.
+ * Returns a user-facing version of a start error. `directories` lists the agent's own directories. Paths
+ * under them are hidden in the result.
  */
 export function startErrorMessage(rawMessage: string, directories: readonly string[]): string {
   const message = rawMessage

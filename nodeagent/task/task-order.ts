@@ -48,8 +48,8 @@ export function mayStart(
 
 /**
  * Restarts a task that lost its sandbox (its network or memory-backed volumes). Waiting containers are
- * retried immediately. Init containers run again, because their work was lost too. They are skipped if no
- * main container is left to run.
+ * retried immediately. Init containers run again, because their work was lost with the sandbox. If no main
+ * container is left to run, the init containers are skipped.
  */
 export function reinitializeTask(record: TaskRecord): void {
   delete record.lost;

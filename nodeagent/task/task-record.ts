@@ -34,7 +34,7 @@ export interface Termination {
 }
 
 export type ContainerLife =
-  /** Not running. It will be started at `retryAtMs`, or immediately if that is 0. */
+  /** The container is not running. It will be started at `retryAtMs`, or immediately if `retryAtMs` is 0. */
   | { state: 'waiting'; reason: string; message?: string; retryAtMs: number }
   /** The container is being created, and its process is not running yet. */
   | { state: 'starting'; cid: string }
@@ -73,8 +73,8 @@ export type ContainerLife =
 export interface ContainerRecord {
   name: string;
   /**
-   * Unset for a main container. A sidecar is an init container that keeps running; an ephemeral container was
-   * added to the running task.
+   * The container's role, which is unset for a main container. A sidecar is an init container that keeps
+   * running. An ephemeral container is one that was added while the task was running.
    */
   role?: 'init' | 'sidecar' | 'ephemeral';
   life: ContainerLife;
@@ -113,8 +113,8 @@ export interface ContainerStop extends Stop {
   isInterruption?: true;
   failedProbe?: FatalProbe;
   /**
-   * Set if the container is being replaced, as for a new image. It then restarts regardless of its restart
-   * policy.
+   * Set if the container is being stopped in order to be replaced, for example because its image has changed.
+   * The container then restarts regardless of its restart policy.
    */
   isReplacement?: true;
 }
@@ -133,7 +133,10 @@ export interface Eviction {
   isOwnFault?: true;
 }
 
-/** The maximum grace period of an evicted task, because the node needs its resources back. */
+/**
+ * The maximum grace period of an evicted task. The period is capped because the node needs the task's
+ * resources back.
+ */
 export const longestEvictionSeconds = 120;
 
 export interface TaskRecord {
@@ -148,7 +151,10 @@ export interface TaskRecord {
   containers: ContainerRecord[];
   /** The machine's boot ID when the agent last managed this task, used to detect reboots. */
   bootId?: string;
-  /** Set when the task's sandbox was lost. The task is reinitialized once all its containers have exited. */
+  /**
+   * Set when the task has lost its sandbox (its network or memory-backed volumes), for example in a reboot.
+   * The task is reinitialized once all its containers have exited.
+   */
   lost?: SandboxLoss;
   /** The host ID range of the task's user namespace, shared by all its containers and volumes. */
   userRange?: UserRange;
@@ -213,7 +219,7 @@ function newEphemeral(
   }));
 }
 
-/** Adds records for ephemeral containers that were added to the task's spec. */
+/** Adds any new ephemeral containers in the task's spec to the agent's local state of the task. */
 export function addEphemeral(record: TaskRecord): void {
   const known = record.containers.map(({ name }) => name);
   if (!record.stop) record.containers.push(...newEphemeral(record.task.spec, known));

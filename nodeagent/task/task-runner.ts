@@ -231,7 +231,8 @@ export class TaskRunner {
     if (cid === undefined) return;
     const state = await this.#context.runtime.state(cid);
     if (state.status === 'running') {
-      // A previous agent process started the container but died before recording that.
+      // A previous agent process started the container, but died before it could record the container as
+      // running.
       if (container.life.state === 'starting') await this.#begin.setRunning(container, cid, state.pid);
     } else if (state.status === 'exited') {
       await this.#end.settle(container, exited(cid, state));

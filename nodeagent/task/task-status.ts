@@ -126,8 +126,8 @@ function gatedReadiness(
 }
 
 /**
- * Adds the disruption condition if the node terminated the task through no fault of its own, as Kubernetes
- * does for pods.
+ * Adds the disruption condition to a task that the node terminated for a reason that was not the task's
+ * fault. Kubernetes does the same for pods.
  */
 function disruptionConditions(conditions: Condition[], record: TaskRecord, nowMs: number): Condition[] {
   const { eviction, fenced, containers } = record;
@@ -211,8 +211,8 @@ function terminated({ cid, exitCode, reason, message, startedAtMs, finishedAtMs 
 }
 
 /**
- * Reports whether a container terminated successfully. The exit codes of sidecars and ephemeral containers
- * are ignored.
+ * Reports whether a container terminated successfully. A terminated sidecar or ephemeral container counts as
+ * successful, whatever its exit code.
  */
 function hasSucceeded({ role, life }: ContainerRecord): boolean {
   return (

@@ -22,8 +22,8 @@ export function exited(
 }
 
 /**
- * Returns the termination of a container that disappeared without an exit code. `lost` gives the cause, if it
- * is known.
+ * Returns the terminated state for a container that disappeared without an exit code. `lost` gives the cause,
+ * if it is known.
  */
 export function vanished(cid: string, finishedAtMs: number, lost?: SandboxLoss): Termination {
   const unknown = {
@@ -34,7 +34,10 @@ export function vanished(cid: string, finishedAtMs: number, lost?: SandboxLoss):
   return { cid, exitCode: unknownCode, ...(lost ?? unknown), finishedAtMs };
 }
 
-/** Returns the termination of a container that could not start. `cid` is empty if it was never created. */
+/**
+ * Returns the termination status of a container that could not start. The container ID, `cid`, is empty if
+ * the container was never created.
+ */
 export function failedToStart(
   cid: string,
   { reason, message }: Pick<ContainerStartFailure, 'reason'> & Partial<ContainerStartFailure>,

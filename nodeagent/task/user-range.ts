@@ -6,9 +6,15 @@ import type { ContainerRoot, UserRange } from '../runtime/runtime.ts';
 import type { TaskRecord } from './task-record.ts';
 
 const rangeSize = 65_536;
-/** Lower ranges are left for the host's own users and their subordinate IDs (/etc/subuid). */
+/**
+ * The index of the first user ID range that tasks may use. Lower ranges are left for the host's own users and
+ * their subordinate IDs (/etc/subuid).
+ */
 const firstSlot = 16;
-/** Ranges end at 2³¹, because net.ipv4.ping_group_range cannot include higher IDs. */
+/**
+ * The number of user ID ranges available to tasks. The last range ends at 2³¹, because
+ * net.ipv4.ping_group_range cannot include higher IDs.
+ */
 const slots = 32_768 - firstSlot;
 
 /**

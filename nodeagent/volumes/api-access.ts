@@ -20,8 +20,8 @@ import type { Cgroups } from '../cgroup/control-groups.ts';
 import type { TaskRecord } from '../task/task-record.ts';
 
 /**
- * The projected service account volume, as in Kubernetes. Its name has underscores, so it cannot collide with
- * a task's volumes.
+ * The projected volume that holds the service account token, as in Kubernetes. Its name contains underscores,
+ * which the names of a task's own volumes cannot, so the names never collide.
  */
 export const apiAccessVolume: Volume = {
   name: 'kube_api_access',

@@ -34,9 +34,11 @@ export class ClaimDirectories {
   }
 
   /**
-   * Returns a volume's directory. On first use, creates the directory and makes it world-writable. Returns
-   * undefined for a path outside `directory`. If the directory is missing, checks whether it existed before.
-   * Throws if it did, or if the check fails.
+   * Returns a volume's directory, or undefined if the path is outside the base directory for volumes
+   * (`directory`). On first use, creates the volume's directory and makes it world-writable.
+   *
+   * Before it creates a missing directory, this method checks whether the volume already had data. It throws
+   * if the volume had data, or if the check fails.
    */
   async open(path: string): Promise<string | undefined> {
     if (!this.#isOwn(path)) return undefined;

@@ -11,8 +11,8 @@ export interface ClaimUser {
 }
 
 /**
- * Returns a terminating task that writes to one of this task's claims. Undefined if there is none, or if this
- * task has already started.
+ * Finds another task that is terminating and may still write to one of this task's PersistentVolumeClaims.
+ * Returns undefined if there is none, or if this task has already started.
  */
 export function terminatingClaimUser(
   record: TaskRecord,

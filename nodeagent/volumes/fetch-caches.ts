@@ -43,8 +43,8 @@ export class FetchCaches {
   async #namespaceUid({ metadata: { namespace = '', name, uid } }: Task): Promise<string> {
     const { client } = this.#options;
     const { metadata } = await client.get(Namespace, { name: namespace });
-    // Read the task after the namespace, to confirm that it still exists. Otherwise a task from a deleted
-    // namespace could get the cache of a new namespace with the same name.
+    // After reading the namespace, read the task to confirm that the task still exists. Otherwise a task from
+    // a deleted namespace could get the cache of a new namespace with the same name.
     const current = await client.get(Task, { namespace, name });
     if (current.metadata.uid !== uid) throw new Error(`task "${name}" was deleted`);
     return metadata.uid ?? '';

@@ -47,7 +47,10 @@ export async function openBelow(
   return handle;
 }
 
-/** Rewrites a system error to name the user's path instead of the internal /proc path. */
+/**
+ * Rewrites the message of a system error, so that it shows the path that the user specified instead of the
+ * internal /proc path.
+ */
 function readable(error: unknown, path: string, part: string): unknown {
   const { code, message: systemMessage } = error as NodeJS.ErrnoException;
   if (code === undefined) return error;
@@ -99,9 +102,10 @@ export function handlePath({ fd }: FileHandle): string {
 }
 
 /**
- * Creates the mount point `place` and bind-mounts the open file there. `--no-canonicalize` stops mount(8)
- * from resolving the handle back to an ordinary path. That would be unsafe, because a task could have added a
- * symlink to the path since the file was opened.
+ * Creates the mount point `place` and bind-mounts the open file there. The mount source is the file's path
+ * under /proc/PID/fd. `--no-canonicalize` stops mount(8) from resolving that source to the file's ordinary
+ * path. Using the ordinary path would be unsafe, because a task could have added a symlink to it since the
+ * file was opened.
  */
 export async function bindHandle(handle: FileHandle, place: string): Promise<void> {
   await mkdir(dirname(place), { recursive: true, mode: 0o711 });

@@ -14,7 +14,8 @@ export interface StoredVolume {
   name: string;
   path: string;
   /**
-   * The PersistentVolume's spec. Undefined if there is no record, as for volumes created by earlier releases.
+   * The PersistentVolume's spec, from the copy that the agent saved on the node's disk. Undefined if there is
+   * no copy, for example because an earlier release created the volume.
    */
   spec: PersistentVolume['spec'] | undefined;
 }

@@ -52,7 +52,8 @@ export class TaskCertificates {
   }
 
   /**
-   * Returns the task's certificate and key, from the cache or newly issued. Throws if it cannot be issued.
+   * Returns the task's certificate and key. They come from the cache or are newly issued. Throws if a
+   * certificate cannot be issued.
    */
   credential(
     { uid, task }: Pick<TaskRecord, 'uid' | 'task'>,

@@ -64,8 +64,8 @@ export async function unmountBelow(directory: string): Promise<void> {
 }
 
 /**
- * Removes the directories of unknown tasks, left by interrupted deletions. One failure does not block the
- * other removals.
+ * Removes the directories of tasks that the agent does not know. Such a directory is left behind if a task's
+ * deletion is interrupted. A failure to remove one directory does not block the removal of the others.
  */
 export async function removeStrayDirectories(
   volumeDirectory: string,

@@ -56,7 +56,10 @@ export class TaskVolumes {
    * that the task's sync loop does not wait for the API server.
    */
   #refreshing: Promise<void> | undefined;
-  /** Volume setups by volume name, shared by containers that start concurrently. */
+  /**
+   * The promise of each volume's setup, by volume name. Containers that start concurrently wait for the same
+   * promise.
+   */
   readonly #setups = new Map<string, Promise<string>>();
 
   constructor(node: NodeFacts, record: TaskRecord, configs: Pick<ConfigSource, 'read'>) {
@@ -188,7 +191,8 @@ export class TaskVolumes {
     const config: FileSources['config'] = (kind, of, optional) => this.config(kind, of, optional);
     const sources = { node: this.#node, record: this.#record, config };
     const files = await volumeFiles(volume, sources).catch(async (error: unknown) => {
-      // If files were written before, keep them for as long as the source cannot be read.
+      // The volume's source could not be read. If the volume already has files from an earlier write, keep
+      // those files until the source can be read again.
       if ((await currentVersion(directory)) === undefined) throw error;
     });
     if (files) await this.#write(directory, volume, files);
@@ -253,8 +257,8 @@ async function mountTmpfs(directory: string, options: readonly string[]): Promis
 }
 
 /**
- * Bind-mounts a subPath of a ConfigMap, Secret or projected volume. A missing optional file becomes an empty
- * directory, as in Kubernetes.
+ * Bind-mounts a subPath of a ConfigMap, Secret or projected volume. If the file is missing and the volume is
+ * optional, an empty directory is mounted instead, as in Kubernetes.
  */
 async function bindProjected(
   volume: Volume,

@@ -36,7 +36,10 @@ export async function enforceCapacity({ volumeAt, records, evict, signal }: Moun
   }
 }
 
-/** Returns the claim volumes that a task can write to, or none if it has no live containers. */
+/**
+ * Returns the task's writable volumes that come from PersistentVolumeClaims. Returns an empty list if the
+ * task has no live containers.
+ */
 function writtenVolumes({
   uid,
   task,

@@ -14,7 +14,8 @@ export interface FieldType {
 type Written = (path: readonly string[]) => string | undefined;
 
 /**
- * Returns a copy of the value in which ambiguous scalars in string fields are replaced by their source text.
+ * Returns a copy of the value in which string fields hold strings. YAML may have parsed an unquoted scalar,
+ * such as `no`, as a boolean or a number. In a string field, such a scalar is replaced by its source text.
  */
 export function withStringScalars<T>(value: T, type: FieldType, written: Written): T {
   return settled(value, type, { written, path: [] }) as T;

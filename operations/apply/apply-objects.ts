@@ -40,7 +40,7 @@ export interface Applied {
   warning?: string;
 }
 
-/** The planned action for one object. Without `write`, the object is unchanged. */
+/** The planned action for one object. If `write` is unset, the object needs no change. */
 interface Step extends Applied {
   write?: Extract<Write, { verb: 'create' | 'patch' }>;
   /**

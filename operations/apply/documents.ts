@@ -26,7 +26,10 @@ import { errorAt, type Place, SourceText } from './source-text.ts';
 
 const maxBytes = 10 * 1024 * 1024;
 const maxDepth = 64;
-/** Each use of an alias repeats its anchor's content: a few kilobytes could otherwise become gigabytes. */
+/**
+ * Limits the use of YAML aliases. Each use of an alias repeats the content of its anchor. Without a limit, a
+ * file of a few kilobytes could expand to gigabytes.
+ */
 const maxAliasCount = 100;
 
 export interface SourceDocument {
@@ -72,7 +75,10 @@ function partsOf(source: SourceText): SourceText[] {
 
 const [documentStart, scalarStart, flowError] = ['\u0002', '\u001f', '\u0018'];
 
-/** Yields the offset of each top-level bracketed value that directly follows another one. */
+/**
+ * Finds concatenated JSON values. Yields the offset of each top-level object or array that directly follows
+ * another top-level object or array.
+ */
 function* secondValues(text: string): Generator<number> {
   let at = 0;
   let depth = 0;

@@ -30,7 +30,10 @@ interface NamespaceOption {
   namespace?: string;
 }
 
-/** Resolves all manifests. Throws on the first error, with its file and line. */
+/**
+ * Converts each manifest to the object to apply, and looks up the object's API resource. Throws on the first
+ * error, and reports the file and line of that error.
+ */
 export async function desiredObjects(
   manifests: readonly Manifest[],
   access: ClusterAccess,

@@ -13,7 +13,10 @@ import { lastAppliedOf } from './three-way-merge.ts';
 
 interface Patch {
   body: Json;
-  /** A warning that `replicas` was left out of the patch. */
+  /**
+   * A warning for the user. Set if `replicas` was left out of the patch because an autoscaler manages that
+   * field.
+   */
   warning?: string;
 }
 

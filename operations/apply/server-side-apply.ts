@@ -10,8 +10,8 @@ import type { DesiredObject } from './manifest-objects.ts';
 import { lastAppliedAnnotation, merged } from './three-way-merge.ts';
 
 /**
- * The field manager names for apply. They are the names that kubectl uses, so that the API server treats both
- * tools as one manager.
+ * The field manager names that `gantry apply` uses. kubectl uses the same names, so the API server treats
+ * both tools as one field manager.
  */
 export const serverSideManager = 'kubectl';
 export const clientSideManager = 'kubectl-client-side-apply';

@@ -1,7 +1,8 @@
 /**
  * Splits a list of objects into consecutive batches, called waves. The objects in one wave can be written
- * concurrently. Other objects may depend on namespaces, CustomResourceDefinitions, classes, roles and service
- * accounts. Such an object is therefore written before the objects that come after it in the list.
+ * concurrently. Some kinds are prerequisites for other objects: namespaces, CustomResourceDefinitions,
+ * classes, roles and service accounts. An object of one of these kinds is written before the objects of other
+ * kinds that follow it in the list.
  */
 
 import type { ObjectKey } from '../../client/client.ts';
@@ -12,7 +13,10 @@ export interface Placed {
   key: ObjectKey;
 }
 
-/** Splits the items into waves, preserving their order. */
+/**
+ * Splits the items into waves, preserving their order. A wave is a batch of objects that can be written
+ * concurrently.
+ */
 export function wavesOf<T>(items: readonly T[], placeOf: (item: T) => Placed): T[][] {
   const waves: T[][] = [];
   const seen = new Set<string>();

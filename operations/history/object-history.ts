@@ -80,9 +80,9 @@ async function previousVersion(
 }
 
 /**
- * Returns whether two revisions of an object count as the same version, which requires the same UID and
- * generation. Some kinds have no generation, and those kinds have no status either. For them, every revision
- * is a separate version.
+ * Returns whether two revisions of an object count as the same version. They do if they have the same UID and
+ * generation. For a kind without a generation, every revision is a separate version. Such kinds have no
+ * status, so status updates do not create extra versions.
  */
 function isSame(one: AnyObject | undefined, other: AnyObject | undefined): boolean {
   if (!one || !other) return one === other;

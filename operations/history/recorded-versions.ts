@@ -24,7 +24,7 @@ export interface Edit {
 }
 
 export interface Version {
-  /** The object in this version, or undefined if it did not exist. */
+  /** The object's state at this version, or undefined if the object did not exist at that time. */
   object: AnyObject | undefined;
   /** A store revision at which the object had this state. */
   revision: number;

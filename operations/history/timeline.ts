@@ -66,7 +66,10 @@ export async function queryTimeline(
 interface Selection {
   /** Whether any target is cluster-scoped. */
   isCluster: boolean;
-  /** Set if there is exactly one target, so that the API server can do the filtering. */
+  /**
+   * The object to filter on. It is set only if the query names exactly one object, in which case the API
+   * server can do the filtering.
+   */
   about?: string;
   fits: (entry: JournalEntry) => boolean;
 }

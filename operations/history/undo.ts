@@ -21,7 +21,7 @@ import { objectAt, versionsOf } from './object-history.ts';
 import type { Version } from './recorded-versions.ts';
 
 export type UndoResult = {
-  /** The ConfigMaps and Secrets that were restored with a job, one description each. */
+  /** One description for each ConfigMap or Secret that was restored together with a job. */
   settings: readonly string[];
 } & (
   | { outcome: 'recreated'; revision: string | undefined }

@@ -29,7 +29,7 @@ export function formatLocalTime(time: string, nowMs?: number): string {
 }
 
 /**
- * Lists the ConfigMaps and Secrets whose revision changes in the job's current rolling update. Each item
+ * Lists the ConfigMaps and Secrets that the job's current rolling update moves to a new revision. Each item
  * includes the time of the new revision, as in `configmap/conf of 14:02`.
  */
 export function newSettings({ spec, status }: Job, nowMs: number): string[] {
@@ -88,7 +88,10 @@ export interface SettingsRestore {
    */
   annotations: Record<string, string>;
   writes: Write[];
-  /** A description of each restored object, including the other jobs that use it. */
+  /**
+   * A description of each ConfigMap or Secret that is restored. The description also names the other jobs
+   * that use the object.
+   */
   told: string[];
 }
 

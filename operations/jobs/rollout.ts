@@ -10,7 +10,10 @@ import type { Located } from '../objects/object-source.ts';
 /** The same annotation that `kubectl rollout restart` sets on a Deployment's template. */
 const restartedAt = 'kubectl.kubernetes.io/restartedAt';
 
-/** Changes an annotation of the template, so that the controller replaces the tasks as in any update. */
+/**
+ * Restarts a workload by changing an annotation in its template. The controller then replaces the tasks, as
+ * it does after any template change.
+ */
 export async function restartWorkload(
   client: Client,
   { resource, key }: Located,
@@ -34,7 +37,8 @@ export interface Promotion {
 export async function promoteJob(client: Client, key: ObjectKey): Promise<Promotion> {
   const job = await client.get(Job, key);
   const { metadata, status } = job;
-  // Until the controller observes this generation, the status still has the previous template's hash.
+  // Refuse to promote until the job controller has observed the job's current generation. Before that, the
+  // job's status still has the hash of the previous template.
   if (status.observedGeneration !== metadata.generation)
     throw new ApiError(
       'Conflict',

@@ -63,7 +63,10 @@ export interface DrainResult {
 
 const pauseMs = 500;
 const evictionRetryMs = 10_000;
-/** How long tasks that were deleted at the deadline may take to disappear. */
+/**
+ * When the drain's deadline passes, the remaining tasks are deleted. This is how long the drain then waits
+ * for those tasks to disappear.
+ */
 const lateMs = 10_000;
 
 /**
@@ -186,9 +189,9 @@ class Drain {
   }
 
   /**
-   * Returns whether to request the task's eviction now. A task may keep running until a new task on another
-   * node is ready to replace it. For such a task, the request is repeated periodically, in case the attempt
-   * to replace it was abandoned.
+   * Returns whether to request the task's eviction now. Some evicted tasks keep running until a new task on
+   * another node is ready to replace them. The eviction request for these tasks is repeated periodically,
+   * because the attempt to start the new task may have been abandoned.
    */
   #isDue(task: Task): boolean {
     const askedMs = this.#leaving.get(uidOf(task));
@@ -238,7 +241,8 @@ class Drain {
 
   /**
    * Tracks an evicted task while a new task starts on another node to replace it. The first call emits a
-   * `replacing` event. Later calls check the new task, and report a problem with it at most once.
+   * `replacing` event. Later calls check whether the new task has a problem. A problem is reported at most
+   * once for each evicted task.
    */
   async #follow(task: Task): Promise<void> {
     const uid = uidOf(task);

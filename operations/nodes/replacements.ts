@@ -8,8 +8,8 @@ import { isServing, isTerminal, whyNotRunning } from '../../api/kinds/tasks/task
 import type { Client } from '../../client/client.ts';
 
 /**
- * Returns the problem with the task's replacement, or undefined if there is no replacement yet or it is
- * serving.
+ * Describes why the new task that replaces `task` is not serving, for example because it has failed. Returns
+ * undefined if the new task is serving or does not exist yet.
  */
 export async function replacementProblem(client: Client, task: Task): Promise<string | undefined> {
   const { namespace = '' } = task.metadata;

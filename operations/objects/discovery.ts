@@ -39,7 +39,10 @@ export class Discovery {
     );
   }
 
-  /** Like `named`, but returns only the first resource, for callers that cannot handle a category. */
+  /**
+   * Like `named`, but returns only the first matching API resource. A category name can match several
+   * resources, and some callers can handle only one.
+   */
   async one(word: string): Promise<ApiResource> {
     return (await this.named(word))[0]!;
   }
@@ -103,7 +106,8 @@ export class Discovery {
       await writeFile(draft, JSON.stringify(cache));
       await rename(draft, this.#cacheFile);
     } catch {
-      // Ignore write errors: without the cache, the next command only makes an extra request.
+      // Ignore write errors. If the cache file is missing, the only cost is that the next command makes an
+      // extra request.
     }
   }
 }

@@ -28,11 +28,17 @@ export interface ObjectQuery {
   labelSelector?: string;
   fieldSelector?: string;
   pageSize?: number;
-  /** Read the objects as of a past store revision, or as of a timestamp (`@` followed by a number). */
+  /**
+   * If set, the objects are read as they were in the past. The value is either a store revision, or `@`
+   * followed by a numeric timestamp.
+   */
   at?: string;
 }
 
-/** Returns the request parameters for reading at the query's past revision or time. */
+/**
+ * Returns the request parameters for reading objects as of the past revision or time that the query
+ * specifies.
+ */
 export function historicalReadParameters({
   at,
 }: ObjectQuery): Pick<GetParameters, 'resourceVersion' | 'resourceVersionMatch' | 'at'> {

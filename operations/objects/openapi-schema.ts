@@ -53,7 +53,10 @@ export class SchemaReader {
       .sort((left, right) => (left.name < right.name ? -1 : 1));
   }
 
-  /** Returns the schema of the named field, or else of a map's values or a list's items. */
+  /**
+   * Returns the schema of the named field. If there is no such field, returns the schema of the values (for a
+   * map) or of the items (for a list).
+   */
   member(schema: OpenApiSchema, name: string): OpenApiSchema | undefined {
     const { properties = {}, additionalProperties, items } = this.#resolved(schema);
     if (Object.hasOwn(properties, name)) return properties[name];

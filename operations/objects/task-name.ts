@@ -106,7 +106,8 @@ export async function findTask(
   phases: readonly TaskPhase[],
 ): Promise<string> {
   if (kind === undefined) {
-    // A name that is neither a task nor a job is returned as it is, so that the caller reports a missing task.
+    // If the name matches neither a task nor a job, return it unchanged. The caller then reports that no task
+    // has this name.
     if (await isTask(name, scope)) return name;
     return (await firstTask(`${jobNameLabel}=${name}`, scope, phases)) ?? name;
   }

@@ -19,7 +19,7 @@ const parameters = { dryRun: true, fieldValidation: 'Strict' } as const;
 export class DryRuns {
   readonly #client: Client;
   readonly #namespaces: ReadonlySet<string>;
-  /** The values of the manifest's new priority classes, by name. */
+  /** The PriorityClasses that the manifest would create, as a map from class name to priority value. */
   readonly #classes: ReadonlyMap<string, unknown>;
 
   constructor(client: Client, wanted: readonly DesiredObject[], live: ClusterSnapshot) {
@@ -79,8 +79,8 @@ export class DryRuns {
   }
 
   /**
-   * Restores the removed priority class names in a dry run's result. In tasks and Pods, also sets the class's
-   * priority value.
+   * References to priority classes that do not exist yet are removed before a dry run. This method puts those
+   * names back into the dry run's result. In tasks and Pods, it also sets the priority value of the class.
    */
   #restorePriorityClasses(stored: object, asked: object, path = ''): void {
     const target = stored as Json;

@@ -77,8 +77,8 @@ export interface DrainForecast {
 }
 
 /**
- * Predicts the problems that draining the node would cause. Returns none if the user may not read the whole
- * cluster.
+ * Predicts the problems that draining the node would cause. If the user lacks permission to read the whole
+ * cluster, the result lists no problems.
  */
 export async function forecastDrain(
   client: Client,
@@ -97,9 +97,9 @@ export async function forecastDrain(
 }
 
 /**
- * Lists the services that would have downtime. A service has downtime if all its tasks run on the removed
- * nodes, and must terminate before their replacements can start. A service whose tasks fit on no other node
- * is omitted, because it is reported separately.
+ * Lists the services that would have downtime if the nodes were removed. A service has downtime if two
+ * conditions hold: all its tasks run on those nodes, and the tasks must terminate before their replacements
+ * can start. A service whose tasks fit on no other node is omitted, because it is reported separately.
  */
 function downtimeWarnings(
   { jobs, tasks }: ClusterSnapshot,
@@ -122,8 +122,8 @@ function downtimeWarnings(
 }
 
 /**
- * Returns the tasks that would be removed from the nodes, and the scheduler's decisions on their
- * replacements.
+ * Simulates the loss of the given nodes. Returns the tasks that would be lost, and the scheduler's decisions
+ * for the tasks that would replace them.
  */
 function withoutNodes(
   cell: ClusterSnapshot & { profile: Profile },
@@ -162,14 +162,17 @@ function wouldBeRecreated(task: Task): boolean {
   return task.spec.job !== undefined || controllerOf(task) !== undefined;
 }
 
-/** Returns the unscheduled replacement that the task's controller would create. */
+/**
+ * Returns the new task that the given task's controller would create to replace it. The new task is not yet
+ * bound to a node.
+ */
 function replacementOf(task: Task): Task {
   return { ...unbound(task), metadata: { ...task.metadata, uid: `plan/${task.metadata.uid}` } };
 }
 
 /**
- * Describes the disruption budgets that would slow down or block a drain, because they allow fewer
- * disruptions than it needs.
+ * Describes the disruption budgets that would slow down or block a drain. These are the budgets that allow
+ * fewer disruptions than the drain needs.
  */
 function heldBack({ jobs, podBudgets }: ClusterSnapshot, ending: readonly Task[]): string[] {
   const ofJobs = jobs.flatMap((job) => {

@@ -85,7 +85,7 @@ export interface PlacementPlan extends TaskCounts {
   placementPlanned: true;
   /** The new tasks, with the scheduler's decision on each. */
   tasks: PlannedTask[];
-  /** New tasks that would wait in their queue. */
+  /** The number of new tasks that would have to wait in their queue. */
   queued: number;
 }
 
@@ -221,8 +221,8 @@ function withOwnUid(task: Task): Task {
 }
 
 /**
- * Returns the jobs that the manifest's cron jobs and workflows would create first, except jobs that already
- * exist.
+ * Returns the first jobs that the manifest's cron jobs and workflows would create. Jobs that already exist
+ * are left out.
  */
 async function jobsToCome(
   dryRuns: DryRuns,

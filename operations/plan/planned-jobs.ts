@@ -20,7 +20,7 @@ import { decideQueues, settledQueues } from '../../controllers/queue/decide.ts';
 import { readQueueView } from '../why/queue-view.ts';
 import type { DryRuns } from './dry-runs.ts';
 
-/** The effect on tasks of applying one object. */
+/** The changes to tasks that would result from applying one object. */
 export interface TaskChange {
   created: Task[];
   /**
@@ -165,8 +165,8 @@ function indexOf({ metadata }: Pick<Task, 'metadata'>): number {
 }
 
 /**
- * Returns the tasks that the job would create. One is created with a dry run to get the defaults and
- * priority, and the rest are copies with other indexes and names.
+ * Returns the tasks that the job would create. The first task is created with a dry run, to get its default
+ * values and priority. The other tasks are copies of the first, with different indexes and names.
  */
 async function tasksOf(
   dryRuns: DryRuns,

@@ -1,7 +1,7 @@
 /**
- * Implements `gantry plan rebalance` and `gantry rebalance`. The scheduler's code finds task moves that
- * improve placement, on a copy of the cluster. Moves are made one at a time, and the plan is recomputed from
- * the current state after each.
+ * Implements `gantry plan rebalance` and `gantry rebalance`. Both run the scheduler's code on a copy of the
+ * cluster, to find task moves that improve placement. Moves are made one at a time. After each move, the plan
+ * is recomputed from the cluster's current state.
  */
 
 import { isLeaving, taskSlotKey, whyCannotSurge } from '../../api/kinds/disruptions/surge-replacement.ts';
@@ -80,13 +80,16 @@ export interface SkippedJob {
   job: string;
   why: string;
   /**
-   * A description of how placement would improve if one of this job's tasks were moved. It refers to the
-   * job's first skipped move.
+   * A description of how placement would improve if one of this job's tasks were moved. If several of the
+   * job's moves were skipped, the description covers only the first.
    */
   gain: string;
 }
 
-/** Lists the services whose moves would help, but are skipped because they would cause downtime. */
+/**
+ * Lists the services that rebalancing skips because moving their tasks would cause downtime, even though the
+ * moves would improve placement.
+ */
 async function heldBack(request: RebalanceRequest): Promise<SkippedJob[]> {
   if (request.allowGaps) return [];
   // Plan again with downtime allowed. Discard the warnings, because the first planning run has already

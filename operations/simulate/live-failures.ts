@@ -19,7 +19,10 @@ interface Failing {
   seed: number;
 }
 
-/** Deletes random node pool nodes until the signal aborts. `nodes` returns the current nodes. */
+/**
+ * Simulates machine failures by deleting random nodes that belong to node pools. Runs until the signal
+ * aborts. `nodes` returns the current nodes.
+ */
 export async function failMachines(
   nodes: () => readonly Node[],
   { client, clock, signal, speed, seed }: Failing,

@@ -41,7 +41,7 @@ export class LiveMeter {
     return this.#waiting.size;
   }
 
-  /** Starts the measurement, discarding earlier node changes. */
+  /** Starts the measurement. Node additions and removals from before this call are not counted. */
   begin(): void {
     const { now } = this.#nodes;
     this.#nodes = { now, most: now, came: 0, went: 0 };

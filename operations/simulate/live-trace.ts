@@ -1,9 +1,9 @@
 /**
- * Implements `gantry sim --live`, which submits a trace's tasks at their arrival times to a cluster of
- * simulated nodes. The cluster's real API server, scheduler, controllers and node pools handle them.
+ * Implements `gantry sim --live`. The command submits the tasks of a trace to a cluster of simulated nodes,
+ * each at its arrival time. The cluster's real API server, scheduler, controllers and node pools handle the
+ * tasks.
  *
- * Invariant: it runs only if all nodes are simulated, and deletes everything it created, even when
- * interrupted.
+ *  Invariant: the command runs only if all nodes are simulated. It deletes everything that it created, even if it is interrupted.
  */
 
 import { hostnameLabel } from '../../api/kinds/names.ts';
@@ -32,7 +32,10 @@ export interface LiveTraceOptions extends LoadChoice {
   speed: number;
   /** Called before the first task is submitted. */
   onStart: (run: { tasks: number; seconds: number; namespace: string }) => void;
-  /** Called before the cleanup, which can take long or fail. */
+  /**
+   * Receives the summary of the run. It is called before the cleanup starts, because the cleanup can be slow
+   * or fail.
+   */
   onSummary: (summary: LiveSummary) => void;
 }
 
@@ -84,8 +87,8 @@ async function refuseRealNodes(client: Client): Promise<void> {
 }
 
 /**
- * Creates the simulated nodes. Their names are appended to `added` before each write, so that cleanup also
- * covers a failed write.
+ * Creates the simulated nodes. Each node's name is appended to `added` before the node is written. The
+ * cleanup then includes that node even if the write fails.
  */
 async function addNodes(
   nodes: readonly Node[],

@@ -31,11 +31,14 @@ import {
  */
 export interface PolicyOptions extends ProfileFlags, LoadChoice {
   /**
-   * A file whose node types define the pools. Defaults to one pool of up to 10,000 machines with 16 cores and
-   * 64 GiB.
+   * The path of a file that lists the node types for the simulated node pools. If unset, there is one pool of
+   * up to 10,000 machines, each with 16 cores and 64 GiB.
    */
   nodesFile?: string;
-  /** Whether some machines never join and others fail. Applies only if a trace or a load is given. */
+  /**
+   * Whether to simulate machine failures: some machines never join, and others fail later. Applies only if
+   * the user gave a trace file or chose a synthetic load.
+   */
   fails?: boolean;
   /**
    * Called with the results for each workload as soon as they are ready, because the whole comparison can

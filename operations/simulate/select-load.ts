@@ -9,8 +9,8 @@ export interface LoadChoice {
   /** The name of a synthetic load, as passed to `--load`. */
   load?: string;
   /**
-   * The duration of a synthetic load. For a trace file, only its last hours are used; the default is the
-   * whole trace.
+   * The duration of the load in hours. A synthetic load is generated with this duration. For a trace file,
+   * only this many hours at the end of the trace are used, or the whole trace by default.
    */
   hours?: number;
   cores: number;

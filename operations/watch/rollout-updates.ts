@@ -46,7 +46,7 @@ export interface Rollout {
 
 export interface JobRollout {
   key: ObjectKey;
-  /** The generation that started the update, if known. */
+  /** The job's `metadata.generation` at which the update started, if known. */
   generation?: number;
   timeoutMs: number;
 }
@@ -71,8 +71,9 @@ export function jobRollout(
 }
 
 /**
- * Completes when the rollout is done. Fails with ApiError NotFound, Conflict if the rollout is stuck, or Timeout after
- * `timeoutMs` or when the signal aborts.
+ * Returns an observable that completes when the rollout is done. It fails with ApiError NotFound if the
+ * workload does not exist, and with Conflict if the rollout is stuck. It fails with Timeout after
+ * `timeoutMs`, or when the signal aborts.
  */
 export function rolloutUpdates(context: WatchContext, rollout: Rollout): Observable<RolloutUpdate> {
   const readReasons = (): Promise<string[]> => blockingReasons(context.client, rollout.tasks);
@@ -96,8 +97,9 @@ export function rolloutUpdates(context: WatchContext, rollout: Rollout): Observa
       );
       const stalls = steps.pipe(
         switchMap(() => stalled),
-        // Report a stalled rollout only when there is a reason to show. To do so, start with an empty list of
-        // reasons. `distinctUntilChanged` then drops updates until the list changes.
+        // Report a stalled rollout only if at least one reason for the stall is known. The stream therefore
+        // starts with an empty list of reasons, and `distinctUntilChanged` drops updates until that list
+        // changes.
         startWith<RolloutUpdate>({ summary: '', reasons: [] }),
         distinctUntilChanged((left, right) => left.reasons.join('\n') === right.reasons.join('\n')),
         skip(1),

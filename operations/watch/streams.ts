@@ -47,7 +47,10 @@ export function aborted(signal: AbortSignal): Observable<unknown> {
   return defer(() => (signal.aborted ? of(undefined) : fromEvent(signal, 'abort').pipe(take(1))));
 }
 
-/** Starts a request for each subscriber, and aborts it on unsubscription. */
+/**
+ * Wraps a request in an Observable. The Observable starts a separate request for each subscriber, and aborts
+ * that request when the subscriber unsubscribes.
+ */
 export function request<T>(start: (signal: AbortSignal) => ObservableInput<T>): Observable<T> {
   return new Observable((subscriber) => {
     const controller = new AbortController();

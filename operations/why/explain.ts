@@ -1,4 +1,6 @@
-/** Explains the state of an object: chooses the explanation that applies to it. Used by `gantry why` and the dashboard. */
+/**
+ * Chooses the explanation that applies to an object's current state. Used by `gantry why` and the dashboard.
+ */
 import { HorizontalPodAutoscaler, Job, NodePool, Reservation } from '../../api/kinds/resources.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
@@ -16,7 +18,7 @@ interface AutoscalerExplanation {
   message: string[];
 }
 
-/** The job controller cannot create or update the job's tasks. */
+/** Explains why the job controller cannot create or update a job's tasks. */
 interface ReplicaFailureExplanation {
   type: 'ReplicaFailure';
   job: string;
@@ -70,12 +72,15 @@ export interface ExplainRequest extends ExplainOptions {
   onNote?: ((note: Note) => void) | undefined;
 }
 
-/** The order of preference for choosing which of a workload's tasks to explain, by task phase. */
+/**
+ * Task phases in order of preference. To explain a workload, one of its tasks is chosen, and phases earlier
+ * in this list are preferred.
+ */
 const phases = ['Pending', 'Unknown', 'Failed', 'Running', 'Succeeded'] as const;
 
 /**
- * Explains an object's state. Throws ApiError NotFound if the object does not exist or has no task, and
- * UsageError for kinds without tasks.
+ * Explains an object's state. Throws ApiError NotFound if the object does not exist or currently has no task.
+ * Throws UsageError if objects of this kind never have tasks.
  */
 export async function explain(object: ObjectReference, request: ExplainRequest): Promise<Explanation> {
   const { client, clock, namespace, onNote } = request;

@@ -3,8 +3,8 @@ import { keyOf } from '../../api/meta/object-meta.ts';
 import type { Explanation } from './explain.ts';
 
 /**
- * Serializes an explanation. `warnings` adds a field for callers that have no other way to report warnings;
- * it is omitted if empty.
+ * Serializes an explanation as JSON. If `warnings` is not empty, the JSON includes a `warnings` field. That
+ * parameter is for callers that have no other way to report warnings.
  */
 export function explanationJson(explanation: Explanation, warnings: readonly string[] = []): string {
   // Omit the `assumptions` fields, which hold the hypothetical changes that were simulated. They contain

@@ -13,7 +13,10 @@ import { conditionOf } from '../../api/meta/conditions.ts';
 import { controllerOf } from '../../api/meta/object-meta.ts';
 import type { ClusterSnapshot } from '../cluster-snapshot.ts';
 
-/** Returns a phrase to follow the task's name, or undefined if the task was never marked for a move. */
+/**
+ * Explains why the task is being moved off its node, or why the move was abandoned. The result is a phrase
+ * that the caller appends to the task's name. Returns undefined if the task was never marked for a move.
+ */
 export function whyLeaving(task: Task, { jobs, tasks }: ClusterSnapshot, nowMs: number): string | undefined {
   if (!isMarkedLeaving(task)) return undefined;
   const { message } = conditionOf(task.status.conditions, leavingCondition) ?? {};

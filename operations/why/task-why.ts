@@ -59,7 +59,10 @@ export interface BoundTaskExplanation {
 export interface PendingTaskExplanation {
   type: 'PendingTask';
   task: Task;
-  /** Whether the task fits, and if not, which changes would place it. */
+  /**
+   * Whether the task fits on a node. If it does not, this also lists the changes that would make it
+   * schedulable.
+   */
   answer: PendingAnalysis;
   /**
    * What the task is waiting for, such as its queue or a scheduling gate. Undefined if it is only waiting for
@@ -118,8 +121,8 @@ export async function explainTask(key: ObjectKey, options: ExplainOptions): Prom
 }
 
 /**
- * Describes what a pending task is waiting for, if that is its queue, a scheduling gate, a preemption or the
- * scheduler itself.
+ * Describes what a pending task is waiting for. This function covers four cases: the task's queue, a
+ * scheduling gate, a preemption and the scheduler itself.
  */
 async function nextStep(
   options: ExplainOptions,
@@ -156,8 +159,8 @@ async function machineFor(
 }
 
 /**
- * Returns whether a scheduler of that name holds its lease. Assumes that it does if the user may not read
- * leases.
+ * Returns whether the scheduler with this name is running, which means that it holds its Lease. Returns true
+ * if the user is not allowed to read Leases.
  */
 async function isSchedulerRunning({ client, clock }: ExplainOptions, scheduler: string): Promise<boolean> {
   const ofScheduler = { namespace: systemNamespace, name: leaseNameOf(scheduler) };

@@ -41,7 +41,7 @@ export class CapacityHolds {
   /** The holds, by the UID of the task that the capacity is held for. */
   readonly #holds = new Map<string, CapacityHold>();
 
-  /** The creation timestamp of the newest task placed so far, for each priority. */
+  /** For each priority, the creation timestamp of the newest task that has been placed with that priority. */
   readonly #newestPlaced = new Map<number, string>();
 
   constructor({ table, residents, placed }: CapacityHoldsOptions) {
@@ -63,9 +63,9 @@ export class CapacityHolds {
   }
 
   /**
-   * Reports whether the pending task can now use the capacity that is held for it. Held capacity already
-   * counts as allocated, so this is true once the node is not overallocated for any resource. Holds for
-   * lower-priority tasks are ignored.
+   * Reports whether the pending task can now use the capacity that is held for it on a node. Held capacity
+   * already counts as allocated. The task can therefore use it as soon as the node is not overallocated for
+   * any resource. This check ignores capacity that is held for lower-priority tasks.
    */
   isReady(uid: string): boolean {
     const room = this.#holds.get(uid);
@@ -106,8 +106,9 @@ export class CapacityHolds {
   }
 
   /**
-   * Reports whether a pending task should keep waiting for the capacity that is held for it. This requires
-   * that some tasks on the node have yet to terminate, and that they will free enough resources.
+   * Reports whether a pending task should keep waiting for the capacity that is held for it on a node. It
+   * should keep waiting only if some tasks on that node are still expected to terminate, and their
+   * termination will free enough resources.
    */
   isAwaiting(room: CapacityHold): boolean {
     const leaving = room.endsByMs === undefined ? this.#terminatingVictims(room) : this.#endingBy(room);
@@ -156,7 +157,10 @@ export class CapacityHolds {
     return false;
   }
 
-  /** Returns the holds that wait for running tasks to reach their deadlines. */
+  /**
+   * A hold sets capacity aside for a pending task. Returns only the holds whose capacity will become free
+   * when running tasks reach their deadlines.
+   */
   awaitingDeadlines(): readonly CapacityHold[] {
     if (this.#holds.size === 0) return [];
     return [...this.#holds.values()].filter(({ endsByMs }) => endsByMs !== undefined);

@@ -15,7 +15,10 @@ import type { SimulationContext } from '../eviction-simulation.ts';
 import { fitsWithout } from '../eviction-simulation.ts';
 import type { PlacedTask } from '../placed-task.ts';
 
-/** The maximum number of nodes to simulate, in order of when their capacity becomes free. */
+/**
+ * The maximum number of nodes on which to simulate placing the task. The nodes whose capacity becomes free
+ * soonest are tried first.
+ */
 const maxTries = 16;
 /**
  * The maximum number of pending tasks for which capacity is held at the same time. The limit prevents a

@@ -15,8 +15,8 @@ import type { SchedulingTask } from '../core/snapshot/scheduling-task.ts';
 import type { GangPlaces, GangTools, WaitingGang } from '../gang-placement.ts';
 
 /**
- * The maximum number of topology domains whose preemption costs are compared. More would take too long in a
- * large cluster.
+ * The maximum number of topology domains whose preemption costs are compared. Comparing more domains would
+ * take too long in a large cluster.
  */
 const maxOffers = 16;
 
@@ -25,7 +25,10 @@ interface Offer {
   cost: PreemptionCandidate;
 }
 
-/** Holds capacity for the required number of gang members. Returns undefined if not enough can be freed. */
+/**
+ * Finds preemptions for the required number of gang members, and reserves the capacity that they will free.
+ * Returns undefined if preemption cannot free enough capacity.
+ */
 export function preemptForGang(tools: GangTools, gang: WaitingGang): GangPlaces<Preemption> | undefined {
   const [first] = gang.members;
   if (first?.gang?.topologyKey === undefined) return holdWithinDomain(tools, gang, undefined);
@@ -62,7 +65,10 @@ function holdWithinDomain(
   return places;
 }
 
-/** Holds capacity for each member in turn. Returns undefined as soon as a member cannot be placed. */
+/**
+ * Holds capacity for each gang member, one after another. Returns undefined as soon as a member cannot be
+ * placed.
+ */
 function placesWithin(
   { schedule, preempt, addHold }: GangTools,
   { members, needed }: WaitingGang,

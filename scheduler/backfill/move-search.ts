@@ -1,6 +1,7 @@
 /**
- * Moves running tasks to other nodes to free capacity for a long-pending task. Without moves, a node that is
- * slightly too full would stay that way, because services never finish.
+ * Moves running tasks to other nodes, in order to free capacity for a long-pending task. Service tasks never
+ * finish, so without moves, a node that is slightly too full for the pending task would stay that way.
+ *
  * The search simulates moves on the cluster state. It looks for a node where the pending task would fit, and
  * requires that every moved task fits on another node. Tasks in a lower priority band are preempted instead
  * of moved.
@@ -20,7 +21,10 @@ import type { QueuedTask, SchedulingQueue } from '../queue.ts';
 import { forbidsEviction } from '../rebalance/movable.ts';
 import { holdUntilDeadlines } from './deadline-holds.ts';
 
-/** How long to wait after a failed search before searching again for the same class of tasks. */
+/**
+ * After a search for tasks to move has failed, how long to wait before searching again on behalf of an
+ * equivalent pending task.
+ */
 const cooldownMs = 60_000;
 
 /**
@@ -33,7 +37,10 @@ export class MoveSearch {
   searches = 0;
   readonly #tools: SimulationContext;
   readonly #queue: Pick<SchedulingQueue, 'hasWaitedLong' | 'nowMs'>;
-  /** The time of the last failed search, by task equivalence class. */
+  /**
+   * The time of the last failed search for tasks to move, keyed by the equivalence class of the pending task
+   * that needed the capacity.
+   */
   readonly #lastFailureMs = new Map<string, number>();
 
   constructor(tools: SimulationContext, queue: Pick<SchedulingQueue, 'hasWaitedLong' | 'nowMs'>) {
@@ -42,8 +49,9 @@ export class MoveSearch {
   }
 
   /**
-   * Runs `search` if the task has waited long enough and its class is not in cooldown. Returns undefined if
-   * the search is skipped or finds nothing.
+   * Runs `search` if the task has been pending long enough. After a search fails, further searches for
+   * equivalent tasks are skipped for a cooldown period. Returns undefined if the search is skipped or finds
+   * nothing.
    */
   when<T>(queued: QueuedTask, key: string, search: (find: typeof this.find) => T | undefined): T | undefined {
     const { nowMs } = this.#queue;
@@ -154,8 +162,9 @@ function isDisplaced(priority: number, pendingTask: SchedulingTask): boolean {
 }
 
 /**
- * Picks the smallest task that frees enough on its own. Otherwise picks tasks from the largest down until
- * they free enough.
+ * Picks the tasks to move off a node in order to free the `missing` resources. Prefers the smallest task that
+ * frees enough on its own. If there is no such task, picks tasks in order of decreasing size until they free
+ * enough together.
  */
 function fewestOf(
   ascending: readonly PlacedTask[],

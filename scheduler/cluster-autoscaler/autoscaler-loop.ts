@@ -45,7 +45,10 @@ export interface AutoscalerLoopOptions {
 }
 
 const reconcileIntervalMs = 10_000;
-/** The maximum fraction of time spent on autoscaling, which blocks scheduling while it runs. */
+/**
+ * The maximum fraction of the scheduler's time that is spent on autoscaling. The limit is needed because no
+ * tasks are scheduled while the autoscaler runs.
+ */
 const maxTimeShare = 0.05;
 /**
  * The maximum number of task events per iteration, so that thousands of pending tasks do not flood the API

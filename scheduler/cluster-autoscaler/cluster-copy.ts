@@ -87,7 +87,10 @@ export class ClusterCopy {
     return [...(this.#tasks.get(node)?.values() ?? [])];
   }
 
-  /** Returns the requested fraction of the node's CPU or memory, whichever is higher. */
+  /**
+   * Returns the fraction of the node's allocatable CPU that its tasks request, or the corresponding fraction
+   * of memory if that is higher.
+   */
   fullness(node: string): number {
     const { cpu = 0, memory = 0 } = this.facts(node)?.allocatable ?? {};
     const used = this.used(node);

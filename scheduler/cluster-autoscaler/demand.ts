@@ -48,8 +48,8 @@ export function classesOf({ state }: PlacementSimulation, tasks: readonly Schedu
 
 /**
  * Estimates how many machines to provision from each node pool (`supplies`) to run the tasks at the lowest
- * cost. The estimate uses only resource totals. `limits` is keyed by group of equivalent tasks, and gives the
- * maximum number of the group's tasks on one machine.
+ * cost. The estimate uses only resource totals. For each group of equivalent tasks, `limits` gives the
+ * maximum number of those tasks that may run on one machine.
  */
 export function machinesFor(
   trial: PlacementSimulation,

@@ -19,8 +19,8 @@ export interface DrainRules {
   /** Reports whether the task may be moved to another node for a scale-down. */
   mayMove: (task: Task) => boolean;
   /**
-   * The number of failed drain simulations after which the remaining machines wait for the next iteration.
-   * Defaults to 10.
+   * The maximum number of node drain simulations that may fail in one autoscaler iteration. Once it is
+   * reached, the remaining machines are not examined until the next iteration. Defaults to 10.
    */
   maxFailures?: number;
 }
@@ -114,7 +114,10 @@ export class DrainSimulation {
 
 const forms = new WeakMap<Task, SchedulingTask>();
 
-/** Returns the task as an unbound task to reschedule, cached per task object. */
+/**
+ * Converts a bound task to the scheduler's form of an unbound task, so that the simulation can schedule it
+ * again. The result is cached per Task object.
+ */
 function asUnboundTask(task: Task): SchedulingTask {
   let known = forms.get(task);
   if (!known) forms.set(task, (known = schedulingTask(unbound(task))));

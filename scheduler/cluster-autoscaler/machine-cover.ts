@@ -53,7 +53,10 @@ export interface Cover {
   left: number;
 }
 
-/** Returns the cheapest set of machines found for the demands. Ignores demands that fit no machine type. */
+/**
+ * Returns the cheapest set of machines that the search finds for `demands`. Each demand is a group of
+ * equivalent pending tasks. Groups that fit on no machine type are ignored.
+ */
 export function coverOf(kinds: readonly MachineKind[], demands: readonly Demand[]): Cover {
   const sized = demands
     .map((demand) => ({
@@ -76,8 +79,9 @@ export function coverOf(kinds: readonly MachineKind[], demands: readonly Demand[
 }
 
 /**
- * The greedy algorithm mixes machine types, and can end up with one machine too many. Solutions that use a
- * single machine type are therefore also tried. This is the maximum number of types to try in that way.
+ * The greedy algorithm that chooses machines mixes machine types, and can end up with one machine too many.
+ * The autoscaler therefore also tries solutions that use a single machine type. This is the maximum number of
+ * single-type solutions to try.
  */
 const maxSingleTypeTries = 8;
 

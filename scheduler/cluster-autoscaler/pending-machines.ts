@@ -15,7 +15,10 @@ interface Expected {
   sinceMs: number[];
   failures: number;
   backoffUntilMs: number;
-  /** A human-readable description of the failure that the last update found. */
+  /**
+   * A human-readable message about the machines that did not join in time. Set only if the last call to
+   * `update` found such machines.
+   */
   late?: string;
 }
 
@@ -58,8 +61,8 @@ export class PendingMachines {
   }
 
   /**
-   * Returns when the pool's backoff expires. Until then other pools are preferred, because its last machines
-   * failed to join.
+   * Returns the time at which the pool's backoff expires. A pool is in backoff after its most recent machines
+   * failed to join the cluster. During the backoff, the autoscaler prefers other pools.
    */
   backoffUntil(pool: string): number {
     return this.#of(pool).backoffUntilMs;

@@ -31,7 +31,10 @@ export class PlacementSimulation {
   /** The number of simulated placements on each node. */
   readonly #counts = new Map<string, number>();
 
-  /** `profile` is the real scheduler's profile, from which a bin-packing variant is derived. */
+  /**
+   * `profile` is the real scheduler's profile. The simulation uses a variant of it that packs tasks onto as
+   * few nodes as possible.
+   */
   constructor(state: ClusterState, profile: Profile) {
     this.state = state;
     this.profile = packing(profile);
@@ -58,7 +61,10 @@ export class PlacementSimulation {
     return this.#places;
   }
 
-  /** Places the tasks that fit, which stay until `takeBack`. Returns the tasks that need more capacity. */
+  /**
+   * Simulates placing each task that fits. The placements stay in the simulation until `takeBack` reverts
+   * them. Returns the tasks that could not be placed and need more capacity.
+   */
   place(tasks: readonly SchedulingTask[]): UnplacedTask[] {
     for (const task of tasks) this.#queue.add(task);
     const { placed, refused } = this.#decider.decideBatch(tasks.length);

@@ -1,11 +1,15 @@
 /**
- * Decides each node pool's desired size and which machines to remove, by simulating on a copy of the cluster:
+ * Decides each node pool's desired size and which machines to remove, by simulating on a copy of the cluster.
  *
- *   pending tasks ──▶ existing and requested machines ──▶ the cheapest new machines ──▶ wanted
- *   machines that have been unneeded for long enough ──▶ leaving
+ * - Scale-up: pending tasks are first placed on existing machines and on machines that were already
+ *   requested. The cheapest new machines are then chosen for the remaining tasks, which gives the desired
+ *   size.
+ * - Scale-down: machines that have been unneeded for long enough are marked for removal.
  *
- * Deterministic: it only remembers timestamps, so the same inputs at the same times give the same decisions.
- * Invariant: each iteration leaves the copy unchanged.
+ * The scaler remembers only timestamps between iterations. It is therefore deterministic: the same inputs at
+ * the same times give the same decisions.
+ *
+ * Invariant: each iteration leaves the copy of the cluster unchanged.
  */
 import { affectsClusterAutoscaling } from '../../api/kinds/scheduling/priority-bands.ts';
 import type { Profile } from '../core/profile.ts';
@@ -30,7 +34,10 @@ export interface ScalingInput {
 export interface ScalingOutcome {
   /** The scaling decision for each node pool, by name. */
   decisions: ReadonlyMap<string, PoolDecision>;
-  /** The node pool whose new machine each pending task waits for, by task UID. */
+  /**
+   * For each pending task that is waiting for a new machine, the node pool that will provide the machine.
+   * Keyed by task UID.
+   */
   served: ReadonlyMap<string, string>;
   /** The reason why no node pool can run a pending task, by task UID. */
   unserved: ReadonlyMap<string, string>;
@@ -120,7 +127,10 @@ export class PoolScaler {
     }
   }
 
-  /** Returns what the pool can still provision beyond its existing and requested machines. */
+  /**
+   * Returns the pool's machine type and cost, and how many more machines the pool can provision. Both
+   * existing and already requested machines count against the pool's maximum size.
+   */
   #supplyOf(pool: Pool): Supply {
     const machine = { ...pool.machine, allocatable: this.#allocatableOf(pool) };
     const all = pool.nodes.length + this.#arrivals.count(pool.name);

@@ -64,7 +64,7 @@ export interface PoolObservation {
   nodes: readonly Node[];
   /** The names of the nodes that hold the only copy of a volume. */
   withData?: ReadonlySet<string>;
-  /** The last decision, which may not have reached the API server yet. */
+  /** The autoscaler's last decision for this pool. It may not have been written to the API server yet. */
   told: PoolDecision | undefined;
   /** The current wall-clock time. `monotonicMs` is the same instant on the monotonic clock. */
   nowMs: number;
@@ -73,7 +73,8 @@ export interface PoolObservation {
 
 export function poolOf(pool: NodePool, { nodes, withData, told, nowMs, monotonicMs }: PoolObservation): Pool {
   const { metadata, spec, status } = pool;
-  // A volume may have been provisioned on a node after the node was chosen for removal.
+  // Do not remove a node that holds volume data. A volume may have been provisioned on the node after it was
+  // chosen for removal.
   const leaving = (told?.leaving ?? status.leaving ?? []).filter((name) => !withData?.has(name));
   const given = new Set(
     (status.machines ?? []).flatMap((one) => (one.phase === 'Returning' ? one.node : [])),

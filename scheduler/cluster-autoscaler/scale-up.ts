@@ -9,7 +9,7 @@ import { classesOf, machinesFor, type Supply, simulatedNode, type TaskClass } fr
 import type { PlacementSimulation, UnplacedTask } from './placement-simulation.ts';
 
 export interface ScaleUpPlan {
-  /** The node pool of each machine to provision, by the name of its simulated node. */
+  /** The machines to provision. Maps the name of each machine's simulated node to the machine's node pool. */
   machines: ReadonlyMap<string, string>;
   /** The tasks that no new machine would help, each with the reason. */
   unserved: readonly UnplacedTask[];
@@ -21,8 +21,8 @@ export interface ScaleUpPlan {
 const maxRounds = 12;
 
 /**
- * Plans new machines for the unschedulable tasks. The planned machines and the tasks placed on them stay in
- * the simulation.
+ * Plans new machines for the unschedulable tasks. The function adds the machines to the given simulation and
+ * places tasks on them. It does not undo these changes before it returns.
  */
 export function planScaleUp(
   trial: PlacementSimulation,
@@ -30,7 +30,7 @@ export function planScaleUp(
   supplies: readonly Supply[],
 ): ScaleUpPlan {
   const planned = new PlannedMachines(trial, supplies);
-  /** The maximum number of tasks per machine, by task class. */
+  /** The maximum number of tasks that fit on one machine, for each class of equivalent tasks. */
   const limits = new Map<string, number>();
   const refusedTwice: UnplacedTask[] = [];
   let refusedOnce = new Set<string>();

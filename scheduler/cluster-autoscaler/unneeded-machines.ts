@@ -145,8 +145,9 @@ export class UnneededMachines {
 
 /**
  * While the cluster runs batch tasks, a machine is drained only if its utilization is at most this fraction.
- * Draining can move services onto machines that run batch tasks. Those machines would then not become empty
- * when their batch tasks, which cannot be moved, finish.
+ * The reason is that a drain can move service tasks onto machines that run batch tasks. Batch tasks cannot be
+ * moved, so those machines can become empty only when their batch tasks finish. The added service tasks would
+ * keep them in use even then.
  */
 const maxUtilizationWithBatch = 1 / 3;
 
@@ -155,8 +156,9 @@ function isBatchTask({ spec }: Task): boolean {
 }
 
 /**
- * Sorts idle machines in removal order: oldest first, or, with `balancedBy`, from the domain with the most
- * nodes first.
+ * Sorts idle machines into the order in which to remove them. By default, the oldest machine comes first. If
+ * the pool sets the topology label `balancedBy`, machines in the topology domain with the most nodes come
+ * first.
  */
 function inOrder(idle: readonly Candidate[], { balancedBy, nodes }: Pool, fork: ClusterCopy): Candidate[] {
   const byAge = [...idle].sort(

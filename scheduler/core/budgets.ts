@@ -10,7 +10,7 @@ import type { Resident } from './snapshot/residents.ts';
 import type { TaskIdentity } from './snapshot/task-identity.ts';
 
 export interface Budget {
-  /** The desired number of concurrently running tasks of the job. */
+  /** The number of the job's tasks that should be running at the same time. */
   wanted: number;
   maxUnavailable: number;
 }
@@ -76,7 +76,7 @@ export class Budgets {
     return this.#budgets.has(job);
   }
 
-  /** Returns the remaining allowance of every budget that covers the task. */
+  /** For each disruption budget that covers the task, returns how many more disruptions the budget allows. */
   over({ job, identity }: Pick<Resident, 'job' | 'identity'>): readonly Limit[] {
     const budget = job === undefined ? undefined : this.#budgets.get(job);
     if (!budget && this.#selecting.size === 0) return unlimited;

@@ -10,7 +10,7 @@ import type { Topology } from './snapshot/topology.ts';
 
 export class DomainCounts {
   readonly topology: Topology;
-  /** The sum for each domain, indexed by domain number. */
+  /** The sum of the task counts or weights in each topology domain, indexed by domain number. */
   readonly sums: Float64Array;
   /** The sum over all domains. */
   total = 0;
@@ -20,7 +20,10 @@ export class DomainCounts {
   readonly #counts: Uint8Array;
   /** The number of eligible nodes in each domain. */
   readonly #nodes: Int32Array;
-  /** A histogram: the number of domains that have each sum. */
+  /**
+   * A histogram of the topology domains' sums of task counts or weights. It maps each sum to the number of
+   * domains that have that sum.
+   */
   readonly #levels = new Map<number, number>();
   #least = Number.POSITIVE_INFINITY;
 
@@ -33,12 +36,18 @@ export class DomainCounts {
     this.#counts = new Uint8Array(slots);
   }
 
-  /** Returns the lowest sum of any domain, or infinity if there are no domains. */
+  /**
+   * Each topology domain has a sum of task counts or weights. Returns the lowest of these sums, or infinity
+   * if there are no domains.
+   */
   get least(): number {
     return this.#least;
   }
 
-  /** Returns the sum of the node's domain, or undefined if the node is in no domain. */
+  /**
+   * Returns the sum of the counts in the topology domain that contains the node. Returns undefined if the
+   * node is in no domain.
+   */
   sumAt(slot: number): number | undefined {
     const domain = this.topology.domainOf[slot]!;
     return domain < 0 ? undefined : this.sums[domain]!;
@@ -53,7 +62,8 @@ export class DomainCounts {
   }
 
   /**
-   * Sets whether the node is eligible, so that it contributes to its domain. Returns whether that changed.
+   * Sets whether the node is eligible. Only eligible nodes contribute to the count of their topology domain.
+   * Returns whether the node's eligibility changed.
    */
   setCounting(slot: number, counting: boolean): boolean {
     const domain = this.topology.domainOf[slot]!;

@@ -31,7 +31,8 @@ export class DomainFilter {
   }
 
   /**
-   * Wraps the domain-based filters that apply to the task. The result is valid until the snapshot changes.
+   * Returns a DomainFilter for each filter plugin that applies to the task and counts tasks per topology
+   * domain. The result is valid until the snapshot changes.
    */
   static of(filters: readonly SlotFilter[], task: SchedulingTask, snapshot: Snapshot): DomainFilter[] {
     return filters.flatMap((plugin) => {

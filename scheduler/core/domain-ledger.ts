@@ -28,9 +28,9 @@ export interface Dimension {
 }
 
 /**
- * The maximum number of nodes in a topology domain that counts as small. The scheduler caches scores per
- * group of nodes. Small domains with equal task counts are merged into one group, whereas each larger domain
- * forms its own group.
+ * A topology domain counts as small if it has at most this many nodes. The scheduler caches scores per group
+ * of nodes. Small domains with equal task counts are merged into one group, whereas each larger domain forms
+ * its own group.
  */
 const smallDomain = 8;
 /**

@@ -36,7 +36,10 @@ interface ScoreRule {
   plugin: SlotScorer;
   weight: number;
   state: unknown;
-  /** The range of raw scores in the last search, used for normalization. */
+  /**
+   * The minimum and maximum raw scores from the most recent search for a node. They are used to normalize
+   * scores.
+   */
   bounds: ScoreBounds;
   insteadOf?: readonly string[];
 }
@@ -69,19 +72,24 @@ export class EquivalenceClass {
   readonly #scorers: readonly ScoreRule[];
   readonly #ranking: Ranking;
   /**
-   * `#parts` ranks nodes in groups, for plugins whose result for one node depends on other nodes, such as
-   * topology spread. If such a plugin applies, `#parts` is the same object as `#ranking`. Otherwise it is
-   * undefined. `#ledgers` holds the task counts per topology domain, which determine the groups.
+   * The result of some plugins, such as topology spread, depends on more than one node. If one of these
+   * plugins applies, nodes are ranked in groups, and `#parts` is the same object as `#ranking`. Otherwise
+   * `#parts` is undefined.
+   *
+   * `#ledgers` holds the task counts per topology domain. These counts determine the groups.
    */
   readonly #parts: GroupRanking | undefined;
   readonly #ledgers: readonly DomainLedger[];
   readonly #topologyChanges: number;
   readonly #domainFilters: FilterRule[];
-  /** The scorers that read other nodes, with their states for the task being placed. */
+  /**
+   * The score plugins whose score for a node also depends on other nodes. Each entry includes the plugin's
+   * state for the task that is being placed.
+   */
   #domainRules: readonly ScoreRule[] = [];
   /**
-   * A scratch buffer for the current scorer's score of each node group, reused to avoid an allocation per
-   * decision.
+   * A scratch buffer. While a score plugin runs, it holds that plugin's score for each group of nodes. The
+   * buffer is reused to avoid an allocation for each scheduling decision.
    */
   readonly #partScores: number[] = [];
   readonly #layout: number;
@@ -94,7 +102,10 @@ export class EquivalenceClass {
   readonly #factFilters: FilterRule[];
   readonly #factScorers: ScoreRule[];
   readonly #factTotals: Int32Array;
-  /** The plugins that also depend on the tasks on the node. */
+  /**
+   * The plugins whose result for a node depends on the tasks on that node, and not only on the node's own
+   * attributes.
+   */
   readonly #filters: FilterRule[];
   readonly #taskScorers: ScoreRule[];
   readonly #tieBreaker: SlotScorer | undefined;
@@ -302,7 +313,10 @@ export class EquivalenceClass {
   }
 }
 
-/** Reports whether the scorer's state depends on the task's job, and so cannot be shared by the class. */
+/**
+ * Reports whether the score plugin's state depends on the task's job. Such state cannot be shared by all
+ * tasks of an equivalence class.
+ */
 function isPerTask({ plugin }: { plugin: SlotScorer }): boolean {
   return plugin.exceptions !== undefined || plugin.domainsFor !== undefined;
 }

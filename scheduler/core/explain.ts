@@ -1,6 +1,8 @@
 /**
- * Explains why a task is unschedulable: the filters' rejection reasons with node counts, the node that came
- * closest and what it lacks, and a one-line summary for users.
+ * Explains why a task is unschedulable. An explanation has three parts:
+ * - The reasons why filters rejected nodes, with the number of nodes for each reason.
+ * - The node that came closest to fitting, and what that node lacks.
+ * - A one-line summary for users.
  */
 import { formatAmount } from '../../api/meta/quantity.ts';
 import { absent, feasible, type Rejection, type Shortage } from './plugin.ts';
@@ -74,8 +76,8 @@ function countIn(groups: Map<string, Map<string, RejectedNodes>>, filter: string
 }
 
 /**
- * Rates how close a node is to fitting. Returns undefined if it was rejected for any reason other than
- * insufficient resources.
+ * Rates how close a task came to fitting on a node. Returns undefined if the node was rejected for any reason
+ * other than insufficient resources.
  */
 function candidate(slot: number, rejections: readonly Rejection[]): Candidate | undefined {
   const shortages = rejections.flatMap(({ shortage }) => (shortage ? [shortage] : []));

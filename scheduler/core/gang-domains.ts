@@ -20,7 +20,10 @@ export interface Domain {
   value: string;
 }
 
-/** Returns the amount of a resource that is, or could be made, available on a node. */
+/**
+ * Returns the amount of a resource that is available on a node. Depending on the implementation, this may
+ * include capacity that could be freed.
+ */
 type AvailableAmount = (resource: string, slot: number) => number;
 
 const freeOn =
@@ -87,7 +90,9 @@ export function withinDomain(task: SchedulingTask, domain: Domain | undefined): 
   };
 }
 
-/** Returns an upper bound on how many such tasks would fit in the cluster if it were empty. */
+/**
+ * Returns an upper bound on how many copies of this task would fit in the cluster if the cluster were empty.
+ */
 export function emptyClusterCapacity(snapshot: Snapshot, task: SchedulingTask): number {
   let sum = 0;
   const most = mostOnNode(task, snapshot);
@@ -97,8 +102,8 @@ export function emptyClusterCapacity(snapshot: Snapshot, task: SchedulingTask): 
 }
 
 /**
- * Returns how many such tasks each domain has resources for, skipping nodes that the task cannot be scheduled
- * on.
+ * Returns how many copies of the task fit in each topology domain, based on the domain's resources. Nodes
+ * that the task cannot be scheduled on are not counted.
  */
 function capacitiesIn(
   snapshot: Snapshot,
@@ -131,7 +136,7 @@ function mostOnNode({ ports, relations, identity }: SchedulingTask, { namespaces
   return isAlone || ports.length > 0 ? 1 : Number.MAX_SAFE_INTEGER;
 }
 
-/** Returns how many such tasks one node has resources for. */
+/** Returns how many tasks with the given task's resource requests would fit on the node. */
 function capacityOf({ requests }: SchedulingTask, slot: number, room: AvailableAmount): number {
   let capacity = Number.MAX_SAFE_INTEGER;
   for (const resource in requests)

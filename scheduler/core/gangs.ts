@@ -1,5 +1,6 @@
 /**
- * Tracks, for each job, which gang members are assumed, bound or succeeded. Maintained by the cluster state.
+ * Tracks the gang members of each job that are bound, have succeeded, or are assumed (scheduled, but not yet
+ * confirmed by the API server). The scheduler's cluster state keeps this information up to date.
  */
 
 /**
@@ -15,8 +16,8 @@ export class Gangs {
   /** The job of each gang member, by task UID. */
   readonly #jobs = new Map<string, string>();
   /**
-   * The number of succeeded tasks in each job's status, which is needed because succeeded tasks may be
-   * deleted.
+   * The number of succeeded tasks of each job, as reported in the job's status. Counting Task objects is not
+   * enough, because succeeded tasks may be deleted.
    */
   readonly #succeeded = new Map<string, number>();
 

@@ -1,13 +1,13 @@
 /**
- * Finds the best node when topology spread or affinity applies, so that one placement can change the
- * feasibility and score of a whole topology domain. Nodes that are equivalent for these rules are stored in
- * small groups, and each group tracks its best node. The spread and affinity plugins run once per group. A
- * scheduling decision scans the list of groups and examines the nodes of only a few. A placement updates one
- * group.
+ * Finds the best node for a task that has topology spread or affinity rules. With these rules, one placement
+ * can change the feasibility and score of every node in a topology domain. To handle this efficiently, nodes
+ * that are equivalent under the rules are stored in small groups, and each group tracks its best node. The
+ * spread and affinity plugins run once per group. A scheduling decision scans the list of groups, but
+ * examines individual nodes in only a few groups. A placement updates one group.
  *
  * Invariant: all nodes in a group have the same grouping key, and between calls each group knows its best
- * feasible node. The caller may renumber the nodes' tie-breaking ranks between calls, as long as their order
- * is preserved.
+ * feasible node. The caller may renumber the nodes' tie-breaking ranks between calls, as long as the order of
+ * the ranks is preserved.
  */
 import { infeasible, type Ranking, type ScorePenalty } from './score-tree.ts';
 
@@ -18,9 +18,10 @@ export interface GroupRules {
    */
   keyOf(slot: number): string | number;
   /**
-   * Filters and scores the node groups, given one representative node per group. It adds each group's score
-   * to that group's entry in `raises`, or sets the entry to `closed` if the group is infeasible. Groups that
-   * are already `closed` have no representative and must be skipped.
+   * Filters and scores the node groups, given one representative node per group. The `raises` array has one
+   * entry per group. This method adds each group's score to the group's entry. If a group is infeasible, it
+   * sets the entry to the special value `closed` instead. A group whose entry is already `closed` has no
+   * representative node, and must be skipped.
    */
   judge(slots: readonly number[], raises: number[]): void;
 }
@@ -47,7 +48,7 @@ export class GroupRanking implements Ranking {
    * never been feasible.
    */
   readonly #groupOf: Int32Array;
-  /** The numbers of the groups that are not full, by grouping key. */
+  /** Maps each grouping key to the IDs of the node groups that have this key and are not full yet. */
   readonly #open = new Map<string | number, Set<number>>();
   readonly #groups: Group[] = [];
   readonly #empty: number[] = [];
@@ -82,7 +83,10 @@ export class GroupRanking implements Ranking {
       if (this.values[slot] !== infeasible) this.#enter(slot, rank);
   }
 
-  /** Moves the node to another group if its grouping key has changed. */
+  /**
+   * Nodes are ranked in groups, and all nodes in a group have the same key. If this node's key has changed,
+   * moves the node to the group for its new key.
+   */
   move(slot: number, rank: Int32Array): void {
     const group = this.#groupOf[slot]!;
     if (group === unset || this.#groups[group]!.key === this.#rules.keyOf(slot)) return;
@@ -173,7 +177,10 @@ export class GroupRanking implements Ranking {
     for (const slot of this.#groups[group]!.slots) this.#compare(group, slot, rank);
   }
 
-  /** Makes the node its group's best node if it beats the current best. */
+  /**
+   * Compares the node with the best node of its group so far. If the node is better, it becomes the group's
+   * best node.
+   */
   #compare(group: number, slot: number, rank: Int32Array): void {
     const value = this.values[slot]!;
     const top = this.#tops[group]!;

@@ -1,15 +1,11 @@
 /**
- * The scheduler plugin interface: kube-scheduler's extension points, in the order in which a task passes
- * through them. A plugin has a name and implements any of them. `Profile` (profile.ts) collects the plugins
- * for each extension point, and `scheduleTask` (schedule.ts) calls them.
+ * The scheduler plugin interface. It consists of kube-scheduler's extension points, in the order in which a
+ * task passes through them. A plugin has a name and implements any subset of the extension points. `Profile`
+ * (profile.ts) collects the plugins for each extension point, and `scheduleTask` (schedule.ts) calls them.
  *
- * Plugins process all nodes in one call: a filter marks the nodes that it rejects, and a scorer fills in the
- * score of every node. Plugins must be pure, with no clock, randomness or I/O.
+ *  Plugins process all nodes in one call: a filter marks the nodes that it rejects, and a scorer fills in the score of every node. Plugins must be pure, with no clock, randomness or I/O.
  *
- * `admits` and `scoreSlot` evaluate a single node, which lets the scheduler cache results for equivalent
- * tasks and reevaluate only changed nodes (class-index.ts). They may depend only on that node and the task's
- * signature, plus per-domain counts if the plugin has `ledgerOf`. If any plugin lacks them, the scheduler
- * scans all nodes for every task, which is slower but gives the same decisions.
+ *  The methods `admits` and `scoreSlot` instead evaluate a single node. They let the scheduler cache results for equivalent tasks and reevaluate only changed nodes (class-index.ts). Their results may depend only on that node and on the task's equivalence class (its `signature`). If the plugin implements `ledgerOf`, the results may also depend on the task counts per topology domain. If any plugin lacks the single-node methods, the scheduler scans all nodes for every task. That is slower, but gives the same decisions.
  */
 import type { Task } from '../../api/kinds/tasks/task.ts';
 import type { DomainLedger } from './domain-ledger.ts';
@@ -21,22 +17,22 @@ import type { Topology } from './snapshot/topology.ts';
 
 /** The filter result of a node that no filter has rejected so far. */
 export const feasible = 0;
-/** The filter result for a row of the node table that holds no node. */
+/** The filter result for an unused row of the node table. */
 export const absent = 255;
 
 /**
- * The filter results of all nodes. A filter rejects a node by writing its mark, which is its index among the
- * filters plus 1.
+ * The filter results of all nodes. A filter rejects a node by writing its own number (`mark`) into the node's
+ * entry. Filters are numbered by their position in the filter list, starting at 1.
  */
 export interface FilterResults {
   /**
-   * The filter result for each row of the node table: `feasible`, `absent`, or the number of the first filter
-   * that rejected the node.
+   * The filter result for each row of the node table. An entry is `feasible`, `absent` (the row holds no
+   * existing node), or the number of the first filter that rejected the node.
    */
   readonly column: Uint8Array;
   /**
-   * The number that the current filter writes for each node that it rejects. The filter may only overwrite
-   * `feasible` entries.
+   * The number that identifies the current filter. To reject a node, the filter writes this number to the
+   * node's entry in `column`. The filter may only overwrite entries whose value is `feasible`.
    */
   readonly mark: number;
 }
@@ -61,7 +57,9 @@ export interface Shortage {
 export interface Relaxation {
   /** A one-word name for the affected field, such as `nodeSelector`. */
   kind: string;
-  /** The condition shown to users, such as `if the required node affinity were removed`. */
+  /**
+   * Describes the change to users as an "if" clause, such as `if the required node affinity were removed`.
+   */
   text: string;
   change: (spec: Task['spec']) => Partial<Task['spec']>;
 }
@@ -94,8 +92,9 @@ export type SlotEvent =
   | { type: 'TaskPlaced'; slot: number; identity: TaskIdentity };
 
 /**
- * A scheduler plugin. It computes its filter state and score state once per task; an undefined state skips
- * the plugin for that task.
+ * A scheduler plugin. For each task, the plugin first computes the data that it needs to filter nodes (its
+ * filter state) and to score them (its score state). If a state is undefined, the scheduler skips that step
+ * of the plugin for the task.
  */
 export interface Plugin<FilterState = unknown, ScoreState = unknown> {
   readonly name: string;
@@ -109,7 +108,10 @@ export interface Plugin<FilterState = unknown, ScoreState = unknown> {
    * treated as equivalent.
    */
   readonly readsTaskLabels?: boolean;
-  /** Whether the result for a node also depends on other nodes. Such a plugin implements `ledgerOf`. */
+  /**
+   * Whether the plugin's result for a node also depends on other nodes. If so, the plugin must implement
+   * `ledgerOf`, which returns its task counts per topology domain.
+   */
   readonly readsOtherNodes?: boolean;
 
   /**
@@ -135,18 +137,19 @@ export interface Plugin<FilterState = unknown, ScoreState = unknown> {
    */
   cleared?(state: FilterState): FilterState | undefined;
   /**
-   * Returns every reason why `filter` rejects the node, and at least one. Must be implemented together with
-   * `filter`.
+   * Returns all reasons why `filter` rejects the node. There must be at least one reason. A plugin that
+   * implements `filter` must also implement this method.
    */
   explain?(state: FilterState, snapshot: Snapshot, slot: number): Rejection[];
   /**
    * Suggests constraints that could be removed from the task so that `filter` rejects fewer nodes. The caller
-   * verifies each suggestion by simulation. Scorers need none, because they never reject a node.
+   * verifies each suggestion by simulation. Score plugins do not need this method, because they never reject
+   * a node.
    */
   relax?(task: Task, snapshot: Snapshot, asked: SchedulingTask): Relaxation[];
   /**
-   * Reports whether the event could make a node pass that `filter` rejected (KEP-4247, QueueingHint). If
-   * unset, every event counts.
+   * Reports whether the event could make the task fit on a node that this plugin's `filter` rejected
+   * (KEP-4247, QueueingHint). If this method is not implemented, every event is assumed to help.
    */
   hint?(event: SlotEvent, task: SchedulingTask, snapshot: Snapshot): boolean;
 
@@ -162,7 +165,9 @@ export interface Plugin<FilterState = unknown, ScoreState = unknown> {
    * together with `score`.
    */
   explainScore?(state: ScoreState, snapshot: Snapshot, slot: number): string;
-  /** The single-node form of `score`. Must return exactly the same value. */
+  /**
+   * Computes the score of a single node. The result must be exactly the score that `score` gives that node.
+   */
   scoreSlot?(state: ScoreState, snapshot: Snapshot, slot: number): number;
   /**
    * Normalizes a raw score relative to the other feasible nodes. If this is implemented, `scoreSlot` returns
@@ -170,10 +175,12 @@ export interface Plugin<FilterState = unknown, ScoreState = unknown> {
    */
   normalize?(raw: number, bounds: ScoreBounds): number;
   /**
-   * Returns the plugin's task counts per topology domain, which the scheduler keeps up to date while it
-   * caches the plugin's state. Only plugins whose result for a node depends on other nodes implement this.
-   * Nodes with the same grouping key (`DomainLedger.partOf`) must get the same results from `admits` and
-   * `scoreSlot`.
+   * Returns the plugin's task counts per topology domain. The scheduler keeps these counts up to date for as
+   * long as it caches the plugin's state. A plugin implements this method only if its result for one node
+   * depends on other nodes.
+   *
+   * The scheduler groups nodes by the key that `DomainLedger.partOf` returns. `admits` and `scoreSlot` must
+   * return the same results for all nodes in a group.
    */
   ledgerOf?(state: FilterState | ScoreState): DomainLedger;
   /**
@@ -183,10 +190,11 @@ export interface Plugin<FilterState = unknown, ScoreState = unknown> {
    */
   exceptions?(state: ScoreState): ReadonlyMap<number, unknown>;
   /**
-   * Returns the topologies, such as zone and rack, that determine this plugin's score: nodes that share a
-   * domain in all of them get the same score. Score plugins that depend on the task's job implement either
-   * this or `exceptions`. Equivalent tasks (same signature) must always get the same topologies, or none if
-   * their job does not affect the score.
+   * Returns the topologies, such as zone and rack, that determine this plugin's score. Two nodes get the same
+   * score if they are in the same domain of every returned topology. If a plugin's score depends on the
+   * task's job, the plugin implements either this method or `exceptions`.
+   *
+   *  The method must return the same topologies for all equivalent tasks (tasks with the same signature). The only exception is a task whose job does not affect the score: for that task, the method returns no topologies.
    */
   domainsFor?(task: SchedulingTask, snapshot: Snapshot): readonly Topology[];
 }

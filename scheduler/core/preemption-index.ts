@@ -1,8 +1,8 @@
 /**
  * Finds the cheapest preemption for an unschedulable task. The victims on each node are cached for each class
- * of equivalent tasks, and recomputed only when the node changes. Nodes are compared in groups, and only
- * groups with a changed node are compared again. Thousands of preempting tasks therefore cost little more
- * than one.
+ * of equivalent tasks, and recomputed only when the node changes. The nodes are divided into groups, and the
+ * nodes of a group are compared again only if one of them has changed. Handling thousands of preempting tasks
+ * therefore costs little more than handling one.
  *
  * Invariant: `find` returns the same result as a full scan of all nodes, and has no side effects on the
  * cluster state.
@@ -30,8 +30,8 @@ export interface Preemption {
   /** Whether evicting the victims violates a disruption budget. */
   overridesBudgets: boolean;
   /**
-   * Whether the victims include tasks that are moved rather than preempted. The pending task is not allowed
-   * to preempt those tasks, so the scheduler has verified that they fit on other nodes.
+   * Whether some of the victims are moved to other nodes rather than preempted. Victims are moved when the
+   * pending task is not allowed to preempt them. The scheduler has verified that they fit on other nodes.
    */
   byMoves?: boolean;
   /**
@@ -45,7 +45,7 @@ interface PreemptorClass {
   layout: number;
   budgetChanges: number;
   cursor: number;
-  /** The filters whose results no eviction could change. */
+  /** The filters whose result for a node stays the same, whichever tasks are evicted. */
   lasting: { plugin: SlotFilter; state: unknown }[];
   /** The topology filters whose results may change if tasks on the node are evicted. */
   domainFilters: readonly DomainFilter[];

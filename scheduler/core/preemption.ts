@@ -6,13 +6,14 @@
  * A victim must have a lower priority than the preemptor. Tasks in the production priority band never preempt
  * each other.
  *
- * The simulation first removes all possible victims. It then adds each back if the preemptor still fits.
- * Tasks that a disruption budget protects are added first, then the rest in order of importance. The final
- * victims are the least important tasks that really block the preemptor.
+ * To choose the victims, the module simulates removing every possible victim from the node. It then adds the
+ * tasks back one at a time, keeping each one if the preemptor still fits. Tasks that a disruption budget
+ * protects are added back first, then the rest in order of importance. The tasks that cannot be added back
+ * are the victims. They are the least important tasks that actually block the preemptor.
  *
- * Required anti-affinity and spread constraints are resolved like a resource shortage, by evicting tasks on
- * the same node. A gang that would drop below its minimum size is evicted entirely, because its remaining
- * tasks could not work.
+ * Violations of required anti-affinity and spread constraints are resolved like a resource shortage, by
+ * evicting tasks on the same node. A gang that would drop below its minimum size is evicted entirely, because
+ * its remaining tasks could not work.
  */
 
 import { victimLimit } from '../../api/kinds/scheduling/priority-bands.ts';
@@ -29,8 +30,8 @@ import type { Snapshot } from './snapshot/snapshot.ts';
 /** A set of preemption victims for one node, and their cost (see `compareCandidates`). */
 export interface PreemptionCandidate {
   /**
-   * The tasks to evict, most important first. Includes members on other nodes of any gang that would be
-   * broken up.
+   * The tasks to evict, most important first. If the eviction would break up a gang, the list also includes
+   * that gang's members on other nodes.
    */
   victims: readonly Resident[];
   /** The number of victims whose eviction violates a disruption budget. */
@@ -38,13 +39,14 @@ export interface PreemptionCandidate {
   /** The highest priority among the victims, or -Infinity if there are none. */
   highest: number;
   /**
-   * The sum of the victims' priorities, each offset to be non-negative so that fewer victims give a smaller
-   * sum.
+   * The sum of the victims' priorities. A constant is added to each priority to make it non-negative, so that
+   * an additional victim never lowers the sum.
    */
   sum: number;
   /**
    * The work that the victims would lose: their runtime in seconds, multiplied by their number of CPUs and
-   * GPUs. Runtime is counted up to the preempting task's creation time, rounded up to the hour.
+   * GPUs. Runtime is counted up to a fixed time instead of the current time. That time is the preempting
+   * task's creation time, rounded up to the next full hour.
    */
   lost: number;
   count: number;
@@ -69,7 +71,10 @@ export interface PreemptionState {
   residents: Residents;
   gangs: Gangs;
   budgets: Budgets;
-  /** The filters that reject nodes because of other tasks in their topology domains. Defaults to none. */
+  /**
+   * The filters that can reject a node because of other tasks in the node's topology domain. Defaults to no
+   * filters.
+   */
   domainFilters?: readonly DomainFilter[];
   /**
    * Caches the cost of evicting all tasks of a gang. The key is the gang's job and minimum size. The entries
@@ -150,8 +155,9 @@ function byProtection(
 }
 
 /**
- * Adds the remaining members of every gang that would drop below its minimum size, and computes the cost.
- * Evicting a gang costs the same on each of its nodes, so that result is cached.
+ * Completes the list of preemption victims, and computes the cost of evicting them. If the evictions would
+ * take a gang below its minimum size, the gang's remaining members become victims too. The cost of evicting a
+ * whole gang is the same for every node that runs one of its members, so that result is cached.
  */
 function withGangs(
   task: SchedulingTask,
@@ -181,8 +187,8 @@ function violationsOf(victims: readonly Resident[], { budgets }: PreemptionState
 }
 
 /**
- * Adds the size of the volumes to provision to the task's ephemeral-storage request, because both use the
- * same disk.
+ * A task may need new volumes to be provisioned. This function adds the size of those volumes to the task's
+ * ephemeral-storage request, because volumes and ephemeral storage use the same disk.
  */
 function withVolumes(task: SchedulingTask, snapshot: Snapshot): Pick<SchedulingTask, 'requests' | 'ports'> {
   const bytes = bytesToProvision(task, snapshot);
@@ -250,7 +256,10 @@ class PreemptorFit {
     return true;
   }
 
-  /** Restores the shared topology counts. The object must not be used afterwards. */
+  /**
+   * Undoes the changes that this simulation made to the shared task counts of the topology domains. This
+   * object must not be used afterwards.
+   */
   restore(): void {
     for (const resident of this.#removedResidents) this.#putBack(resident);
   }
@@ -260,8 +269,9 @@ class PreemptorFit {
   }
 
   /**
-   * Checks individual GPUs, because the total is not enough: a fraction must fit on one GPU, and a whole GPU
-   * must be unshared.
+   * Returns whether the task's GPU request fits on the node. Each GPU is checked separately, because having
+   * enough free capacity in total is not sufficient. A fractional request must fit on a single GPU, and a
+   * request for whole GPUs needs GPUs that no other task uses.
    */
   get #hasDevices(): boolean {
     if (this.#gpuMilli === 0) return true;
@@ -316,24 +326,25 @@ function lostWork({ startedMs, requests }: Resident, nowMs: number): number {
 }
 
 /**
- * Rounds a task's creation timestamp up to whole hours since 1970. Preemption costs are computed at this time
- * instead of the current time, so that cached costs stay valid as time passes.
+ * Returns a task's creation time in hours since 1970, rounded up. The scheduler uses this value in place of
+ * the current time when it computes preemption costs, so that cached costs stay valid as time passes.
  */
 export function hourOf(created: string): number {
   return Math.ceil((Date.parse(created) || 0) / 3_600_000);
 }
 
 /**
- * Rounds the victims' lost runtime down to whole hours. Differences of a few minutes then count as a tie,
- * which the number of victims decides.
+ * Rounds the runtime that preemption victims would lose down to whole hours. Two sets of victims whose lost
+ * runtime differs by a few minutes then count as tied. The tie is broken by a measure that favors fewer
+ * victims.
  */
 function wholeHours(seconds: number): number {
   return Math.floor(seconds / 3600);
 }
 
 /**
- * Compares two preemption candidates. A negative result means that the left is cheaper, and zero leaves the
- * choice to the node order.
+ * Compares two preemption candidates. A negative result means that `left` is cheaper. Zero means a tie, and
+ * the order of the nodes then decides.
  */
 export function compareCandidates(left: PreemptionCandidate, right: PreemptionCandidate): number {
   if (left.violations !== right.violations) return left.violations - right.violations;

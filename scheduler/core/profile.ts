@@ -109,7 +109,8 @@ export const spreadingPlugins: readonly PluginEntry[] = [
 ];
 
 /**
- * The `hybrid` profile, after Borg: fills nodes while stranding as little of any one resource as possible.
+ * The `hybrid` profile, modeled on Borg. It fills nodes while minimizing stranded resources. A resource is
+ * stranded if tasks cannot use it because another resource on the node has run out.
  */
 export const hybridPlugins: readonly PluginEntry[] = [...defaultPlugins, { plugin: stranding, weight: 2 }];
 
@@ -150,13 +151,13 @@ export class Profile {
   readonly filters: readonly Filter[];
   readonly scorers: readonly WeightedScorer[];
   /**
-   * The names of the scorers whose unrounded score can break ties. The first that applies to the task is
-   * used.
+   * The names of the score plugins whose unrounded score can break a tie between nodes. The scheduler uses
+   * the first of these plugins that applies to the task.
    */
   readonly tieBreakers: readonly string[];
   /**
-   * The filter and score plugins, if all of them can evaluate a single node, which score caching requires.
-   * Otherwise undefined.
+   * The filter and score plugins, in the form that score caching uses. Caching requires that every plugin can
+   * evaluate a single node. This field is undefined if some plugin cannot.
    */
   readonly slotForms: SlotForms | undefined;
   /**
@@ -200,8 +201,8 @@ export class Profile {
   }
 
   /**
-   * Returns the plugin that keeps the task out of the queue and its reason, or undefined if the task may be
-   * scheduled.
+   * Returns the name of the plugin that keeps the task out of the scheduling queue, together with the reason
+   * that the plugin gives. Returns undefined if the task may be scheduled.
    */
   heldBack(task: SchedulingTask): { plugin: string; reason: string } | undefined {
     for (const plugin of this.#gates) {
@@ -221,8 +222,8 @@ export class Profile {
 }
 
 /**
- * Drops each score plugin that another applicable plugin lists in its `insteadOf` setting. The remaining
- * plugins keep their order.
+ * Removes the score plugins that other plugins replace. A plugin in `applicable` replaces the plugins listed
+ * in its `insteadOf` setting. The remaining plugins keep their order.
  */
 export function withoutReplacedScorers<T extends Pick<WeightedScorer, 'insteadOf'> & { plugin: Plugin }>(
   applicable: readonly T[],
@@ -233,7 +234,10 @@ export function withoutReplacedScorers<T extends Pick<WeightedScorer, 'insteadOf
     : applicable.filter(({ plugin }) => !replaced.includes(plugin.name));
 }
 
-/** Returns the active scorer whose unrounded score breaks ties between nodes with the same total. */
+/**
+ * Returns the active score plugin that serves as the tiebreaker. If several nodes have the same total score,
+ * this plugin's unrounded score decides between them.
+ */
 export function tieBreakerOf<T extends { plugin: Plugin }>(
   tieBreakers: readonly string[],
   scorers: readonly T[],

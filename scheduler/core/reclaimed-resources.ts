@@ -12,9 +12,13 @@ import type { SchedulingTask } from './snapshot/scheduling-task.ts';
 import type { Snapshot } from './snapshot/snapshot.ts';
 
 /**
- * Returns the task with its CPU and memory requests converted to reclaimed resources. Returns undefined if
- * the task may not use them, requests neither resource, or no node offers any. Gang members and tasks with a
- * reservation never qualify.
+ * Returns a copy of the task that requests reclaimed CPU and memory instead of regular CPU and memory.
+ * Reclaimed resources are capacity that other tasks request but do not use.
+ *
+ *  Returns undefined in these cases:
+ *  - The task may not use reclaimed resources. Gang members and tasks with a reservation never may.
+ *  - The task requests neither CPU nor memory.
+ *  - No node offers reclaimed resources.
  */
 export function onReclaimedResources(task: SchedulingTask, snapshot: Snapshot): SchedulingTask | undefined {
   const { requests, gang, reservation, signature } = task;

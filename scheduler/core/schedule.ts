@@ -56,8 +56,8 @@ export function nodeValue(total: number, fit: number): number {
 }
 
 /**
- * Picks the best node for the task by scanning all nodes. `known` can supply `preFilter` states that are
- * still valid.
+ * Picks the best node for the task by scanning all nodes. If the caller has `preFilter` results that are
+ * still valid, it can pass them in `known` to avoid recomputing them.
  */
 export function scheduleTask(
   profile: Profile,

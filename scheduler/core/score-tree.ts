@@ -31,8 +31,8 @@ export interface Ranking {
   set(slot: number, value: number, rank: Int32Array): void;
   build(rank: Int32Array): void;
   /**
-   * Adds `handicap(slot)` to each node's score and returns the node table row of the best node. Returns -1 if
-   * no node is feasible.
+   * Finds the best node after adjusting each node's score by a penalty, `handicap(slot)`, which is zero or
+   * negative. Returns that node's row in the node table, or -1 if no node is feasible.
    */
   bestWith(handicap: ScorePenalty | undefined, rank: Int32Array): number;
 }
@@ -40,8 +40,9 @@ export interface Ranking {
 export class ScoreTree implements Ranking {
   readonly values: Float64Array;
   /**
-   * For each vertex of the tournament tree, the node table row of the best cluster node in its subtree.
-   * Vertex n has children 2n and 2n+1, and the leaves start at index `#groups`.
+   * A tournament tree that tracks the highest-scoring cluster node. Each vertex holds the best cluster node
+   * of its subtree, identified by that node's row in the node table. Vertex n has children 2n and 2n+1, and
+   * the leaves start at index `#groups`.
    */
   readonly #winners: Int32Array;
   readonly #groups: number;
@@ -81,8 +82,8 @@ export class ScoreTree implements Ranking {
   }
 
   /**
-   * Returns the node table row of the best node, after lowering each node's score by its penalty for this
-   * search. Uses a branch-and-bound search from the root.
+   * Returns the node table row of the best node. The caller can pass per-node penalties, which lower the
+   * nodes' scores for this search only. The search is branch-and-bound, starting at the root of the tree.
    */
   bestWith(handicap: ScorePenalty | undefined, rank: Int32Array): number {
     const { values } = this;
@@ -107,8 +108,8 @@ export class ScoreTree implements Ranking {
         consider(winner);
       } else if (at < groups) {
         // The best cluster node in this subtree has a score penalty in this search, so another node may beat
-        // it. Start with the child subtree that does not contain the penalized node. Its result may allow
-        // parts of the other child to be skipped.
+        // it. First search the child subtree that does not contain the penalized node. A good score found
+        // there may allow the search to skip parts of the other child subtree.
         const side = winners[2 * at] === winner ? 1 : 0;
         search(2 * at + side);
         search(2 * at + 1 - side);

@@ -32,8 +32,8 @@ function* portsOf(offers: readonly Offer[]): Generator<number, void> {
 }
 
 /**
- * Assigns the next `count` free ports. There are always enough, because the scheduler already checked the
- * number of ports like any other resource.
+ * Assigns the next `count` free ports. There are always enough, because the scheduler treats the number of
+ * ports as a resource and has already checked it.
  */
 function taken(free: Iterator<number, void>, count: number): number[] {
   return Array.from({ length: count }, () => free.next().value ?? 0);

@@ -61,8 +61,8 @@ function fitnessPlugin(fitness: Fitness): Plugin<never, ScoredResource[]> {
 }
 
 /**
- * Adapts a user's plugin to run in this process without a sandbox. The library's caller wrote the plugin, and
- * receives any error that it throws.
+ * Adapts a user's plugin to run in this process without a sandbox. No sandbox is needed, because the plugin
+ * comes from the program that calls this library. If the plugin throws, that program receives the error.
  */
 function entryOf(plugin: SchedulerPlugin): PluginEntry {
   const { name, weight = 1, readsFree = false, filter, score } = plugin;

@@ -1,6 +1,6 @@
 /**
- * Autoscaling rules for the scheduler library: how many nodes to add to a group and which to remove. The
- * library only returns decisions, and the caller acts on them.
+ * Autoscaling rules for the scheduler library. They decide how many nodes to add to a node group, and which
+ * nodes to remove. The library only returns decisions, and the caller acts on them.
  */
 import type { Quantities } from '../../client/framework/offer.ts';
 import type { OfferedNode } from './offered-nodes.ts';
@@ -12,7 +12,10 @@ export interface NodeGroup {
   name: string;
   /** A node belongs to the group if it has all of these labels. */
   labels: Readonly<Record<string, string>>;
-  /** If fewer nodes than this are idle, enough nodes are added to reach `maxIdle`. */
+  /**
+   * The minimum number of idle nodes. If fewer nodes are idle, nodes are added until the number of idle nodes
+   * reaches `maxIdle`.
+   */
   minIdle: number;
   /** The maximum number of idle nodes. Idle nodes above this number are removed. */
   maxIdle: number;
@@ -26,11 +29,15 @@ export interface NodeGroup {
    */
   cooldownSeconds?: number;
   /**
-   * A node label, such as the zone, whose values the group stays balanced over. Scale-down first removes
-   * nodes with the label value that has the most idle nodes.
+   * The key of a node label, such as the zone label. The group's nodes are kept evenly spread over the
+   * label's values. A scale-down first removes nodes from the value (for example, the zone) that has the most
+   * idle nodes.
    */
   balancedBy?: string;
-  /** The resources that a new node would offer. If set, nodes are also added for unschedulable tasks. */
+  /**
+   * The resources that a new node would offer. If this field is set, unschedulable tasks can also cause nodes
+   * to be added to the group.
+   */
   resources?: Quantities;
 }
 

@@ -15,7 +15,10 @@ import type { ClusterState } from '../cluster-state.ts';
 import type { NodeFacts } from '../core/snapshot/node-facts.ts';
 import type { SchedulingTask } from '../core/snapshot/scheduling-task.ts';
 
-/** The name of the synthetic resource that counts the ports a node offers or a task needs. */
+/**
+ * The name of a synthetic resource that represents a number of ports: either those that a node offers, or
+ * those that a task needs.
+ */
 export const portCount = 'ports';
 
 type NodeLabels = Readonly<Record<string, string>>;
@@ -34,9 +37,9 @@ export interface OfferedNode {
   readonly running: Map<string, SchedulingTask>;
   /** The time of the node's last offer. Undefined if it was never offered or the offer was withdrawn. */
   offeredMs: number | undefined;
-  /** The time until which no task is placed on the node, because it was chosen for removal. */
+  /** When the node is chosen for removal, no task is placed on it until this time. */
   leavingMs: number;
-  /** The node as last written to the cluster state. */
+  /** The node's attributes, as they were last written to the scheduler's cluster state. */
   shown?: NodeFacts;
 }
 
@@ -114,7 +117,10 @@ export class OfferedNodes {
     this.#changed.add(node);
   }
 
-  /** Marks a node for removal, blocking placements until `leavingMs`. Returns its outstanding offers. */
+  /**
+   * Marks a node for removal. No tasks are placed on the node until the time `leavingMs`. Returns the node's
+   * outstanding offers.
+   */
   letGo(name: string, nowMs: number, leavingMs: number): Offer[] {
     const node = this.get(name);
     node.leavingMs = leavingMs;
@@ -127,9 +133,9 @@ export class OfferedNodes {
     for (const node of this.#changed) {
       const isEmpty = node.offers.size + node.running.size === 0;
       const isOld = nowMs - (node.offeredMs ?? Number.NEGATIVE_INFINITY) >= this.#rememberMs;
-      // Nodes in `#changed` are checked again on the next call. A node that is marked for removal stays in
-      // the set until the mark expires. An empty node stays in the set until `#rememberMs` has passed since
-      // its last offer.
+      // The nodes in the `#changed` set are checked again on the next call. A node that is marked for removal
+      // stays in the set until the mark expires. A node with no offers and no tasks stays in the set until
+      // `#rememberMs` has passed since its last offer.
       if (node.leavingMs <= nowMs && (!isEmpty || isOld)) this.#changed.delete(node);
       if (!isEmpty || !isOld) {
         this.#show(node, nowMs);
@@ -155,8 +161,8 @@ export class OfferedNodes {
 }
 
 /**
- * Compares two records shallowly. This must be fast: most resource offers are the same as in the previous
- * scheduling call, so most of the time is spent comparing them.
+ * Compares two records shallowly. This function must be fast. Most resource offers do not change between
+ * scheduling calls, so a call spends most of its time comparing offers.
  */
 function areEqual(
   left: Readonly<Record<string, unknown>>,

@@ -33,7 +33,7 @@ export interface TaskRequest {
 }
 
 export type Constraint =
-  /** Requires the node's label to have one of these values. */
+  /** Requires a node on which the label `label` has one of the given `values`. */
   | { label: string; values: readonly string[] }
   /** Allows at most one matching task for each value of this node label. */
   | { uniqueBy: string }

@@ -160,7 +160,7 @@ class OfferScheduler implements TaskScheduler {
     for (const one of tasks) this.#queue.add(one.asked);
     const batch = this.#decider.decideBatch(tasks.length);
     for (const one of tasks) this.#queue.remove(one.asked.key);
-    // A plugin that threw may have left the cached results half updated, so invalidate them.
+    // If a plugin threw an error, the cached scheduling results may be only partly updated. Invalidate them.
     if (batch.failed.length > 0) this.#state.invalidateResults();
     return batch;
   }

@@ -9,8 +9,8 @@ import { moveApart } from './spread.ts';
 /** The number of nodes to consider, starting with the fullest. */
 const maxNodes = 5;
 /**
- * The minimum drop in utilization that justifies a move. It also prevents tasks from swapping between equally
- * full nodes.
+ * A task is moved only if the move reduces utilization by at least this much. This threshold also keeps tasks
+ * from moving back and forth between equally full nodes.
  */
 const leastGain = 0.05;
 

@@ -1,6 +1,6 @@
 /**
- * The `room` rebalancing objective: frees capacity for a pending task by moving as few tasks as possible off
- * one node.
+ * Implements the rebalancing objective named `room` (`gantry rebalance --for room`). It frees capacity for a
+ * pending task by moving as few tasks as possible off one node.
  */
 import type { Task } from '../../api/kinds/resources.ts';
 import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
@@ -16,8 +16,8 @@ import type { Objective } from './objective.ts';
  */
 const rounds = [1, 3, 8] as const;
 /**
- * The maximum number of nodes to try per round, emptiest first. Trying all nodes would take too long in a
- * large cluster.
+ * The search for tasks to move runs in several rounds. This is the maximum number of nodes that one round
+ * tries, starting with the emptiest. Trying all nodes would take too long in a large cluster.
  */
 const maxNodes = 100;
 const maxSingles = 500;

@@ -27,8 +27,9 @@ export function forbidsEviction({ metadata: { annotations = {} } }: Task): boole
 }
 
 /**
- * Returns the tasks that may be moved. With `allowGaps`, also includes tasks that must terminate before their
- * replacement starts, causing downtime.
+ * Returns the tasks that may be moved to another node. Some tasks must terminate before the tasks that
+ * replace them can start, so moving them causes downtime. Those tasks are included only if `allowGaps` is
+ * set.
  */
 export function movablesOf(
   { tasks, jobs }: { tasks: readonly Task[]; jobs: readonly Job[] },

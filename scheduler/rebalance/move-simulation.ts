@@ -89,8 +89,8 @@ export class MoveSimulation {
   }
 
   /**
-   * Moves the task to the node that the scheduler would choose. Returns undefined, and changes nothing, if
-   * that is not a different node.
+   * Simulates moving the task to the node that the scheduler would choose. Returns undefined, and changes
+   * nothing, if the scheduler finds no node or chooses the task's current node.
    */
   move(movable: Movable): Relocation | undefined {
     const { task, standIn } = movable;

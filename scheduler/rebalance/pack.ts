@@ -8,7 +8,10 @@ import type { MoveSimulation, Relocation } from './move-simulation.ts';
 import type { Objective, RebalanceStep } from './objective.ts';
 import { moveApart } from './spread.ts';
 
-/** Creates the objective. `tasks` must contain all bound tasks except those of PerNode jobs. */
+/**
+ * Creates the `pack` rebalancing objective. `tasks` must contain all bound tasks except those of PerNode
+ * jobs.
+ */
 export function pack(tasks: readonly Task[]): Objective {
   return {
     next(cell, atMost) {

@@ -37,7 +37,9 @@ export interface RebalanceOptions {
   objectives: ReadonlySet<ObjectiveName>;
   atMost: number;
   allowGaps?: boolean;
-  /** The tasks that must not be moved, identified by `taskSlotKey`. */
+  /**
+   * The tasks that must not be moved. Each is identified by its namespace, job and index (see `taskSlotKey`).
+   */
   staying?: ReadonlySet<string>;
 }
 

@@ -64,9 +64,9 @@ function moveOneOut(
 }
 
 /**
- * Simulates moving a task, unless the move would spread its job's tasks less evenly. Other rebalancing
- * objectives call this to avoid undoing the work of `spread`. Returns undefined if the move is rejected or
- * the task cannot move.
+ * Simulates moving a task. The move is rejected if it would leave the tasks of the job less evenly spread.
+ * Other rebalancing objectives call this function, so that they do not undo the work of the `spread`
+ * objective. Returns undefined if the move is rejected or the task cannot move.
  */
 export function moveApart(cell: MoveSimulation, movable: Movable): Relocation | undefined {
   const members = cell.jobs.get(keyOf(movable.job)) ?? [];
@@ -78,8 +78,8 @@ export function moveApart(cell: MoveSimulation, movable: Movable): Relocation | 
 }
 
 /**
- * Measures how concentrated the tasks are, as the sum of squared counts per zone and then per node. Lower
- * values mean a better spread.
+ * Measures how concentrated the tasks are. Returns two sums of squared task counts: the first over zones, and
+ * the second over nodes. Lower values mean a better spread.
  */
 function crowding(cell: MoveSimulation, members: readonly Movable[]): number[] {
   return domains.map(({ key }) =>

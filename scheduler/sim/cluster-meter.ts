@@ -15,7 +15,7 @@ export interface Sample {
   at: number;
   running: number;
   waiting: number;
-  /** The requested fraction of each resource's allocatable total. */
+  /** For each resource, the fraction of the cluster's allocatable amount that tasks have requested. */
   used: Record<string, number>;
   /** The fraction of free CPU that typical tasks cannot use. */
   fragmentation: number;

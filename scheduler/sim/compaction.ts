@@ -1,8 +1,8 @@
 /**
- * Computes the smallest number of nodes that fits a set of tasks ("cell compaction" in Borg, EuroSys'15
- * section 5.1). Nodes are removed in random order until the tasks no longer fit. The result is the 90th
- * percentile of several orders, so that one lucky order does not dominate. Up to 0.2% of the tasks may stay
- * pending, to allow for hard-to-place tasks.
+ * Computes the smallest number of nodes on which a set of tasks fits ("cell compaction" in Borg, EuroSys'15
+ * section 5.1). Each trial removes nodes in a random order until the tasks no longer fit. The result is the
+ * 90th percentile over several trials, so that one lucky trial does not dominate. Up to 0.2% of the tasks may
+ * stay pending, to allow for hard-to-place tasks.
  */
 import type { Node, Task } from '../../api/kinds/resources.ts';
 import { seededRandom, shuffled } from '../../lib/random.ts';

@@ -28,7 +28,8 @@ export function parseCsv(text: string, name: string, required: readonly string[]
 }
 
 /**
- * Parses a column as a non-negative integer. Throws ApiError BadRequest with the file location in `place`.
+ * Parses a column as a non-negative integer. Throws ApiError BadRequest if the value is invalid. `place` is
+ * the record's location in the file, and is included in the error message.
  */
 export function countOf(record: CsvRecord, column: string, place: string): number {
   const number = Number(record[column]);

@@ -1,6 +1,6 @@
 /**
- * Computes expected GPU fragmentation (see expected-fragmentation.ts) for the GPU study's cluster, in which
- * tasks can require specific GPU models.
+ * Computes the expected GPU fragmentation (see expected-fragmentation.ts) for the simulated cluster of
+ * gpu-study.ts. In that cluster, tasks can require specific GPU models.
  */
 import { ExpectedFragmentation, typicalShares } from '../core/snapshot/expected-fragmentation.ts';
 import { type GpuCluster, type GpuShape, maxGpus } from './gpu-cluster.ts';

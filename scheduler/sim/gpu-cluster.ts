@@ -15,15 +15,15 @@ export interface GpuNode {
 }
 
 /**
- * A task's resource requests. Tasks with equal requests share one object, so that results can be cached per
- * shape.
+ * A task's resource requests. Tasks with equal requests share one instance of this type, so that the instance
+ * can serve as a cache key.
  */
 export interface GpuShape {
   cpuMilli: number;
   memoryMib: number;
   /** The number of GPUs, or 0 for a task that needs none. */
   gpus: number;
-  /** The thousandths needed of each GPU. Always 1000 for a multi-GPU task. */
+  /** How much of each GPU the task needs, in thousandths of a GPU. Always 1000 for a multi-GPU task. */
   gpuMilli: number;
   /** The GPU models that the task can run on. Empty means any model. */
   models: readonly string[];

@@ -20,10 +20,15 @@ export interface GpuPolicy {
   pick?(feasible: readonly number[]): number;
 }
 
-/** The largest machine in the trace, used to normalize requests and free resources. */
+/**
+ * The capacity of the largest machine in the trace. Requests and free resources are normalized against it.
+ */
 const largest = { cpuMilli: 128_000, gpuMilli: maxGpus * wholeGpu };
 
-/** The six policies from the paper. Gantry's own scheduler is evaluated in production-study.ts. */
+/**
+ * The six placement policies from the paper by Weng et al. (USENIX ATC'23). Gantry's own scheduler is
+ * evaluated in production-study.ts.
+ */
 export const policyNames = ['Random', 'DotProd', 'GpuClustering', 'GpuPacking', 'BestFit', 'FGD'] as const;
 export type PolicyName = (typeof policyNames)[number];
 
@@ -77,7 +82,11 @@ function clustering(cell: GpuCluster, node: number, shape: GpuShape): number {
   return fullness + (kinds.size === 0 ? 25 : 0);
 }
 
-/** Prefers GPUs that are already shared, then free GPUs on nodes in use, then empty nodes with few GPUs. */
+/**
+ * Scores a node for the GPU packing policy. The best placement is a GPU that other tasks already share. The
+ * next best is a free GPU on a node that is in use. Empty nodes come last, and those with fewer GPUs are
+ * preferred.
+ */
 function packing(cell: GpuCluster, node: number, shape: GpuShape): number {
   if (shape.gpus === 0) return 0;
   const untouched = cell.devicesWith(node, wholeGpu);

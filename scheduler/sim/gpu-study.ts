@@ -36,7 +36,10 @@ interface ShapeScores {
 
 /** A scheduler under test, with its own simulated cluster. */
 export interface GpuScheduler {
-  /** The cluster's total GPU capacity in thousandths. `allocated` is the amount that tasks use. */
+  /**
+   * `capacity` is the cluster's total GPU capacity, in thousandths of a GPU. `allocated` is the part of that
+   * capacity that tasks use.
+   */
   readonly capacity: number;
   readonly allocated: number;
   /** Places the task and returns its node, or undefined if no node fits. */

@@ -5,7 +5,10 @@
 import { countOf, parseCsv } from './csv.ts';
 import type { GpuNode, GpuShape } from './gpu-cluster.ts';
 
-/** Parses an openb node list. Throws ApiError BadRequest with the number of the invalid line. */
+/**
+ * Parses the node list of an openb trace (Alibaba's GPU cluster trace). If a line is invalid, throws ApiError
+ * BadRequest with the line number.
+ */
 export function openbNodes(text: string, name: string): GpuNode[] {
   const columns = ['sn', 'cpu_milli', 'memory_mib', 'gpu', 'model'];
   return parseCsv(text, name, columns).map((record, index) => {

@@ -11,7 +11,10 @@ import { type TaskHistory, TraceRunner } from './trace-runner.ts';
 export interface SimResult {
   fates: TaskHistory[];
   samples: Sample[];
-  /** The time-averaged and peak requested fraction of each resource's allocatable total. */
+  /**
+   * For each resource, the fraction of the cluster's allocatable amount that tasks requested. `mean` is the
+   * average over time, and `peak` is the maximum.
+   */
   utilisation: Record<string, { mean: number; peak: number }>;
   /** The trace time at which the cluster was fullest. */
   peakAt: number;

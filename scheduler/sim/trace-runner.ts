@@ -98,7 +98,10 @@ export class TraceRunner {
     );
   }
 
-  /** Advances the time, processes the completions and arrivals up to it, and runs the scheduler. */
+  /**
+   * Advances the simulated clock to `seconds`. Processes the task completions and arrivals up to that time,
+   * and then runs the scheduler.
+   */
   passTo(seconds: number): void {
     this.#clock.seconds = seconds;
     this.#endTasks();

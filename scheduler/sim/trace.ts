@@ -95,8 +95,8 @@ function checkedKind<T>(object: Record<string, unknown>, kind: string, name: str
 }
 
 /**
- * Converts a task from a cluster checkpoint. It arrives at its creation time and, if it is already bound,
- * starts running immediately.
+ * Converts a task from a cluster checkpoint to a simulated task. The task arrives in the simulation at its
+ * creation time. If the task is already bound to a node, it starts running immediately.
  */
 export function checkpointTask(task: Task): SimTask {
   const created = Date.parse(task.metadata.creationTimestamp ?? '') / 1000;
@@ -250,7 +250,8 @@ export function rejectUnknownResources(nodes: readonly Node[], trace: readonly S
       task.spec.containers.flatMap(({ resources }) => Object.keys(resources?.requests ?? {})),
     ),
   );
-  // Allow extended resources: a trace may request a GPU from a cluster that has none.
+  // Do not reject extended resources that no node has. For example, a trace may request a GPU from a cluster
+  // without GPUs.
   const unknown = [...asked].find((name) => !offered.has(name) && !name.includes('/'));
   if (unknown === undefined || nodes.length === 0) return;
   const has = [...offered].join(', ');

@@ -29,8 +29,9 @@ export interface IsolatedPluginOptions {
 type Point = 'filter' | 'score';
 
 /**
- * The plugin's cached result for each node, indexed by the node's row in the node table. `asOf` holds each
- * node's generation at the time of the call. A result is stale once that generation changes.
+ * The plugin's cached result for each node, indexed by the node's row in the node table. `asOf` holds the
+ * generation that each node had when the plugin computed the result. A result is stale once the node's
+ * generation changes.
  */
 interface PluginResults<T> {
   task: SchedulingTask;
@@ -42,7 +43,10 @@ export function isolatedPlugin({ sandbox, description, onFailure }: IsolatedPlug
   const { name, filters, scores, readsFree } = description;
   let isOff = false;
 
-  /** Returns the sequence number of the node's last change that is visible to the plugin. */
+  /**
+   * Returns the sequence number of the latest change to the node. Only changes that the plugin can see are
+   * counted.
+   */
   function changeOf({ generation, factsGeneration }: Snapshot, slot: number): number {
     return (readsFree ? generation : factsGeneration)[slot]!;
   }

@@ -23,8 +23,8 @@ export interface PluginCall {
 }
 
 /**
- * The timeout for one call, which covers all nodes. It is generous, because it only needs to catch infinite
- * loops and must not fire on a busy machine.
+ * The timeout for one call to a plugin. A single call evaluates all nodes. The timeout is generous, because
+ * it only needs to catch infinite loops and must not fire on a busy machine.
  */
 const budgetMs = 1000;
 
@@ -47,8 +47,8 @@ export class PluginSandbox {
   readonly #context: Record<string, unknown>;
 
   /**
-   * Evaluates `code`, the plugin file as a CommonJS module. Throws ApiError Invalid if it fails or exports an
-   * invalid plugin.
+   * Evaluates the plugin file. `code` is the file's source, in the form of a CommonJS module. Throws ApiError
+   * Invalid if the evaluation fails or the module exports an invalid plugin.
    */
   constructor(code: string, file: string) {
     this.#context = createContext(

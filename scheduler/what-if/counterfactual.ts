@@ -18,11 +18,17 @@ export interface Idea {
 }
 
 export interface Counterfactual {
-  /** The categories of the changes. If there are several, they only work in combination. */
+  /**
+   * The categories of the hypothetical changes. If there are several changes, the task can be scheduled only
+   * when all of them are made.
+   */
   kinds: readonly IdeaKind[];
   text: string;
   /** The node on which the task would be scheduled after the changes. */
   node: string;
-  /** The assumptions under which the task was placed, so that the simulation can be repeated. */
+  /**
+   * The hypothetical changes that allowed the task to be placed in the simulation. They are stored so that
+   * the simulation can be repeated.
+   */
   assumptions: readonly Assumption[];
 }

@@ -84,7 +84,8 @@ function oneOfEachShape(nodes: readonly Node[]): Node[] {
 }
 
 /**
- * Suggests waiting for each other job with running tasks, starting with the job that has the fewest tasks.
+ * Returns one suggestion for each other job that has running tasks: to wait until that job finishes. Jobs
+ * with fewer tasks come first.
  */
 function jobEndings({ tasks }: WhatIfCluster, { metadata, spec }: Task): Idea[] {
   const jobs = new Map<string, Task[]>();

@@ -26,7 +26,7 @@ export type PlannedTask = { task: Task } & (
   | { node: undefined; explanation: Explanation }
 );
 
-/** The simulated time between rounds, which is long enough for every backoff to expire. */
+/** The simulated time between two scheduling passes. It is long enough for every task's backoff to expire. */
 const roundMs = 20_000;
 
 /**

@@ -16,8 +16,8 @@ import type { WhatIfCluster } from './what-if-cluster.ts';
 
 export interface StartEstimate {
   /**
-   * The earliest start, in milliseconds from now. `toMs` is the latest start, assuming that nothing else
-   * changes.
+   * The earliest time at which the task could start, in milliseconds from now. The next field, `toMs`, is the
+   * latest such time, assuming that nothing else in the cluster changes.
    */
   fromMs: number;
   toMs: number;
@@ -31,23 +31,26 @@ export interface StartEstimateTimes {
   /** How long a task must be pending before other tasks may be moved for it. */
   movesAfterMs: number;
   /**
-   * Until the scheduler holds capacity for the pending task, other tasks can be placed ahead of it. This is
-   * the longest `activeDeadlineSeconds` among those tasks, in milliseconds. Unset if no such task is
-   * expected. See longestCompetingDeadlineMs.
+   * Other tasks can be placed ahead of the pending task until the scheduler holds capacity for it. This field
+   * is the longest `activeDeadlineSeconds` of those other tasks, converted to milliseconds. Unset if no such
+   * task is expected. See longestCompetingDeadlineMs.
    */
   futureTaskDurationMs?: number | undefined;
 }
 
-/** A start estimate for one task, with the tasks that must leave its node. */
+/**
+ * An estimate of when one pending task can start on a node. It also lists the tasks that must first leave
+ * that node.
+ */
 interface NodeEstimate extends Omit<StartEstimate, 'event'> {
   leaving: readonly PlacedTask[];
   how: 'move' | 'end';
 }
 
 /**
- * Returns the longest `activeDeadlineSeconds`, in milliseconds, of the tasks that compete with this task for
- * capacity. These are other pending tasks, and tasks that batch jobs will create later. Returns undefined if
- * none of them has a deadline.
+ * Returns the longest `activeDeadlineSeconds` among the tasks that compete with this task for capacity,
+ * converted to milliseconds. The competing tasks are the other pending tasks and the tasks that batch jobs
+ * will create later. Returns undefined if no competing task has a deadline.
  */
 export function longestCompetingDeadlineMs(
   asked: Task,
@@ -212,8 +215,8 @@ function awaitingDeadlines(
 
 /**
  * Returns how long other tasks can delay this task by being placed ahead of it. The scheduler holds capacity
- * for a task only after it has been pending for a long time, and tasks that are placed before then may run
- * until their deadlines.
+ * for this task only after it has been pending for a long time. Until then, other tasks can take the
+ * capacity, and they may run until their deadlines.
  */
 function overtakenForMs(
   { created }: SchedulingTask,

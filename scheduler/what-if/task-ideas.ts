@@ -17,9 +17,11 @@ export function demandIdeas(cell: WhatIfCluster, task: Task): Idea[] {
 }
 
 /**
- * Suggests lowering the task's resource requests to the largest values that would fit. `others` are further
- * hypothetical changes to apply. Lowers a single resource if that is enough. Otherwise lowers every resource
- * that is short on the node that comes closest to fitting.
+ * Suggests lowering the task's resource requests to the largest values that would fit on a node. If lowering
+ * a single resource is enough, the suggestion changes only that resource. Otherwise the function takes the
+ * node that comes closest to fitting the task, and lowers every resource that this node has too little of.
+ *
+ * `others` lists further hypothetical changes to apply.
  */
 export function requestIdeas(cell: WhatIfCluster, task: Task, others: readonly Assumption[] = []): Idea[] {
   const requests = taskRequests(task.spec);
@@ -38,8 +40,8 @@ export function requestIdeas(cell: WhatIfCluster, task: Task, others: readonly A
 }
 
 /**
- * Binary-searches the nodes' free amounts for the largest request that fits. If an amount fits, so does every
- * smaller amount.
+ * Finds the largest request for a resource with which the task would fit. The candidates are the amounts that
+ * are free on the nodes. A binary search works, because if an amount fits, so does every smaller amount.
  */
 function largestRequest(
   cell: WhatIfCluster,

@@ -74,13 +74,19 @@ export class WhatIfCluster {
     return this.#profile.queueSort;
   }
 
-  /** Returns every constraint that a plugin suggests removing from the task. */
+  /**
+   * Asks each scheduler plugin which of the task's constraints could be removed, and returns all of the
+   * suggestions.
+   */
   relaxationsOf(task: Task): Relaxation[] {
     const asked = schedulingTask(task);
     return this.#profile.plugins.flatMap((plugin) => plugin.relax?.(task, this.snapshot, asked) ?? []);
   }
 
-  /** Returns the scheduling decision for the task with all of the assumptions applied. */
+  /**
+   * Returns the scheduling decision for the task, after applying the given hypothetical changes
+   * (`assumptions`).
+   */
   decide(task: Task, assumptions: readonly Assumption[] = []): Decision {
     const nodes = assumptions.flatMap((assumption) => assumption.nodes ?? []);
     const ended = assumptions.flatMap((assumption) => assumption.ended ?? []);
@@ -111,7 +117,10 @@ export class WhatIfCluster {
     }
   }
 
-  /** Places the task on the node permanently, so that later queries see it there. */
+  /**
+   * Places the task on the node in the simulated cluster. The placement is not undone, so later queries see
+   * the task on that node.
+   */
   place(task: Task, node: string): void {
     this.#state.assume(schedulingTask(task), node);
   }

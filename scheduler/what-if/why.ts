@@ -18,7 +18,10 @@ export type PendingAnalysis =
    */
   { fits: true; node: string } | { fits: false; explanation: Explanation; counterfactuals: Counterfactual[] };
 
-/** The maximum number of working suggestions to report for each kind of change. */
+/**
+ * The maximum number of suggestions to report for each kind of change. Only suggestions that would make the
+ * task schedulable are reported.
+ */
 const maxPerKind = 3;
 /**
  * The maximum number of suggestions to simulate for each kind of change. More would take too long in a large
@@ -44,8 +47,8 @@ export function whyPending(cell: WhatIfCluster, task: Task): PendingAnalysis {
 }
 
 /**
- * Yields combinations of two suggested changes: first each change combined with lowering the task's resource
- * requests, then each pair of changes.
+ * Yields pairs of suggested changes to try together. It first pairs each change with a reduction of the
+ * task's resource requests. It then pairs the changes with each other.
  */
 function* pairs(cell: WhatIfCluster, task: Task, ideas: readonly Idea[]): Iterable<Idea[]> {
   const few = ideas.slice(0, maxTries / 4);
@@ -58,8 +61,8 @@ function* pairs(cell: WhatIfCluster, task: Task, ideas: readonly Idea[]): Iterab
 }
 
 /**
- * Reports whether two changes can be combined. Two node changes cannot, because the second might overwrite
- * the first on the same node.
+ * Reports whether two hypothetical changes can be simulated together. They cannot if both modify nodes,
+ * because the second change might overwrite the first on the same node.
  */
 function areIndependent(first: Idea, second: Idea): boolean {
   return !(first.assumption.nodes && second.assumption.nodes);
@@ -81,7 +84,7 @@ function working(cell: WhatIfCluster, task: Task, candidates: Iterable<readonly 
   return found;
 }
 
-/** Joins the conditions of several changes, as in "if A, and if B". */
+/** Joins the descriptions of several suggested changes into one phrase, as in "if A, and if B". */
 function joined(ideas: readonly Idea[]): string {
   return ideas.map(({ text }) => text).join(', and ');
 }

@@ -8,7 +8,9 @@ import { formats } from '../formats.ts';
 import { systemNamespace } from '../names.ts';
 
 export const bootstrapSecretType = 'bootstrap.kubernetes.io/token';
-/** The group of every bootstrap token. Its members may join as nodes. */
+/**
+ * The user group that every bootstrap token belongs to. Members of this group may join the cluster as nodes.
+ */
 export const bootstrapGroup = 'system:bootstrappers';
 /**
  * The group of bootstrap tokens that let a machine join as a control plane server. Each such server gets its
@@ -66,8 +68,8 @@ export interface StoredToken extends BootstrapToken {
 }
 
 /**
- * Parses a bootstrap token Secret. Returns undefined for other Secrets, and if the name does not match the
- * token ID.
+ * Parses a bootstrap token Secret. Returns undefined if the Secret is of another type, or if its name does
+ * not match the token ID.
  */
 export function storedToken({ metadata, type, data = {} }: Stored): StoredToken | undefined {
   const text = (key: string): string => Buffer.from(data[key] ?? '', 'base64').toString();

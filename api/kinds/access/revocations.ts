@@ -61,7 +61,10 @@ export class Revocations {
     }
   }
 
-  /** Returns the entry that revokes the certificate, if any, in constant time. */
+  /**
+   * Returns the revocation entry that applies to the certificate, or undefined if the certificate is not
+   * revoked. The lookup takes O(1) time.
+   */
   of({ commonName, serialNumber, validFromMs = 0 }: PresentedCertificate): Revocation | undefined {
     const own = this.#byUser.get(commonName);
     if (!own) return undefined;

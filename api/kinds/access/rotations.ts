@@ -14,7 +14,9 @@ export interface Rotation<Phase extends string> {
 }
 
 /**
- * The ConfigMap keys and the Node annotation that hold a rotation's state and the machines' progress reports.
+ * The names under which a credential rotation is recorded. They are the ConfigMap key for the rotation's
+ * state, the key prefix for the servers' progress reports, and the Node annotation for a node's progress
+ * report.
  */
 export interface RotationNames {
   key: string;

@@ -1,7 +1,7 @@
 /**
  * HorizontalPodAutoscaler (autoscaling/v2) adjusts the replica count of a workload based on metrics such as
- * the resource usage of its pods. Its controller (controllers/autoscaler) can scale any resource that has a
- * `scale` subresource.
+ * the resource usage of its pods. Its controller (controllers/horizontal-autoscaler) can scale any resource
+ * that has a `scale` subresource.
  */
 import type { Cause } from '../../meta/api-error.ts';
 import type { Condition } from '../../meta/conditions.ts';

@@ -41,8 +41,8 @@ type MetricType = 'Resource' | 'ContainerResource' | 'Pods' | 'Object' | 'Extern
 
 export type MetricSpec = { type: MetricType } & MetricSources<{ target: MetricTarget }>;
 /**
- * The current value of the metric at the same index of `spec.metrics`. `type` is empty if the metric could
- * not be read.
+ * The current value of one metric. Entries in the status are in the same order as `spec.metrics`. `type` is
+ * empty if the metric could not be read.
  */
 export type MetricStatus = { type: MetricType | '' } & MetricSources<{ current: MetricValue }>;
 

@@ -73,8 +73,8 @@ function callCauses({ command, webhook, timeout }: ProviderCall, path: string): 
 }
 
 /**
- * Accepts only a plain file name. The cluster operator chooses the directory of provider programs with the
- * controllers' --machine-providers flag.
+ * Validates the name of a machine provider program, which must be a plain file name without a path. The
+ * cluster operator chooses the directory of these programs with the controllers' --machine-providers flag.
  */
 function programError(name: string): string | undefined {
   return /^[A-Za-z0-9_][A-Za-z0-9_.+-]{0,127}$/.test(name)

@@ -25,8 +25,8 @@ export function updateJoinTimeEstimate(known: number | undefined, tookSeconds: n
 }
 
 /**
- * Returns the number of seconds after which a machine that has not joined is overdue, or infinity if no
- * machine has joined yet.
+ * Returns how many seconds a new machine may take to join the cluster before it counts as overdue. Returns
+ * infinity if no machine has joined the pool yet, because there is then no estimate of the join time.
  */
 export function overdueAfterSeconds(arrivalSeconds: number | undefined): number {
   if (arrivalSeconds === undefined) return Number.POSITIVE_INFINITY;
@@ -45,9 +45,9 @@ interface PendingMachines {
 }
 
 /**
- * Returns how many more machines to request. If a requested machine is overdue to join the cluster, an extra
- * one is requested in its place. The pool waits for at most two machines per missing node, because machines
- * that never join still cost money.
+ * Returns how many more machines the node pool should request. If a requested machine has not joined the
+ * cluster in the expected time, the pool requests an extra machine. At most two machines are outstanding for
+ * each missing node, because machines that never join still cost money.
  */
 export function machinesToRequest({ missing, awaitedSeconds, arrivalSeconds }: PendingMachines): number {
   const overdue = awaitedSeconds.filter((seconds) => seconds >= overdueAfterSeconds(arrivalSeconds)).length;

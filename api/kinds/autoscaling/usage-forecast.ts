@@ -21,7 +21,10 @@ export interface UsageForecast {
 export interface ForecastDecay {
   /** The time after which an observation has half its original weight in the histogram. */
   halfLifeMs: number;
-  /** The time after which the gap between the peak and the current usage has halved. */
+  /**
+   * The recorded peak decays toward the current usage. This is the time that it takes for the difference
+   * between the two to halve.
+   */
   peakHalfLifeMs: number;
 }
 

@@ -6,7 +6,8 @@ import { publicNamespace } from '../access/cluster-info.ts';
 import { systemNamespace } from '../names.ts';
 
 /**
- * If `auto`, the cluster creates and renews the TLS Secrets that the object names (controllers/certificates).
+ * Annotation on an object with TLS settings, such as an Ingress. If the value is `auto`, the cluster creates
+ * and renews the TLS Secrets that the object references (controllers/certificates).
  */
 export const certificateAnnotation = 'gantry.dev/certificate';
 export const automatic = 'auto';

@@ -1,7 +1,9 @@
 /**
- * Checks certificate requests against the rules of each signer. The Kubernetes signers issue API client
- * certificates and node client and serving certificates, with the rules and messages of
- * kube-controller-manager. Gantry's signers issue intermediate CAs for its servers. Pure functions.
+ * Checks certificate requests against the rules of each signer. Pure functions.
+ *
+ * The Kubernetes signers issue API client certificates, node client certificates and node serving
+ * certificates. They use the same rules and messages as kube-controller-manager. Gantry's own signers issue
+ * intermediate CAs for the control plane servers.
  */
 
 import type { ObjectMeta } from '../../meta/object-meta.ts';
@@ -26,7 +28,8 @@ export const gantrySigners = {
 export const nodeUserPrefix = 'system:node:';
 
 /**
- * Groups that have, or can escalate to, full permissions. A signing request for one of them is never granted.
+ * The groups that have full permissions, or that can escalate to full permissions. A request to sign a
+ * certificate for one of these groups is never granted.
  */
 export const privilegedGroups = ['system:masters', 'system:gantry', serversGroup];
 

@@ -1,4 +1,7 @@
-/** The servers of a cluster: the ConfigMap that lists their etcd members, and the health report of the API server. */
+/**
+ * Defines two records about a cluster's control plane servers: the ConfigMap that lists their etcd members,
+ * and the health report that the API server returns.
+ */
 import { systemNamespace } from '../names.ts';
 
 /**

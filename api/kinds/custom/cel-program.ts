@@ -136,7 +136,10 @@ interface Shape {
    * produce a list or string longer than any in the input.
    */
   additions: number;
-  /** Whether the expression calls `split`, which can produce a list as long as a string. */
+  /**
+   * Whether the expression calls `split`. That function can produce a list with one item for each character
+   * of a string.
+   */
   splits: boolean;
   /** Whether the expression can produce strings longer than any in the input. */
   canGrowStrings: boolean;

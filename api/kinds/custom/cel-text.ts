@@ -1,4 +1,7 @@
-/** CEL's `string.format`: cel-go's verbs %s %d %f %e %b %o %x %X. */
+/**
+ * Implements CEL's `string.format` function. It supports these format verbs from cel-go: %s %d %f %e %b %o %x
+ * %X.
+ */
 const verb = /%(%|(?:\.(\d{1,2}))?([a-zA-Z]))/g;
 
 /**

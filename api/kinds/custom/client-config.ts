@@ -1,6 +1,6 @@
 /**
- * The `clientConfig` of admission and conversion webhooks. A user who can write one controls where the API
- * server connects.
+ * The `clientConfig` field of admission and conversion webhooks. A user who can write this field controls
+ * which address the API server connects to.
  */
 import Type, { type Static } from 'typebox';
 import { type Cause, causeIf } from '../../meta/api-error.ts';

@@ -19,7 +19,10 @@ import { celValue } from './cel-values.ts';
 import type { CustomSchema, ValidationRule } from './custom-schema.ts';
 import { parseJsonPath } from './json-path.ts';
 
-/** The CEL cost budget per object: one or two seconds on a slow machine. */
+/**
+ * The maximum total cost of evaluating the CEL rules for one object. It corresponds to one or two seconds on
+ * a slow machine.
+ */
 const maxCost = 10_000_000;
 const maxCauses = 50;
 const reasons = [
@@ -106,8 +109,8 @@ function visitSchemas(schema: CustomSchema, path: string, visit: Visit): void {
 }
 
 /**
- * Compiles a schema's rules into a function that validates a value and its previous version. Returns
- * undefined if there are no rules.
+ * Compiles a schema's validation rules into a function. The function validates a value, and also receives the
+ * value's previous version. Returns undefined if the schema has no rules.
  */
 export function ruleChecker(root: CustomSchema): ((value: unknown, old: unknown) => Cause[]) | undefined {
   const compiled = new Map<CustomSchema, CompiledRule[]>();

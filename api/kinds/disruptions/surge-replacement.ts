@@ -41,8 +41,9 @@ export function whyCannotSurge(job: Job): string | undefined {
 }
 
 /**
- * Returns the time at which the task's move is abandoned, which may be in the past. Returns undefined if the
- * task is not marked as leaving.
+ * Returns the deadline for moving the task to another node. If no new task is ready to replace it by then,
+ * the move is abandoned. The deadline may be in the past. Returns undefined if the task is not marked as
+ * leaving its node.
  */
 export function leavingUntilMs(job: Job, { metadata, status }: Task): number | undefined {
   const leaving = conditionOf(status.conditions, leavingCondition);
@@ -61,8 +62,9 @@ export function taskSlotKey({ metadata, spec }: Task): string {
 }
 
 /**
- * Returns the tasks that can be terminated without reducing availability. Such a task is marked as leaving
- * its node, and another task with the same job and index already satisfies `ready`.
+ * Returns the tasks that can be terminated without reducing availability. A task qualifies if it is marked as
+ * leaving its node and its replacement passes the `ready` check. The replacement is another task with the
+ * same job and index.
  */
 export function tasksWithReadyReplacement(
   tasks: readonly Task[],
@@ -87,8 +89,9 @@ export function findReplacement(task: Task, tasks: readonly Task[]): Task | unde
 }
 
 /**
- * Returns whether the task is marked as leaving its node. The move may have timed out since; `isLeaving` also
- * checks that.
+ * Returns whether the task has the Leaving condition, which means that it will be terminated once a
+ * replacement task is ready on another node. This function ignores whether that wait has timed out. Use
+ * `isLeaving` to check the timeout too.
  */
 export function isMarkedLeaving({ status }: Pick<Task, 'status'>): boolean {
   return isConditionTrue(status.conditions, leavingCondition);

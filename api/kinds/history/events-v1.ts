@@ -36,7 +36,8 @@ function shown(stored: AnyObject): AnyObject {
 }
 
 /**
- * Returns eventTime, falling back to older timestamps: clients require it, and core/v1 events often lack it.
+ * Returns the Event's eventTime. Clients require this field, but core/v1 Events often lack it. In that case,
+ * returns firstTimestamp or the creation time instead.
  */
 function timeOf(stored: AnyObject): unknown {
   const { eventTime, firstTimestamp, metadata } = stored as Event;

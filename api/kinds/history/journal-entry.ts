@@ -9,8 +9,10 @@ export interface JournalEntry {
   name: string;
   uid?: string;
   /**
-   * The entry type, as one CamelCase word. It is the reason of an Event; `Created`, `Changed` or `Deleted`
-   * for a write to an object; or `Ended` for a task that terminated.
+   * The entry type, as one CamelCase word:
+   * - For an Event, the Event's reason.
+   * - For a write to an object, `Created`, `Changed` or `Deleted`.
+   * - For a task that terminated, `Ended`.
    */
   what: string;
   message?: string;
@@ -49,8 +51,9 @@ export function isAbout(entry: JournalEntry, { kind, name }: Pick<JournalEntry, 
 }
 
 /**
- * Reports whether a journal entry is worth highlighting. Warnings always are. Other entries about tasks or
- * about the creation of a node are not, because there can be thousands of them.
+ * Reports whether a journal entry is worth highlighting. A warning is always highlighted. Other entries are
+ * highlighted unless they are about a task or about the creation of a node, because there can be thousands of
+ * those.
  */
 export function isNotable({ kind, what, isWarning }: JournalEntry): boolean {
   return isWarning === true || !(kind === 'Task' || (kind === 'Node' && what === 'Created'));

@@ -21,7 +21,7 @@ export type Measure =
   | 'unknown';
 
 export interface MeasuredSeries {
-  /** Set for jobs and tasks. */
+  /** The namespace of the measured object. Set only for jobs and tasks. */
   namespace?: string;
   name: string;
   /** One value for each entry of `times`; null where there is no sample. */

@@ -47,7 +47,10 @@ export const cronTimes = {
   lastSuccessfulTime: optional(time('The time at which a job last completed successfully.')),
 };
 
-/** Leaves space for the `-<minutes>` suffix in the names of the CronJob's jobs. */
+/**
+ * The maximum length of a CronJob's name. It leaves space for the `-<minutes>` suffix that is appended to
+ * name each of the CronJob's jobs.
+ */
 const maxNameLength = 52;
 
 export const cronNameError = (name: string): string | undefined => dnsLabelError(name, maxNameLength);
@@ -76,14 +79,14 @@ interface Scheduled extends KubeObject {
 
 interface CronColumnTexts {
   noTimeZone: string;
-  /** The text to show if no job has been scheduled yet. */
+  /** The text to show if the CronJob has not scheduled a job yet. */
   never?: string;
   suspended: (isSuspended: boolean) => boolean | string;
 }
 
 /**
- * Returns the table columns for a CronJob kind. The caller supplies the text for unset values, which differs
- * between the two kinds.
+ * Returns the table columns for a CronJob kind. There are two such kinds, Gantry's own and that of
+ * Kubernetes. They show different text for unset values, so the caller supplies that text.
  */
 export function cronColumns<T extends Scheduled>({
   noTimeZone,

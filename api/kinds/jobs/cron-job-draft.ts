@@ -7,8 +7,8 @@ import type { CronJob } from './cron-job.ts';
 import { scheduledAtAnnotation } from './job-labels.ts';
 
 /**
- * Returns the job for one run. `forMs` is the scheduled time, or the time of a manual trigger. It is recorded
- * in an annotation on the job and its tasks.
+ * Returns the job for one run of a CronJob. `forMs` is the scheduled time, or the time of a manual trigger.
+ * This time is recorded in an annotation on the job and its tasks.
  */
 export function cronJobDraft(cronJob: CronJob, forMs: number) {
   const { metadata, spec } = cronJob.spec.jobTemplate;

@@ -7,7 +7,10 @@
 import type { Task } from '../tasks/task.ts';
 import { queueLabel } from './job-labels.ts';
 
-/** Label that the API server sets on a queued standalone task, in addition to the queue label. */
+/**
+ * Label that the API server sets on a standalone task (a task without a job) that is in a queue. The task
+ * also has the label that names its queue.
+ */
 export const standaloneLabel = 'gantry.dev/standalone';
 
 export const queueGate = 'gantry.dev/queue';

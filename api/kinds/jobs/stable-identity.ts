@@ -71,11 +71,14 @@ export const identityShape = closedObject(
 
 export type Identity = Static<typeof identityShape>;
 
-/** Leaves space in a 63-character hostname for a hyphen and a five-digit index. */
+/**
+ * The maximum length of the name from which task hostnames are built. It leaves space in a 63-character
+ * hostname for a hyphen and a five-digit task index.
+ */
 const maxNameLength = 57;
 
 interface Identified {
-  /** Unset when validating a job template, because the job has no name yet. */
+  /** The job's metadata. It is unset when a job template is validated, because the job has no name yet. */
   metadata?: { name: string };
   spec: { identity?: Identity; update: { maxSurge: number | string } };
 }

@@ -8,7 +8,11 @@
 import type { KubeObject } from '../../meta/object-meta.ts';
 import type { Ingress } from './ingress.ts';
 
-/** A JSON object that maps each host claim to an RFC 3339 time. Only the API server writes it. */
+/**
+ * The annotation that records since when an Ingress or route has requested each host name. The value is a
+ * JSON object that maps each of these host claims to an RFC 3339 time. Only the API server writes the
+ * annotation.
+ */
 export const hostClaimsAnnotation = 'gantry.dev/host-claims';
 /**
  * Annotation on an Ingress that has a wildcard host. It lists the namespaces that may use hosts matching the
@@ -16,13 +20,19 @@ export const hostClaimsAnnotation = 'gantry.dev/host-claims';
  */
 export const shareWildcardAnnotation = 'gantry.dev/share-wildcard-with';
 
-/** The host claim key for Ingress rules that specify no host, and so match every host. */
+/**
+ * An Ingress claims each host name that it uses. This is the key of the claim for a rule that specifies no
+ * host. Such a rule matches every host.
+ */
 export const anyHostClaim = '*';
-/** The host claim key for an Ingress default backend that applies to all hosts. */
+/**
+ * An Ingress claims each host name that it uses. This is the key of the claim for a default backend that
+ * applies to all hosts.
+ */
 export const defaultBackendClaim = 'defaultBackend';
 /**
- * The prefix of the claim key for a host in `spec.tls`, which distinguishes it from the same host in
- * `spec.rules`.
+ * An Ingress claims each host that it uses, and each claim has a key. The key for a host in `spec.tls` starts
+ * with this prefix, so that it differs from the key for the same host in `spec.rules`.
  */
 export const tlsClaimPrefix = 'tls:';
 

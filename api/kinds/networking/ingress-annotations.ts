@@ -6,7 +6,10 @@
  */
 import type { KubeObject } from '../../meta/object-meta.ts';
 
-/** A comma-separated list of the object's annotations that Gantry may ignore. */
+/**
+ * The annotation that tells Gantry which of the object's other annotations it may ignore. The value is a
+ * comma-separated list.
+ */
 export const ignoreAnnotationsAnnotation = 'gantry.dev/ignore-annotations';
 
 /**
@@ -32,7 +35,10 @@ const accessNames: readonly RegExp[] = [
   /^(?:router\.middlewares|router\.tls\.options|plugins|plugin-config-name|policies|modules|traffic-policy)$/,
 ];
 
-/** Annotations that restrict access only with some values. */
+/**
+ * Annotations that restrict access only if they have certain values. Each entry holds one pattern for the
+ * name and one for the value.
+ */
 const accessValues: readonly (readonly [name: RegExp, value: RegExp])[] = [
   [
     /snippets?$|^config-(?:backend|frontend)$|^skipper-(?:filter|predicate|routes)$/,
@@ -45,7 +51,10 @@ const accessValues: readonly (readonly [name: RegExp, value: RegExp])[] = [
   [/^conditions\./, /source-ip/],
 ];
 
-/** Reports whether the annotation's value disables the restriction or admits every client. */
+/**
+ * Reports whether an access control annotation has a value that restricts nothing. Such a value either turns
+ * the restriction off or admits every client.
+ */
 function restrictsNothing(name: string, value: string): boolean {
   if (/^(?:|false|off|none)$/i.test(value)) return true;
   const ranges = value.split(',').map((range) => range.trim());

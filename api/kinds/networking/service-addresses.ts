@@ -84,7 +84,10 @@ export const ownedAddressKind = messageKind<OwnedAddress>(names.IPAddress, {
         ],
 });
 
-/** Formats the owner as `services/default/web`, with the API group after the resource if there is one. */
+/**
+ * Formats the owner of an IP address, for example as `services/default/web`. If the owner has an API group,
+ * the first segment is `<resource>.<group>`.
+ */
 function ownerCell({ group, resource = '', namespace, name = '' }: AddressOwner): string {
   return [group ? `${resource}.${group}` : resource, ...(namespace ? [namespace] : []), name].join('/');
 }

@@ -1,6 +1,7 @@
 /**
- * The defaults that Kubernetes sets on each container of a Pod. They are added when a Pod is read and are not
- * stored in the task, because tasks behave this way by default. Pure functions.
+ * The defaults that Kubernetes sets on each container of a Pod. Gantry adds them when a client reads a task
+ * as a Pod. They need not be stored in the task, because they match a task's default behavior. Pure
+ * functions.
  */
 import { parseReference } from '../tasks/image-reference.ts';
 
@@ -10,8 +11,8 @@ const containerFields = ['initContainers', 'containers', 'ephemeralContainers'];
 
 function defaultsOf({ image }: Json): Json {
   const name = typeof image === 'string' ? parseReference(image) : undefined;
-  // Do not show a default imagePullPolicy for the `latest` tag. For that tag, the default depends on where
-  // the node got the image.
+  // Do not show a default imagePullPolicy for the `latest` tag. For that tag, the default policy depends on
+  // whether the node pulled the image or loaded it from an archive.
   const isFixed = name !== undefined && name.tag !== 'latest';
   return {
     terminationMessagePath: '/dev/termination-log',

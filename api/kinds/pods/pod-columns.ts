@@ -132,7 +132,8 @@ function containersReason({ status }: Pod): string {
         (terminated.signal ? `Signal:${terminated.signal}` : `ExitCode:${terminated.exitCode}`),
     ];
   });
-  // Kubernetes iterates from the last container to the first, so the reason of the first container wins.
+  // Use the reason of the first container that has one. This matches Kubernetes, which iterates from the last
+  // container to the first and overwrites the reason each time.
   const reason = reasons[0] ?? status.reason ?? status.phase;
   if (reason !== 'Completed' || !containers.some(({ ready, state }) => ready && state.running)) return reason;
   return conditionOf(status.conditions, 'Ready')?.status === 'True' ? 'Running' : 'NotReady';

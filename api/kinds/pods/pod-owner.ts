@@ -35,9 +35,9 @@ export function shownOwners(metadata: Metadata): Pick<Metadata, 'ownerReferences
 }
 
 /**
- * Returns the owner references to store when a client writes a Pod. The Pod shows a Kubernetes workload as
- * its owner, so that reference is changed back to the Gantry Job that owns the task. `before` is the metadata
- * of the stored task.
+ * Returns the owner references to store when a client writes a Pod. Clients see a Kubernetes workload as the
+ * Pod's owner, but the stored task is owned by a Gantry Job. This function changes the reference back from
+ * the workload to that Job. `before` is the metadata of the stored task.
  */
 export function storedOwners(metadata: Metadata, before: Metadata = {}): Pick<Metadata, 'ownerReferences'> {
   const workload = workloadOf(before);
@@ -49,8 +49,9 @@ export function storedOwners(metadata: Metadata, before: Metadata = {}): Pick<Me
 }
 
 /**
- * Parses the workload annotation. Returns undefined for a malformed value, because any user can write the
- * annotation.
+ * Parses the annotation that names the Kubernetes workload, such as a Deployment, that the object belongs to.
+ * Any user can write this annotation, so the value may be malformed. In that case the function returns
+ * undefined.
  */
 function workloadOf({ annotations }: Metadata): Omit<OwnerReference, 'controller'> | undefined {
   const [apiVersion, kind, name, uid, ...more] = annotations?.[workloadAnnotation]?.split(' ') ?? [];

@@ -51,7 +51,8 @@ const texts = (description: string): Schema => ({ type: 'array', items: { type: 
  */
 const emptyWhenAbsent = (schema: Schema): Schema => ({ ...schema, [absentMeans]: 'empty' });
 /**
- * An object with arbitrary properties. Its contents are not validated: it is stored or rejected as a whole.
+ * The schema of an object with arbitrary properties. The individual properties are not validated. The object
+ * is either stored or rejected as a whole.
  */
 const open = (description: string): Schema => ({ type: 'object', additionalProperties: true, description });
 const closed = (description: string, properties: Record<string, Schema>): Schema => ({
@@ -310,8 +311,8 @@ function mergeSchemas(known: Schema | TSchema, more: Schema): Schema {
 }
 
 /**
- * Returns the strategic merge patch extensions for a list with map keys, so that kubectl patches it item by
- * item.
+ * If the list's schema has `x-kubernetes-list-map-keys`, returns the matching schema extensions for strategic
+ * merge patch. These extensions make kubectl patch the list item by item.
  */
 function patchedBy(schema: Schema): Schema {
   const [key] = (schema['x-kubernetes-list-map-keys'] ?? []) as string[];

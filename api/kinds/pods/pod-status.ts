@@ -118,8 +118,8 @@ const isEmpty = (value: unknown): boolean =>
 const derivedFields: ReadonlySet<string> = new Set(['podIP', 'podIPs', 'hostIPs', 'nominatedNodeName']);
 
 /**
- * Returns the container status with the task-only fields `pid` and `failedProbe` restored from the stored
- * status.
+ * Copies the fields `pid` and `failedProbe` from the stored container status to the new one, and returns the
+ * result. A Task has these fields, but a Pod does not.
  */
 function withTaskOnlyFields(status: Json, before: unknown): Json {
   const known = Array.isArray(before) ? before.find(({ name }: Json) => name === status['name']) : undefined;

@@ -75,8 +75,8 @@ function annotationsWith(
 }
 
 /**
- * Serializes a value as JSON with sorted keys, so that rewriting an unchanged Pod does not change the
- * annotation.
+ * Serializes a value as JSON with sorted keys. The result is stored in the Task annotation that holds
+ * Pod-only fields. Sorting ensures that writing an unchanged Pod again does not change that annotation.
  */
 function canonicalJson(value: unknown): string {
   return JSON.stringify(value, (_field, member: unknown) =>
@@ -102,8 +102,8 @@ function asPodSpec(spec: Json): Json {
 /** Returns the part of a Pod spec that a Task spec can represent. */
 export function asTaskSpec(spec: Json): Json {
   const { securityContext, dnsPolicy, volumes, ...rest } = pruneUnknownFields(spec, taskSpecSchema) as Json;
-  // Every Pod shows an empty securityContext and the default dnsPolicy, so do not store those values in the
-  // task.
+  // When a task is read as a Pod, an empty securityContext and the default dnsPolicy are filled in. Those two
+  // values therefore need not be stored in the task.
   const hasSecurityContext = Object.keys((securityContext ?? {}) as Json).length > 0;
   return {
     ...rest,

@@ -46,8 +46,8 @@ export const podKind = defineKind<Pod>({
       strategy.applyDefaults?.(pod);
       if (!old) pod.spec['enableServiceLinks'] ??= true;
       defaultPodSpec(pod.spec);
-      // Restore the defaults that every Pod shows, so that an update that omits them does not count as a
-      // change.
+      // Gantry fills in some default values whenever a Pod is read. Apply the same defaults to the updated
+      // spec, so that omitting them does not count as a change.
       if (old) pod.spec = withPodViewDefaults(withoutPodViewDefaults(pod.spec)) as Pod['spec'];
     },
     validate: validatePod,

@@ -100,8 +100,9 @@ export function budgetLeft(
 }
 
 /**
- * Multiwindow burn rate alerts, from Google's SRE Workbook. An alert fires when the burn rate exceeds `rate`
- * in both windows. The short window makes the alert resolve soon after recovery.
+ * Multiwindow burn rate alerts, from Google's SRE Workbook. Each alert has a long and a short time window. It
+ * fires when the error budget's burn rate exceeds `rate` in both windows. The short window makes the alert
+ * resolve soon after the target recovers.
  */
 const burnAlerts = [
   { longMs: hourMs, shortMs: 5 * minuteMs, rate: 14.4 },

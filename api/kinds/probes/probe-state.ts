@@ -7,7 +7,7 @@ interface ProbeTiming {
   status: { state?: 'Up' | 'Down'; lastProbeTime?: string };
 }
 
-/** While a Probe is being checked, its status is written at least this often. */
+/** The maximum interval between two writes of a Probe's status, as long as the Probe's checks are running. */
 const statusWriteIntervalMs = 60_000;
 
 /**

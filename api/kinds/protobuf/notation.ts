@@ -36,7 +36,10 @@ export interface FieldRule {
    * skipped.
    */
   form: 'one' | 'list' | 'map' | 'inlined' | 'ignored';
-  /** Whether 0 or false means unset, because Go encodes the unset field that way. */
+  /**
+   * Whether a value of 0 or false means that the field is unset. Go clients encode some unset fields as these
+   * zero values.
+   */
   isZeroUnset: boolean;
   isRequired: boolean;
   /** The default value. */

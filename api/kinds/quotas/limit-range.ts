@@ -42,8 +42,8 @@ export const limitRangeKind = defineKind<LimitRange>({
 });
 
 /**
- * Fills in missing defaults: the default limit from `max`, and the default request from the default limit or
- * else `min`.
+ * Fills in missing defaults. A missing default limit is copied from `max`. A missing default request is
+ * copied from the default limit, or from `min` if there is no default limit.
  */
 function fillContainerItem(item: LimitRangeItem): void {
   const limit = { ...item.max, ...item.default };

@@ -11,8 +11,8 @@ import type { Task } from '../tasks/task.ts';
 import { taskRequests } from '../tasks/task-request.ts';
 
 /**
- * Annotation on a placeholder task of a Reservation: the placeholder waits for free capacity and does not
- * preempt other tasks.
+ * Annotation on a placeholder task, which holds capacity for a Reservation. A placeholder with this
+ * annotation waits for free capacity instead of preempting other tasks.
  */
 export const nonPreemptingAnnotation = 'gantry.dev/patient';
 
@@ -60,8 +60,9 @@ export interface UnitCapacity {
 }
 
 /**
- * Finds the placeholder tasks of Reservations among `tasks`, and returns the size and usage of each, keyed by
- * `namespace/name`.
+ * Finds the placeholder tasks among `tasks`. A placeholder task holds capacity on a node for a Reservation.
+ * For each one, returns how much capacity it holds and how much of that capacity other tasks use. The result
+ * is keyed by the placeholder's `namespace/name`.
  */
 export function unitCapacities(tasks: readonly Pick<Task, 'metadata' | 'spec'>[]): Map<string, UnitCapacity> {
   const units = new Map<string, UnitCapacity>();
@@ -78,8 +79,8 @@ export function unitCapacities(tasks: readonly Pick<Task, 'metadata' | 'spec'>[]
 }
 
 /**
- * Returns the reserved capacity in which the task runs, or undefined if there is none. Each entry of `units`
- * describes one task that only holds capacity for a Reservation.
+ * Returns the reserved capacity in which the task runs, or undefined if there is none. A Reservation holds
+ * its capacity through placeholder tasks, and `units` has one entry for each placeholder.
  */
 export function unitIn(
   units: ReadonlyMap<string, UnitCapacity>,
@@ -106,8 +107,9 @@ export function freeInUnit({ size, inside }: UnitCapacity, resource: string): nu
 }
 
 /**
- * Returns the amount by which a unit is overused. A unit is the capacity that a Reservation holds on one
- * node. The tasks in a unit fitted when they were bound, but they may have been resized since.
+ * Returns the amount by which the tasks in a unit exceed the unit's size. A unit is the capacity that a
+ * Reservation holds on one node. The tasks fit in the unit when they were bound, but they may have been
+ * resized since.
  */
 export function unitOverflow(unit: UnitCapacity): ResourceAmounts {
   const beyond: ResourceAmounts = {};

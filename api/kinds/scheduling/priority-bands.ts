@@ -79,8 +79,9 @@ const deadlineWeights: Readonly<Record<Band, number>> = {
 };
 
 /**
- * Returns the tasks to stop first, which are the tasks in the lowest priority band. `share` is the fraction
- * (0 to 1) of the remaining time that they get for stopping. Returns undefined if there are no tasks.
+ * When a node's tasks must stop by a deadline, they are stopped one priority band at a time. This function
+ * returns the tasks to stop next, which are those in the lowest band. `share` is the fraction (0 to 1) of the
+ * time left until the deadline that these tasks get. Returns undefined if there are no tasks.
  */
 export function nextBandToEvict<T>(
   tasks: readonly T[],

@@ -43,14 +43,15 @@ const priorityClassShape = objectShape(
 export type PriorityClass = Static<typeof priorityClassShape>;
 
 /**
- * Annotation on a PriorityClass, `true` or `false`: whether users need the RBAC verb `use` on the class to
- * refer to it.
+ * Annotation on a PriorityClass, with the value `true` or `false`. If it is `true`, a user may refer to the
+ * class only if RBAC grants that user the `use` verb on the class.
  */
 const requireUseAnnotation = 'gantry.dev/require-use';
 
 /**
- * Returns whether using the class requires the RBAC verb `use`. By default, this applies to classes in the
- * monitoring band, because they preempt production tasks. It never applies to the global default class.
+ * Returns whether a user needs the RBAC verb `use` to refer to this priority class. By default, the verb is
+ * required for classes in the `monitoring` priority band, because their tasks preempt production tasks. It is
+ * never required for the global default class.
  */
 export function needsPermission({ metadata, value, globalDefault }: PriorityClass): boolean {
   if (globalDefault) return false;

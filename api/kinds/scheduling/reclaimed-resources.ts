@@ -1,11 +1,11 @@
 /**
  * Accounting for overcommit. Reclaimed resources are cpu and memory that tasks of the higher priority bands
- * request but do not use. Tasks of the lower bands may borrow them until the owner needs them back (Borg,
- * EuroSys'15 section 5.5).
+ * request but do not use. Tasks of the lower bands may borrow these resources until the task that requested
+ * them needs them back (Borg, EuroSys'15 section 5.5).
  *
- * Reclaimed resources are counted separately from the node's allocatable resources. Their names are invalid
- * for user-defined resources, so the two are never mixed. The scheduler and the API server use the same
- * numbers when binding tasks.
+ * Reclaimed resources are counted separately from the node's allocatable resources, under their own resource
+ * names. Those names are not valid for a user-defined resource, so they never collide with one. The scheduler
+ * and the API server use the same numbers when binding tasks.
  */
 import { type ResourceAmounts, resourceAmounts } from '../../meta/quantity.ts';
 import type { NodeStatus } from '../nodes/node.ts';
@@ -71,8 +71,9 @@ export function mayBorrow(task: {
 }
 
 /**
- * Returns the task's requests. If the task runs on reclaimed resources, cpu and memory appear under their
- * reclaimed names.
+ * Returns the task's requests. If the task runs on reclaimed resources, its cpu and memory requests are
+ * listed under the separate resource names `lent cpu` and `lent memory`. Reclaimed resources are resources
+ * that other tasks have requested but do not use.
  */
 export function accountedRequests({ spec }: Pick<Task, 'spec'>): ResourceAmounts {
   const requests = taskRequests(spec);

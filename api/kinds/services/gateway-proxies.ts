@@ -27,7 +27,10 @@ export const gatewayProxies = {
   priorityClassName: 'system-cluster-critical',
 } as const;
 
-/** Returns the Gateway's namespace if the object is the proxy Service of a Gateway outside kube-system. */
+/**
+ * If the object is the Service in front of a Gateway's proxies, returns that Gateway's namespace. Returns
+ * undefined for other objects, and for a Gateway in kube-system.
+ */
 export function gatewayNamespaceOf({ metadata }: KubeObject): string | undefined {
   if (metadata.namespace !== systemNamespace || metadata.labels?.[gatewayLabel] === undefined)
     return undefined;

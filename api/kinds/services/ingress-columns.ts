@@ -1,10 +1,13 @@
 /**
- * Extra `get` columns for Ingresses and Gateways. Their controllers publish the values in annotations,
- * because the status schemas are defined upstream.
+ * Extra columns that `get` shows for Ingresses and Gateways. The controllers publish the column values in
+ * annotations. They cannot use status fields, because Kubernetes defines the status schemas of these kinds.
  */
 import type { KubeObject } from '../../meta/object-meta.ts';
 
-/** The number of backend Service ports that have a ready task, out of the total, such as `1/2`. */
+/**
+ * The annotation that shows how many of the backend Service ports have a ready task. For example, `1/2` means
+ * one of two ports.
+ */
 export const readyBackendsAnnotation = 'gantry.dev/ready-backends';
 /** The date on which the first TLS certificate expires, such as `2027-03-24`. */
 export const certificateExpiryAnnotation = 'gantry.dev/certificate-end';

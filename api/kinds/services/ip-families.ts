@@ -152,7 +152,8 @@ export function slicesOfFirstFamily<Slice extends Pick<EndpointSlice, 'addressTy
   { ipFamilies = [], selector = {} }: Partial<Spec>,
   slices: readonly Slice[],
 ): readonly Slice[] {
-  // Manually managed endpoints may exist in only one family, so keep all slices.
+  // A Service without a selector has manually managed endpoints, which may exist in only one IP family. Keep
+  // all slices of such a Service.
   if (ipFamilies.length < 2 || Object.keys(selector).length === 0) return slices;
   return slices.filter(({ addressType }) => addressType === ipFamilies[0]);
 }

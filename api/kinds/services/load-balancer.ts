@@ -20,7 +20,10 @@ export const poolRecord = { namespace: systemNamespace, name: 'gantry-load-balan
 /** Condition of a service whose address in `status.loadBalancer` is from the cluster's own pool. */
 export const addressAllocatedCondition = 'gantry.dev/AddressAllotted';
 
-/** The condition of a Service that is still waiting for an address. Its message explains why. */
+/**
+ * The type of the status condition that marks a Service as still waiting for an address. The condition's
+ * message explains why the Service is waiting.
+ */
 export const pendingCondition = 'gantry.dev/AddressPending';
 
 /** The Service annotation that names the node announcing the Service's addresses on the local network. */
@@ -58,8 +61,8 @@ export function allocatedAddresses({ status }: Balanced): string[] {
 }
 
 /**
- * Returns the load balancer IPs on which nodes accept traffic, whichever implementation assigned them.
- * Excludes those with `ipMode: Proxy`.
+ * Returns the Service's load balancer IPs on which nodes accept traffic. It does not matter which load
+ * balancer implementation assigned them. IPs with `ipMode: Proxy` are excluded.
  */
 export function balancedAddresses({ spec, status }: Pick<Service, 'spec' | 'status'>): string[] {
   if (spec.type !== 'LoadBalancer') return [];
@@ -70,8 +73,8 @@ export function balancedAddresses({ spec, status }: Pick<Service, 'spec' | 'stat
 }
 
 /**
- * Returns the load balancer addresses that no other Service may use. These are only the addresses from the
- * cluster's own pool, since other load balancers may share an address between Services.
+ * Returns the Service's load balancer addresses that no other Service may use. Only addresses from the
+ * cluster's own pool are exclusive in this way. Other load balancers may share an address between Services.
  */
 export function allocatedAddressClaims(service: Partial<Balanced>): Claim[] {
   const addresses = service.status ? allocatedAddresses({ status: service.status }) : [];
@@ -82,8 +85,8 @@ export function allocatedAddressClaims(service: Partial<Balanced>): Claim[] {
 }
 
 /**
- * Validates the load balancer fields. Source ranges already on the old object are skipped, since they may
- * predate this check.
+ * Validates a Service's load balancer fields. Source ranges that the Service already had before the update
+ * are not validated, because they may have been stored before this check existed.
  */
 export function validateBalancer({ spec }: Pick<Service, 'spec'>, old?: Service): Cause[] {
   const { type, loadBalancerClass, loadBalancerSourceRanges: ranges = [] } = spec;

@@ -32,7 +32,10 @@ export function hasHealthPort({ type, externalTrafficPolicy }: Partial<Spec>): b
   return type === 'LoadBalancer' && externalTrafficPolicy === 'Local';
 }
 
-/** Returns the node ports that the Service holds exclusively. Its TCP and UDP ports may share a number. */
+/**
+ * Returns the node ports that the Service holds, which no other Service may use. Within the Service, a TCP
+ * port and a UDP port may share a node port.
+ */
 export function nodePortClaims({ ports = [], healthCheckNodePort }: Spec): Claim[] {
   const claims = ports.flatMap(({ nodePort }, index): [string, Claim][] => {
     const key = `node-ports/${nodePort}`;

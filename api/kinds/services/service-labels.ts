@@ -8,7 +8,10 @@ import type { ObjectMeta } from '../../meta/object-meta.ts';
 export const serviceNameLabel = 'kubernetes.io/service-name';
 /** The EndpointSlice label that names the controller managing it. */
 export const managedByLabel = 'endpointslice.kubernetes.io/managed-by';
-/** The managed-by value of slices that the endpoints controller owns exclusively. */
+/**
+ * The value of the managed-by label that marks an EndpointSlice as owned exclusively by the endpoints
+ * controller.
+ */
 export const endpointsManager = 'endpointslice-controller.gantry.dev';
 
 /**
@@ -32,7 +35,7 @@ export function wokenJobs({ namespace, annotations }: ObjectMeta): string[] {
 }
 
 const endpointsManagerLabel = 'endpoints.kubernetes.io/managed-by';
-/** The labels of Endpoints that are computed rather than written by a user. */
+/** The labels that mark an Endpoints object as computed by Gantry, rather than written by a user. */
 export const computedLabels = { [endpointsManagerLabel]: 'endpoint-controller' };
 export const isUserManaged = ({ labels }: ObjectMeta): boolean =>
   labels?.[endpointsManagerLabel] === undefined;

@@ -104,7 +104,7 @@ function externalAddress(service: Service): string {
 
 function defaultService(service: Service, old?: Service): void {
   const { spec } = service;
-  // Typed clients send 0 for an unset targetPort.
+  // Typed clients send 0 for an unset targetPort, so treat 0 as unset.
   for (const port of spec.ports ?? []) port.targetPort ||= port.port;
   if (spec.clusterIP === '') delete spec.clusterIP;
   // Some clients send an empty list for an unset field.
@@ -125,7 +125,10 @@ function defaultService(service: Service, old?: Service): void {
   else delete spec.sessionAffinityConfig;
 }
 
-/** Clears the cluster IP fields that remain when a patch changes the type to ExternalName. */
+/**
+ * Clears the Service's cluster IP fields. A patch that changes the type to ExternalName would otherwise leave
+ * them set.
+ */
 function dropAddress(spec: Service['spec']): void {
   for (const field of ['clusterIP', 'clusterIPs', 'ipFamilies', 'ipFamilyPolicy'] as const)
     delete spec[field];

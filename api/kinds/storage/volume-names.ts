@@ -16,8 +16,8 @@ export const defaultClassAnnotation = 'storageclass.kubernetes.io/is-default-cla
 export const provisionedByAnnotation = 'pv.kubernetes.io/provisioned-by';
 
 /**
- * The first finalizer blocks the deletion of a claim while a task uses the claim. The second blocks the
- * deletion of a volume while the volume is bound.
+ * Two finalizers. `claimProtection` blocks the deletion of a PersistentVolumeClaim while a task uses the
+ * claim. `volumeProtection` blocks the deletion of a PersistentVolume while the volume is bound.
  */
 export const claimProtection = 'kubernetes.io/pvc-protection';
 export const volumeProtection = 'kubernetes.io/pv-protection';
@@ -35,8 +35,8 @@ interface VolumeAffinity {
 export const hasDataAnnotation = 'gantry.dev/has-data';
 
 /**
- * Set to "true" on a volume whose directory was created but has disappeared from the node. Its claim becomes
- * Lost.
+ * This annotation is set to "true" on a volume if the volume's directory was created but has since
+ * disappeared from the node. The volume's claim then enters the Lost phase.
  */
 export const dataMissingAnnotation = 'gantry.dev/data-missing';
 

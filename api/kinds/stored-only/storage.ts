@@ -1,4 +1,7 @@
-/** The CSI kinds (storage.k8s.io/v1), in which drivers describe themselves, nodes and volumes. */
+/**
+ * The CSI kinds (storage.k8s.io/v1). CSI drivers use these objects to publish information about themselves,
+ * about nodes and about volumes.
+ */
 import type { KubeObject } from '../../meta/object-meta.ts';
 import { names } from '../names.ts';
 import { messageKind } from './message-kind.ts';

@@ -8,8 +8,8 @@ import { taskReferences } from './task-references.ts';
 import type { TemplateSpec } from './task-spec.ts';
 
 /**
- * Annotation on a template and its tasks that lists the pinned versions, such as
- * `configmap/conf@1234@2026-12-24T14:02:00Z secret/db@…`.
+ * Annotation that lists the ConfigMap and Secret versions to which a job's template and its tasks are pinned.
+ * An example value is `configmap/conf@1234@2026-12-24T14:02:00Z secret/db@…`.
  */
 export const settingsAnnotation = 'gantry.dev/settings';
 
@@ -27,7 +27,10 @@ interface Annotated {
   annotations?: Readonly<Record<string, string>>;
 }
 
-/** Parses the pinned versions from an annotation. Malformed entries are ignored. */
+/**
+ * Parses the annotation that pins a task to specific versions of its ConfigMaps and Secrets. Malformed
+ * entries are ignored.
+ */
 export function parseConfigPins(
   { annotations = {} }: Annotated,
   annotation = settingsAnnotation,

@@ -25,7 +25,8 @@ type DebuggedSpec = Pick<TemplateSpec, 'containers' | 'initContainers' | 'volume
 };
 
 /**
- * The fields that an ephemeral container may not set, because it provides no service and has no guarantees.
+ * The fields that an ephemeral container may not set. They do not apply, because an ephemeral container is
+ * only for debugging: it provides no service and has no guarantees.
  */
 const forbiddenFields = [
   'ports',

@@ -60,9 +60,11 @@ export function whyNotRunning(status: WaitingState): string | undefined {
 }
 
 /**
- * The condition that the node lifecycle controller sets on a task in the Unknown phase. While it is True, a
- * countdown runs, after which the task is declared lost. If all nodes become unreachable at once, declaring
- * tasks lost is unsafe. The controller then sets the condition to False, which stops the countdown.
+ * The condition that the node lifecycle controller sets on a task in the Unknown phase. If the condition
+ * stays True until a timeout expires, the task is declared lost.
+ *
+ * Declaring tasks lost is unsafe when all nodes become unreachable at once. In that case the controller sets
+ * the condition to False, which cancels the timeout.
  */
 export const disconnectedCondition = 'Disconnected';
 
@@ -73,7 +75,7 @@ export const disconnectedCondition = 'Disconnected';
 export const disruptionCondition = 'DisruptionTarget';
 
 /**
- * The condition on a task that will be terminated as soon as its replacement is ready on another node
- * (disruptions/surge-replacement.ts). Only the API server writes it.
+ * The condition that marks a task for termination as soon as a replacement task is ready on another node
+ * (disruptions/surge-replacement.ts). Only the API server writes this condition.
  */
 export const leavingCondition = 'Leaving';

@@ -1,7 +1,7 @@
 /**
  * Schemas and validation for container probes (startup, liveness and readiness) and lifecycle hooks, with the
- * same fields as in Kubernetes. A probe with another `host` connects from the task's network, so it cannot
- * reach anything that the task itself cannot.
+ * same fields as in Kubernetes. A probe can set `host` to an address other than the task's own. The probe
+ * still connects from the task's network, so it can reach only what the task itself can reach.
  */
 import Type, { type Static } from 'typebox';
 import { isIpAddress } from '../../../lib/ip-address.ts';

@@ -216,7 +216,7 @@ export function defaultTemplateSpec(spec: TemplateSpec): void {
   // A volume without a source is an emptyDir. This happens when YAML has `emptyDir:` without `{}`.
   for (const volume of spec.volumes ?? [])
     if (Object.keys(volume).every((field) => field === 'name')) volume.emptyDir = {};
-  // Kubernetes serializes an unset divisor as 0.
+  // Kubernetes serializes an unset `resourceFieldRef.divisor` as 0, so treat 0 as unset.
   for (const ref of resourceFieldRefs(spec)) if (ref.divisor === '0') delete ref.divisor;
 }
 

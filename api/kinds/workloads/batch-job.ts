@@ -70,7 +70,8 @@ export const batchJobKind = defineKind<BatchJob>({
   strategy: {
     applyDefaults: (job, old) => {
       defaultBatchJob(job.spec);
-      // A manifest that is applied again does not contain the generated labels and selector, so restore them.
+      // Restore the generated labels and selector on an update. They are missing when a user applies the
+      // Job's manifest again.
       if (old) identify(job, old.metadata.uid);
     },
     identify: (job) => identify(job, job.metadata.uid),

@@ -105,8 +105,8 @@ function withoutGantryOnlyChecks(spec: Pod['spec']): Pod['spec'] {
     ...rest,
     ...(image === undefined ? {} : { image: image.trim() }),
     ...(securityContext ? { securityContext: { ...securityContext, capabilities: undefined } } : {}),
-    // Replace each mount path with its hex encoding in this copy. Any path then passes Gantry's path
-    // validation, and duplicate paths are still detected.
+    // In this copy of the pod spec, replace each mount path with its hex encoding. Any path then passes
+    // Gantry's path validation, and duplicate paths are still detected.
     volumeMounts: volumeMounts?.map((mount) => ({
       ...mount,
       mountPath: `/${Buffer.from(mount.mountPath).toString('hex')}`,

@@ -1,6 +1,6 @@
 /**
- * The labels and annotations that identify workload revisions. Separate from the kinds so that clients need
- * not load schemas.
+ * The labels and annotations that identify workload revisions. This file is separate from the kind
+ * definitions, so that clients need not load their schemas.
  */
 
 /** The annotation that holds the revision number of a Deployment and its ReplicaSets. */

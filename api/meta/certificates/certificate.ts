@@ -88,8 +88,8 @@ export interface FollowedFiles<T> {
   /** The contents that the caller has already loaded. */
   known: T;
   /**
-   * Called with the new contents when the files change. If the callback throws, it is retried. It may throw,
-   * for example, if only some of the files have been replaced so far.
+   * Called with the new contents when the files change. If the callback throws, it is called again later. For
+   * example, the callback may throw because only some of the files have been replaced so far.
    */
   onChange: (contents: T) => void;
   /** The polling interval. Defaults to 30 seconds. */
@@ -99,7 +99,10 @@ export interface FollowedFiles<T> {
 }
 
 const longestPauseMs = 30_000;
-/** How often a process reads its certificate files. Each phase of a CA rotation waits this long. */
+/**
+ * How often a process rereads its certificate files. Each phase of a CA rotation waits this long, so that
+ * processes can pick up the new files.
+ */
 export const rereadMs = 2000;
 
 /**

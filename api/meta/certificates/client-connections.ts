@@ -66,8 +66,8 @@ export class ClientConnections {
     const previous = this.#bundle;
     this.#bundle = bundle;
     if (hasAllRootsOf(bundle, previous)) return;
-    // Collect the intermediate CAs from all connections, because a resumed TLS session has no certificate
-    // chain of its own.
+    // Collect the intermediate CAs from all open connections. A connection that resumed a TLS session has no
+    // certificate chain of its own, so it must be verified with intermediates from other connections.
     const intermediates = new Map<string, X509Certificate>();
     const leaves = new Map<TLSSocket, Buffer | undefined>();
     for (const socket of this.#open.keys()) {

@@ -47,7 +47,10 @@ export function joinTokenOf({ id, secret }: BootstrapToken, authorityPem: string
   return `${id}.${secret}.${keyHashOf(authorityPem)}`;
 }
 
-/** Parses a join token. Throws ApiError BadRequest with a hint about what the text may be instead. */
+/**
+ * Parses a join token. If the text is not a valid join token, throws ApiError BadRequest with a hint about
+ * what the user may have passed instead.
+ */
 export function readJoinToken(text: string): JoinToken {
   // Remove whitespace, because terminals and mail programs may have wrapped the token across lines.
   const given = text.replace(/\s+/g, '');

@@ -1,6 +1,6 @@
 /**
- * Loads @peculiar/x509 lazily: it takes longer to load than the rest of a process, and most processes never
- * create a certificate. Keys are ECDSA P-256, encoded as PKCS#8 PEM.
+ * Loads @peculiar/x509 lazily. The library takes longer to load than all of a process's other code, and most
+ * processes never create a certificate. Keys are ECDSA P-256, encoded as PKCS#8 PEM.
  */
 import { randomBytes, webcrypto } from 'node:crypto';
 

@@ -73,7 +73,7 @@ export function portsOf(query: URLSearchParams): number[] {
   );
 }
 
-/** Parses the port of a port-forward request that allows only one. */
+/** Parses the port of a port-forward request, for cases where the request must specify exactly one port. */
 export function portOf(query: URLSearchParams): number {
   const [port = 0, ...others] = portsOf(query);
   if (others.length > 0)
@@ -81,7 +81,10 @@ export function portOf(query: URLSearchParams): number {
   return port;
 }
 
-/** Picks the first of `supported` that the client offers; throws ApiError BadRequest when there is none. */
+/**
+ * Returns the first protocol in `supported` that the client offers. Throws ApiError BadRequest if the client
+ * offers none of them.
+ */
 export function agreedProtocol<T extends string>(
   offered: string | undefined,
   supported: readonly T[],

@@ -60,7 +60,10 @@ export const defaultAuditPolicy: AuditPolicy = {
 
 /** The request attributes that audit rules are matched against. */
 export interface AuditAttributes {
-  /** The authenticated user: impersonation does not change which rule applies. */
+  /**
+   * The authenticated user, not an impersonated one. Impersonation therefore does not change which audit rule
+   * applies.
+   */
   user: User;
   verb: string;
   path: RequestPath;

@@ -128,7 +128,8 @@ export function fileAuditLog(file: string, { maxBytes, backups, onError }: Audit
 
   return {
     write(record) {
-      // A watch may report its end after the server has closed the log.
+      // Drop records that arrive after the audit log has been closed. This can happen when a watch request
+      // finishes after the API server has closed the log.
       if (isClosed) return;
       if (stream.destroyed) reopen();
       const line = Buffer.from(`${JSON.stringify(record)}\n`);

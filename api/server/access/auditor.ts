@@ -159,8 +159,9 @@ export class Auditor {
     { level, omitManagedFields = this.#policy().omitManagedFields }: AuditRule,
     { facts: { request, path }, response }: { facts: RequestFacts; response: ApiResponse },
   ): void {
-    // Do not record the bodies of a transaction, which may contain Secrets. Each of its operations gets a
-    // separate record, at the audit level of that operation's resource.
+    // Do not record the request or response body of a transaction, because they may contain Secrets. Each
+    // operation in the transaction gets its own audit record, at the audit level for that operation's
+    // resource.
     if (path.type === 'other' || path.subresource === 'proxy' || isTransaction(path)) return;
     const shown = (value: unknown): unknown => (omitManagedFields ? withoutManagedFields(value) : value);
     if (request.body.length > 0) record.requestObject = shown(requestObjectOf(request));

@@ -87,7 +87,8 @@ const commonRules: readonly Rule[] = [
     resources: ['selfsubjectaccessreviews', 'selfsubjectrulesreviews'],
   },
   { verbs: ['create'], group: 'gantry.dev', resources: ['transactions'] },
-  // Any ingress client may need these CA certificates to verify the TLS certificates that the cluster issues.
+  // These ConfigMaps hold the cluster's CA certificates. Any client that connects through the ingress may
+  // need them, to verify the TLS certificates that the cluster issues.
   { verbs: ['get'], group: '', resources: ['configmaps'], ...ingressCaConfigMap },
   { verbs: ['get'], group: '', resources: ['configmaps'], ...serviceCaConfigMap },
 ];
@@ -137,7 +138,8 @@ const schedulerRules: readonly Rule[] = [
   { verbs: read, group: 'policy', resources: ['poddisruptionbudgets'] },
   { verbs: ['create'], group: 'gantry.dev', resources: ['tasks/binding', 'plans'] },
   { verbs: ['update', 'patch'], group: 'gantry.dev', resources: ['tasks/status'] },
-  // The scheduler computes the desired size of each node pool.
+  // The scheduler reads node pools and writes their status, because it computes the desired size of each
+  // pool.
   { verbs: read, group: 'gantry.dev', resources: ['nodepools'] },
   { verbs: ['update', 'patch'], group: 'gantry.dev', resources: ['nodepools/status'] },
   {
@@ -209,7 +211,8 @@ function nodeRules(name: string): readonly Rule[] {
     { verbs: ['list', 'watch'], group: '', resources: ['configmaps'], ...nodeRanges },
     // Lets the node read the ConfigMap that lists revoked certificates and credential rotations.
     { verbs: ['list', 'watch'], group: '', resources: ['configmaps'], ...credentialsRecord },
-    // The node resolves the names and addresses of all Services for its tasks.
+    // The node reads all Services and EndpointSlices, so that it can resolve Service names and addresses for
+    // its tasks.
     { verbs: read, group: '', resources: ['services'] },
     { verbs: read, group: 'discovery.k8s.io', resources: ['endpointslices'] },
     // The node reads all NetworkPolicies and determines locally which of its tasks they select and which

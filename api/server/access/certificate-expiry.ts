@@ -24,7 +24,10 @@ export class CertificateExpiryTracker {
   /** The validity period of the certificate that each user presented most recently, keyed by user name. */
   readonly #clients = new Map<string, Validity>();
 
-  /** `own` returns the certificates that the server currently uses, as PEM keyed by file name. */
+  /**
+   * `own` returns the certificates that the API server currently uses. Its result maps each file name to a
+   * PEM certificate.
+   */
   constructor(clock: Clock, own: () => Readonly<Record<string, string>> = () => ({})) {
     this.#clock = clock;
     this.#own = own;

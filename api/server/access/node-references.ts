@@ -1,9 +1,9 @@
 /**
- * Determines which namespaces, ConfigMaps and Secrets a node may read. The node may read an object if one of
- * its tasks references the object and has not terminated.
+ * Determines which namespaces, ConfigMaps and Secrets a node may read. A node may read an object if a task on
+ * that node references the object and has not terminated.
  *
  * A task can be pinned to an older revision of a ConfigMap or Secret. The node may read an older revision
- * only if one of those tasks is pinned to it.
+ * only if one of its unterminated tasks is pinned to that revision.
  */
 
 import { publicNamespace } from '../../kinds/access/cluster-info.ts';
@@ -19,13 +19,14 @@ interface Reference {
   plural: string;
   namespace: string | undefined;
   name: string;
-  /** The historical revision that the node requests, if any. */
+  /** Set if the node requests the object as it was at an earlier revision. The value is that revision. */
   asOf?: number | undefined;
 }
 
 /**
- * Returns whether the node may read the object because one of its tasks references it. Uses the watch cache,
- * which indexes tasks by node name, so only the node's own tasks are parsed.
+ * Returns whether one of the node's tasks references the object, in which case the node may read the object.
+ * The lookup uses the watch cache, which indexes tasks by node name. Only the node's own tasks therefore have
+ * to be parsed.
  */
 export function isReferencedFrom(
   { cache, kinds }: { cache: WatchCache; kinds: KindTable },

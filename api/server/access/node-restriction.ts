@@ -25,8 +25,8 @@ export interface Change {
   /** The currently stored object. Unset for create. */
   old?: AnyObject;
   /**
-   * Returns whether a task bound to the node references the object. It is a function so that the lookup runs
-   * only when needed.
+   * Returns whether any task on the given node references the requested object. This field is a function, so
+   * that the lookup runs only when it is needed.
    */
   isReferenced?: (node: string) => boolean;
 }
@@ -94,7 +94,10 @@ export function nodeDenialReason(user: User, kind: AnyKind, change: Change): str
   }
 }
 
-/** Restricts a node to its own Events. Its event recorder reads and updates them to increment their count. */
+/**
+ * Restricts a node to its own Events. The node needs to read and update those Events, because its event
+ * recorder increments their `count`.
+ */
 function eventDenialReason(node: string, { verb, old }: Change): string | undefined {
   if (!eventVerbs.includes(verb)) return 'a node may only record events';
   return !old || (old as Event).source?.host === node

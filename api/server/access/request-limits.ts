@@ -47,8 +47,8 @@ export class RequestLimits {
   }
 
   /**
-   * Runs a dashboard request under the concurrency limits. The API server proxies `/ui` without
-   * authenticating it, so the client's address is used as the tenant.
+   * Runs a dashboard request under the concurrency limits. The API server proxies `/ui` requests without
+   * authenticating them, so the user is unknown. The limits therefore apply per client address.
    */
   runDashboard(request: ApiRequest, handle: Handler): Promise<ApiResponse> {
     const lane = request.mayUpgrade ? 'stream' : 'dashboard';
@@ -71,9 +71,12 @@ export class RequestLimits {
 }
 
 /**
- * Returns the lane (a class of requests with its own concurrency limit) for a request from a node, or for a
- * request to one of the cluster's own Leases. Returns undefined for other requests. These lanes protect
- * heartbeats and leader election from overload, which could otherwise make nodes appear to have failed.
+ * A lane is a class of requests with its own concurrency limit. Requests from nodes and requests for the
+ * cluster's own Leases use dedicated lanes. This function returns the lane for those requests, and undefined
+ * for all others.
+ *
+ * The dedicated lanes protect heartbeats and leader election from overload. Without them, an overloaded
+ * server could make nodes appear to have failed.
  */
 function specialLane(user: User, path: RequestPath): Lane | undefined {
   const { resource = '', namespace } = path.type === 'resource' ? path : {};
@@ -88,8 +91,8 @@ function specialLane(user: User, path: RequestPath): Lane | undefined {
 }
 
 /**
- * Runs the handler, and counts the request against its concurrency limit until the response is fully sent. A
- * large list or a watch uses server resources until then.
+ * Runs the handler, and counts the request against its concurrency limit until the response is fully sent.
+ * The response to a large list or a watch uses server resources for as long as it is being sent.
  */
 async function holdUntilSent(
   release: () => void,

@@ -78,8 +78,9 @@ interface ReviewContext {
 }
 
 /**
- * Evaluates a review and returns it with its status filled in, as the body of a 201 response. `body` is
- * decoded JSON. Throws ApiError BadRequest.
+ * Evaluates a review object, such as a TokenReview, and returns it with its status filled in. The result is
+ * the body of the 201 response. `body` is the decoded JSON of the request. Throws ApiError BadRequest if the
+ * review is invalid.
  */
 export function evaluateReview(
   review: ReviewKind,
@@ -139,8 +140,8 @@ function userInSpec({ user: name = '', groups = [] }: JsonObject): User {
 }
 
 /**
- * Returns the token of a TokenReview as an Authorization header. Returns undefined for other reviews, and if
- * the review's audiences do not include this API server.
+ * Returns the token of a TokenReview, formatted as an Authorization header. Returns undefined if the body is
+ * not a TokenReview, or if the review lists audiences and this API server is not among them.
  */
 export function tokenIn(body: unknown): string | undefined {
   const { token, audiences = [] } = isJsonObject(body) && isJsonObject(body['spec']) ? body['spec'] : {};

@@ -1,4 +1,7 @@
-/** The static tokens of `--token-file`. The file is read again when it changes, so deleting a line revokes its token. */
+/**
+ * Loads the static bearer tokens from the file given with `--token-file`. The file is read again when it
+ * changes, so deleting a line revokes the token on that line.
+ */
 
 import type { Clock } from '../../../lib/clock.ts';
 import type { Logger } from '../../../lib/logger.ts';

@@ -1,4 +1,7 @@
-/** `sa.key` and `sa.pub` in `--pki-dir`: the key that signs service account tokens, and the public keys of earlier ones. */
+/**
+ * Reads and writes two files in `--pki-dir`. `sa.key` holds the key that signs service account tokens.
+ * `sa.pub` holds the public keys of earlier signing keys.
+ */
 import { existsSync } from 'node:fs';
 import { rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -19,8 +22,9 @@ export async function readTokenKeys(directory: string): Promise<TokenKeys> {
 }
 
 /**
- * Writes the token keys. `sa.pub` is written before `sa.key`, so that a server that is killed between the two
- * writes still accepts all existing tokens.
+ * Writes the keys for service account tokens. `sa.pub`, which holds the previous public keys, is written
+ * before `sa.key`, which holds the new signing key. A server that is killed between the two writes therefore
+ * still accepts all existing tokens.
  */
 export async function writeTokenKeys(
   directory: string,

@@ -30,8 +30,9 @@ export function guardCredentialRecord({ user, served, backend }: Call, { metadat
 }
 
 /**
- * Admits a create or update of a credentials ConfigMap. Checks the user's permission, and throws ApiError
- * BadRequest for a malformed revocation entry, which would have no effect.
+ * Admits a create or update of a ConfigMap that controls which credentials the cluster accepts. Checks the
+ * user's permission. Throws ApiError BadRequest if a revocation entry is malformed, because such an entry
+ * would revoke nothing.
  */
 export function admitCredentialRecord(call: Call, object: AnyObject): void {
   const { namespace, name } = object.metadata;

@@ -33,9 +33,9 @@ export function admitHostClaims(call: Call, object: AnyObject, old?: AnyObject):
 }
 
 /**
- * Returns the time at which the Ingress first listed each host name. If another Ingress in the namespace
- * already lists a newly added host, that earlier time is used. A team can thus move a host between Ingresses
- * without losing it to another namespace.
+ * Returns the time at which the Ingress first claimed each of its host names. If the Ingress adds a host that
+ * another Ingress in the same namespace already lists, it inherits the other Ingress's earlier time. A team
+ * can thus move a host between its Ingresses without losing the host to another namespace.
  */
 function ingressTimes({ backend: { cache, clock } }: Call, object: AnyObject, old?: AnyObject): Times {
   // Only an Ingress with a Gantry-managed IngressClass claims host names. An Ingress that switches from
@@ -59,8 +59,8 @@ function ingressTimes({ backend: { cache, clock } }: Call, object: AnyObject, ol
 }
 
 /**
- * Returns the claim time of every host of an Ingress. The result is memoized per cached Ingress, because a
- * namespace may have thousands.
+ * Returns the time at which an Ingress claimed each of its hosts. The result is memoized per cached Ingress,
+ * because a namespace may have thousands of Ingresses.
  */
 function allTimes(ingress: AnyObject): Times {
   const recorded = recordedClaims(ingress);
@@ -69,9 +69,9 @@ function allTimes(ingress: AnyObject): Times {
 }
 
 /**
- * Returns the time at which each host name was added to a Gateway API route by an update. Hosts that the
- * route has had since its creation need no entry, because the Gateway API already orders routes by creation
- * time.
+ * Returns the time at which each host name was added to a Gateway API route. Only hosts that an update added
+ * are included. The route's original hosts need no entry, because the Gateway API already orders routes by
+ * creation time.
  */
 function routeTimes({ backend: { clock } }: Call, object: AnyObject, old: AnyObject): Times {
   const claimsOf = (route: AnyObject): string[] => routeClaims(route as ClaimingRoute);

@@ -41,8 +41,8 @@ const labelValues = new Map<string, readonly string[]>([
 ]);
 
 /**
- * Labels that restrict the users of a namespace. Changing them requires cluster-wide permission; a
- * RoleBinding in the namespace is not enough.
+ * The namespace labels that restrict what users may do in the namespace. Changing these labels requires
+ * cluster-wide permission. A RoleBinding in the namespace is not enough.
  */
 const protectedLabels = [levelLabel('enforce'), hostNetworkLabel, imagelessLabel, queueLabel];
 

@@ -34,7 +34,8 @@ export function withNodePorts(backend: Backend, spec: Spec, before: Spec | undef
   const { healthCheckNodePort: health = 0, ...rest } = spec;
   const externalTrafficPolicy = spec.externalTrafficPolicy ?? before?.externalTrafficPolicy ?? 'Cluster';
   const kept = health || before?.healthCheckNodePort || 0;
-  // Created lazily, so that other Services are scanned only when a port must be allocated.
+  // This generator of free node ports has to scan all other Services. Create it lazily, so that the scan
+  // happens only when a port must be allocated.
   let free: Generator<number, undefined> | undefined;
   const nextFree = (): number | undefined => {
     free ??= freePorts(backend, [...wanted, { nodePort: kept }]);
@@ -62,8 +63,8 @@ function withoutNodePorts({
 }
 
 /**
- * Preserves node ports across an update of a Service. If a Service port omits `nodePort`, it gets its
- * previous node port back. The exception is a number that another port of the same Service now uses.
+ * Preserves node ports across an update of a Service. A Service port that omits `nodePort` gets its previous
+ * node port back, unless another port of the same Service now uses that number.
  */
 function withPortsBefore(ports: readonly ServicePort[], before: readonly ServicePort[]): ServicePort[] {
   const keyOf = ({ protocol }: ServicePort, nodePort?: number): string => `${nodePort}/${protocol}`;

@@ -11,8 +11,8 @@ import type { ServedKind } from '../objects/kind-table.ts';
 import { invalidError } from '../schema/field-errors.ts';
 
 /**
- * Rewrites owner references to the kind under which the owner is stored, and throws ApiError Invalid if a new
- * reference points to another namespace.
+ * Rewrites each owner reference so that it names the kind under which the owner is stored. Throws ApiError
+ * Invalid if a newly added reference points to an owner in another namespace.
  */
 export function admitOwners(call: Call, object: AnyObject, old?: AnyObject): void {
   const { ownerReferences } = object.metadata;
@@ -43,8 +43,8 @@ function ownerProblem(
 }
 
 /**
- * Returns the namespace that contains the owner, or undefined if the owner is not in the cache. The namespace
- * `first` is searched first.
+ * Returns the namespace that contains the owner, or undefined if the owner is not in the cache. The search
+ * starts with the namespace given in `first`.
  */
 function namespaceOf(
   { name, uid }: OwnerReference,

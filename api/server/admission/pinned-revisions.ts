@@ -17,8 +17,9 @@ import { componentNames } from '../user.ts';
 import { jobSpecsOf } from './job-specs.ts';
 
 /**
- * Throws ApiError Forbidden if the write pins a new revision of a ConfigMap or Secret that the user may not
- * read.
+ * A job can pin a ConfigMap or Secret, which means that it refers to one specific revision of that object.
+ * This function throws ApiError Forbidden if a write adds such a reference and the user may not read the
+ * object.
  */
 export function admitPinnedRevisions(
   { user, served, backend }: Call,

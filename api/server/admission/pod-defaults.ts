@@ -34,8 +34,8 @@ export function defaultServiceAccount(spec: Record<string, unknown>): void {
 }
 
 /**
- * Returns whether the cluster has nodes and all of them support per-task networks. Otherwise a Pod that needs
- * its own network could get stuck on a node without that support.
+ * Returns whether the cluster has at least one node, and every node supports per-task networks. If some node
+ * does not, a Pod that needs its own network could get stuck on that node.
  */
 function allSupportTaskNetworks(nodes: Iterable<CachedObject>): boolean {
   let hasNodes = false;

@@ -22,8 +22,8 @@ import {
 } from './namespace-policy.ts';
 
 /**
- * The maximum number of violating tasks that are listed in the warning when a namespace's policy is
- * tightened.
+ * When a namespace's security policy is tightened, a warning lists the existing tasks that violate the new
+ * policy. This is the maximum number of tasks that the warning lists.
  */
 const maxNamedTasks = 5;
 

@@ -1,8 +1,8 @@
 /**
- * Authorizes the use of PriorityClasses. A high-priority task can preempt tasks in other namespaces, so its
- * author needs the `use` verb on the class. Because controllers create most tasks, the check applies to every
- * object that contains a task template, for the user who writes that object
- * (docs/security/priority-and-quotas.md).
+ * Authorizes the use of PriorityClasses (docs/security/priority-and-quotas.md). A high-priority task can
+ * preempt tasks in other namespaces, so its author needs the `use` verb on the class. Most tasks are created
+ * by controllers, not by users. The check therefore applies to every object that contains a task template,
+ * and it checks the user who writes that object.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { templatesOf } from '../../kinds/jobs/job-update.ts';

@@ -78,8 +78,8 @@ function admitTask(call: Call, object: AnyObject, old?: AnyObject): void {
       ]);
     return;
   }
-  // Clear any previous queue state, so that a copy of a standalone task (such as from `kubectl get -o yaml`)
-  // must be admitted by a queue again.
+  // Clear any queue state that the task already has. A user may create a standalone task from a copy of
+  // another, such as the output of `kubectl get -o yaml`. A queue must admit that copy like any new task.
   Object.assign(task, outsideQueue(task));
   refuseLabel(call, object);
   const queue = namespaceQueue(call, object);
@@ -150,8 +150,8 @@ export function admitResizeInQueue({ backend, served }: Call, next: Task, before
 }
 
 /**
- * Returns the resources that each task of a job is charged to the job's queue. These are the requests in the
- * task template, capped at the amounts in `status.admission.requests`.
+ * Returns the resources that the job's queue is charged for each of the job's tasks. These are the requests
+ * in the task template, capped at the amounts in `status.admission.requests`.
  */
 function countedOf(object: AnyObject): ResourceAmounts {
   const { spec, status } = object as Job;

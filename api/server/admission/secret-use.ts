@@ -23,7 +23,8 @@ import { jobSpecsOf } from './job-specs.ts';
 
 interface SecretUse {
   /**
-   * The name of the Secret. It is in the object's namespace, or in kube-system for a cluster-scoped object.
+   * The name of the referenced Secret. The Secret is in the namespace of the object that references it, or in
+   * kube-system if that object is cluster-scoped.
    */
   name: string;
   field: string;

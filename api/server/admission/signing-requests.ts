@@ -64,8 +64,8 @@ function rejectSuperuserGroups({ signerName, request }: Record<string, unknown>)
 }
 
 /**
- * Admits an update to a CertificateSigningRequest. The update cannot change the node's host names and
- * addresses, which the API server recorded when the request was created.
+ * Admits an update to a CertificateSigningRequest. When a node creates a request, the API server records that
+ * node's host names and addresses in the request. An update cannot change those recorded values.
  */
 export function admitRequestChange(call: Call, object: AnyObject, old: AnyObject): void {
   setVerifiedHosts(object.metadata, verifiedHosts(old.metadata));

@@ -28,7 +28,8 @@ export function createAgentClient(identity: AgentClientOptions): AgentClient {
   let agent = agentWith(identity);
   return {
     renew(renewed) {
-      // Validate the credentials now; `https.Agent` would only fail on its first request.
+      // Validate the credentials now. `https.Agent` would not report invalid credentials until its first
+      // request.
       createSecureContext(renewed);
       // The previous `https.Agent` is not destroyed, so its open streams continue until they finish.
       agent = agentWith(renewed);

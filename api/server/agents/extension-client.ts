@@ -3,8 +3,10 @@
  * servers. If such a server runs behind a Service, the client connects to one of the Service's tasks through
  * that task's node agent.
  *
- * Three rules prevent server-side request forgery. Only cluster-scoped objects can specify such a server.
- * Redirects are not followed. A Service resolves only to tasks.
+ * Three rules prevent server-side request forgery:
+ * - Only cluster-scoped objects can specify an extension server.
+ * - The client does not follow redirects.
+ * - A Service resolves only to the addresses of tasks.
  */
 import type { IncomingMessage } from 'node:http';
 import { Agent, request as httpsRequest, type RequestOptions } from 'node:https';

@@ -1,5 +1,6 @@
 /**
- * The entries of an aggregated API server's APIResourceList, which are merged into this server's discovery.
+ * Handles the resource list (APIResourceList) that an aggregated API server publishes. Its entries are merged
+ * into the discovery documents of Gantry's own API server.
  */
 
 import { isJsonObject, type JsonObject } from '../../../lib/json.ts';

@@ -110,8 +110,8 @@ export class ApiServices {
     if (this.#documents.isOwn(spec.group, spec.version)) return this.#report(service, localCondition);
     if (!spec.service) {
       // This API server does not serve the APIService's API version. Delete the APIService only if it was
-      // created for custom resources. Another API server, running a different Gantry release, may still serve
-      // a built-in version.
+      // created for custom resources. Keep the APIService of a built-in API version, because another API
+      // server that runs a different Gantry release may still serve that version.
       if (metadata.labels?.[automanaged] === ofCustomKinds)
         await this.#change(name, () => ({ type: 'remove' }));
       return;

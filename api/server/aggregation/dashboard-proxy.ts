@@ -1,7 +1,7 @@
 /**
- * The URL path that is proxied to the dashboard, a separate process with no permissions of its own
- * (docs/design/0047). The API server does not authenticate these requests; the dashboard calls the API with
- * the token of the logged-in user.
+ * The API server proxies requests under this URL path to the dashboard. The dashboard is a separate process
+ * with no permissions of its own (docs/design/0047). The API server does not authenticate the proxied
+ * requests. Instead, the dashboard calls the API with the token of the logged-in user.
  */
 import { connect } from 'node:net';
 import { ApiError } from '../../meta/api-error.ts';

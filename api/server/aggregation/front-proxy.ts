@@ -39,7 +39,8 @@ export async function frontProxyOf(backend: Backend): Promise<FrontProxy> {
         Object.entries(data).map(([name, pem]) => [name, Buffer.from(pem).toString('base64')]),
       ),
     });
-    // Read the Secret back, because another API server may have created it first.
+    // Wait for the cache to catch up, and then use the stored Secret. Another API server may have created the
+    // Secret first, with a different certificate.
     await backend.cache.waitUntilCurrent();
   }
   return secrets.get(key)!.fact(readFrontProxy);

@@ -55,8 +55,8 @@ export interface Applied {
 const beforeFirstApply = 'before-first-apply';
 
 /**
- * Computes the result of a server-side apply without modifying `live`. Throws ApiError Conflict if it changes
- * fields that another manager owns and `force` is not set.
+ * Computes the result of a server-side apply without modifying `live`. Throws ApiError Conflict if the apply
+ * would change fields that another manager owns, unless `force` is set.
  */
 export function decideApply(schema: JsonSchema, live: AnyObject, application: Application): Applied {
   const { merged, fields, manager, force } = application;
@@ -90,8 +90,8 @@ function ownersOf(schema: JsonSchema, live: AnyObject, { manager, time }: Applic
 }
 
 /**
- * Merges the configuration into the live object, one top-level field at a time. Fields that the configuration
- * omits are unchanged.
+ * Merges the body of a server-side apply request (`configuration`) into the live object, one top-level field
+ * at a time. Fields that the body omits are unchanged.
  */
 export function mergeInto(schema: JsonSchema, live: AnyObject, configuration: TrackedView): AnyObject {
   const object: AnyObject = { ...live };

@@ -1,7 +1,8 @@
 /**
- * Normalizes an applied configuration for merging: canonicalizes quantities, removes nulls, and rejects keyed
- * lists with missing or duplicate keys. Defaults are not filled in, because the field manager would then own
- * them.
+ * Normalizes the configuration in a server-side apply request, so that it can be merged. Quantities are
+ * canonicalized and nulls are removed. A list that is merged by key is rejected if it has missing or
+ * duplicate keys. Defaults are not filled in, because the request's field manager would then own the
+ * defaulted fields.
  */
 
 import { isJsonObject } from '../../../lib/json.ts';
@@ -14,8 +15,8 @@ import { pathsOf } from './field-set.ts';
 import { branchFor, elementNamer, mapKeysOf, shapeOf } from './schema-walk.ts';
 
 /**
- * Returns the normalized configuration. Throws ApiError BadRequest if it sets managedFields or has a list
- * that cannot be merged.
+ * Returns the normalized body of a server-side apply request. Throws ApiError BadRequest if the body sets
+ * managedFields, or contains a list that cannot be merged.
  */
 export function configurationOf(served: ServedKind, body: AnyObject): AnyObject {
   if (body.metadata.managedFields !== undefined && !isEmptyList(body.metadata.managedFields))
@@ -54,8 +55,9 @@ function normalized(schema: JsonSchema, value: unknown): unknown {
 }
 
 /**
- * Returns the value that replaces a `null` in an applied configuration. For a map entry, this is the default
- * of the map's values, such as '' in a string map. Otherwise it is undefined, and the field is dropped.
+ * Returns the value that replaces a `null` in an applied configuration. If the `null` is the value of a map
+ * entry, the result is the schema's default for the map's values, such as '' in a string map. For any other
+ * field, the result is undefined, and the field is dropped.
  */
 function emptyMember({ properties = {}, additionalProperties }: JsonSchema, name: string): unknown {
   const isNamed = Object.hasOwn(properties, name);

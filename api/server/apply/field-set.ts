@@ -16,7 +16,10 @@ export interface FieldSet {
   readonly [element: string]: FieldSet;
 }
 
-/** The FieldsV1 key that marks a node's own field as included in the set. */
+/**
+ * The special FieldsV1 key that means that a field itself is in the set, and not only the fields nested
+ * inside it.
+ */
 export const self = '.';
 const leaf: FieldSet = Object.freeze({});
 
@@ -27,14 +30,17 @@ export function isEmptySet(set: FieldSet): boolean {
   return true;
 }
 
-/** Returns whether the node's own field is in the set, as opposed to only fields nested inside it. */
+/**
+ * A field set is a tree with one node per field. Returns whether the set includes the field that `node`
+ * represents. Returns false if the set includes only fields nested inside that field.
+ */
 export function hasSelf(node: FieldSet | undefined): boolean {
   return node !== undefined && (self in node || isEmptySet(node));
 }
 
 /**
- * Builds a non-root node. `own` is whether the field itself is included. Returns undefined if neither the
- * field nor any nested field is included.
+ * Builds the field set entry for one field below the root. `own` is whether the field itself is in the set.
+ * Returns undefined if neither the field nor any nested field is in the set.
  */
 export function fieldNode(own: boolean, inside: FieldSet): FieldSet | undefined {
   if (isEmptySet(inside)) return own ? leaf : undefined;

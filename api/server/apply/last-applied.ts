@@ -14,8 +14,8 @@ import { wholeView } from './tracked-view.ts';
 const annotation = 'kubectl.kubernetes.io/last-applied-configuration';
 
 /**
- * The default field manager of `kubectl apply --server-side`. Only this manager may take over last-applied
- * fields without a conflict.
+ * The default field manager of `kubectl apply --server-side`. Only this manager may take ownership of the
+ * fields in the last-applied-configuration annotation without causing a conflict.
  */
 export const kubectlManager = 'kubectl';
 

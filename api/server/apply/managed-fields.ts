@@ -32,8 +32,8 @@ export function isSameManager(left: Manager, right: Manager): boolean {
 }
 
 /**
- * Decodes managedFields entries. They must be valid according to `managedFieldsCauses`; stored entries were
- * validated when they were written.
+ * Decodes managedFields entries. The entries must already have passed validation by `managedFieldsCauses`.
+ * Entries from the store meet this requirement, because they were validated when they were written.
  */
 export function decodeOwnerships(entries: readonly ManagedFieldsEntry[] = []): Ownership[] {
   return entries.map(

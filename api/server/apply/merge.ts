@@ -69,8 +69,9 @@ export interface Removal {
 }
 
 /**
- * Returns `value` without the fields that the field manager owned before this apply (`before`), except those
- * that some manager still owns (`owned`). Objects and lists that become empty as a result are removed too.
+ * Returns `value` without the fields that this apply gave up. A field is removed if the field manager owned
+ * it before this apply (`before`) and no manager owns it now (`owned`). Objects and lists that become empty
+ * as a result are removed too.
  */
 export function withoutFields(schema: JsonSchema, value: unknown, removal: Removal): unknown {
   if (Array.isArray(value)) return remainingItems(branchFor(schema, value), value, removal);
@@ -93,7 +94,10 @@ function remainingItems(schema: JsonSchema, list: readonly unknown[], removal: R
   });
 }
 
-/** Returns what remains of a field after removal, or undefined if the whole field is removed. */
+/**
+ * Removes the nested fields that no field manager owns any more, and returns the rest of the field's value.
+ * Returns undefined if the whole field is removed.
+ */
 function remaining({ schema, value, item }: Child, element: string, { before, owned }: Removal): unknown {
   const was = before[element];
   if (!was) return value;

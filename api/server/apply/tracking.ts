@@ -66,13 +66,14 @@ export function trackUpdate(call: Call, update: TrackedUpdate): void {
 
 function ownershipsAfter(call: Call, { old, next, given }: TrackedUpdate): readonly Ownership[] {
   const ownerships = ownershipsBefore(call, old, given);
-  // An object without managedFields stays untracked, because its earlier owners are unknown. The first apply
-  // starts tracking.
+  // Do not track field ownership for an object that has no managedFields, because the earlier owners of its
+  // fields are unknown. Tracking starts with the first server-side apply.
   if (ownerships.length === 0) return [];
   const touched = touchedParts(call, old, next);
   if (!touched) return ownerships;
-  // Record scale writes even by Gantry's components, so that an autoscaler owns `replicas`. Otherwise an
-  // apply would silently reset the replica count.
+  // Writes by Gantry's own components are normally not recorded in managedFields. Writes to the `scale`
+  // subresource are always recorded, so that an autoscaler owns `replicas`. Otherwise an apply would silently
+  // reset the replica count.
   const isRecorded = !isComponent(call.user) || call.path.subresource === 'scale';
   const mine = isRecorded ? updateManager(call) : undefined;
   if (!mine && !ownerships.some(({ fields }) => ownsPartOf(fields, touched))) return ownerships;
@@ -138,8 +139,8 @@ export function setOwnerships(object: AnyObject, ownerships: readonly Ownership[
 }
 
 /**
- * Returns whether the user is one of Gantry's own components. Only certificates issued by the cluster CA can
- * carry these names.
+ * Returns whether the user is one of Gantry's own components, based on the user name. Only certificates
+ * issued by the cluster CA can carry a component's user name.
  */
 function isComponent(user: User): boolean {
   return user.name.startsWith('system:gantry-') || nodeNameOf(user) !== undefined;

@@ -73,8 +73,8 @@ class SameClusterRestore {
   readonly #staying = new Map<Item, boolean>();
   readonly #claimNamespaces: Set<string | undefined>;
   /**
-   * The keys of objects that will be restored from the backup (`#restored`) and of objects that keep their
-   * current state (`#retained`).
+   * `#restored` holds the keys of the objects that will be restored from the backup. `#retained` holds the
+   * keys of the objects that keep their current state.
    */
   readonly #restored = new Set<string>();
   readonly #retained = new Set<string>();
@@ -116,16 +116,17 @@ class SameClusterRestore {
   }
 
   /**
-   * Protects a PersistentVolumeClaim whose owner is deleted by the restore. Returns the claim without its
-   * references to such owners, so that the garbage collector does not delete the claim too. Returns undefined
-   * if no reference needs to be removed.
+   * Protects a PersistentVolumeClaim when the restore deletes one of its owners. Returns the claim without
+   * the references to those owners, so that the garbage collector does not delete the claim too. Returns
+   * undefined if no reference needs to be removed.
    */
   #withoutRemovedOwners({ object }: Item): AnyObject | undefined {
     const { ownerReferences: before = [], ...metadata } = object.metadata;
     const ownerReferences = before.filter(({ uid }) => {
       const owner = this.#now.withUid(uid);
-      // Keep an owner reference that points to a task. Such a PersistentVolumeClaim is meant to be deleted
-      // with its task: it is an ephemeral volume, or a scale-down is removing it.
+      // Keep an owner reference that points to a task. The dependent is then a PersistentVolumeClaim that is
+      // meant to be deleted with that task. Either the claim is for an ephemeral volume, or a scale-down is
+      // removing it.
       return !owner || owner.kindId === tasks || this.#stays(owner);
     });
     if (ownerReferences.length === before.length) return undefined;
@@ -142,14 +143,14 @@ class SameClusterRestore {
   }
 
   /**
-   * Returns whether an existing object survives the restore. A controller-owned object survives if its owner
-   * does; most other objects survive only if they are in the backup.
+   * Returns whether an existing object survives the restore. An object that a controller owns survives if its
+   * owner survives. Most other objects survive only if they are in the backup.
    */
   #stays(item: Item): boolean {
     const known = this.#staying.get(item);
     if (known !== undefined) return known;
-    // Record the object as not surviving before checking its owner. The recursion then terminates on an
-    // ownership cycle, and the objects in the cycle do not survive the restore.
+    // Provisionally record that the object does not survive the restore, before recursing to its owner. If
+    // the owner references form a cycle, this entry stops the recursion, and no object in the cycle survives.
     this.#staying.set(item, false);
     const stays = this.#hasReason(item);
     this.#staying.set(item, stays);
@@ -167,9 +168,9 @@ class SameClusterRestore {
   }
 
   /**
-   * Returns whether a deleted object is restored from the backup. A controller-owned object is restored only
-   * together with its owner; if the owner still exists, its controller decides whether to recreate the
-   * object.
+   * Returns whether an object that has been deleted since the backup should be restored. An object that a
+   * controller owns is restored only if its owner is restored too. If the owner still exists, the owner's
+   * controller decides whether to recreate the object.
    */
   #isRestored(item: Item): boolean {
     const maker = ownerUidOf(item);
@@ -212,7 +213,8 @@ function isFormer({ object: { metadata } }: Item, item: Item): boolean {
 function withRestoredSpec(old: Item, item: Item): AnyObject | undefined {
   const { status: _before, metadata, ...desired } = old.object;
   const { status, metadata: current, ...present } = item.object;
-  // Take a Namespace's status from the backup, because its status records whether it is terminating.
+  // An object normally keeps its current status during a restore. A Namespace gets its status from the backup
+  // instead, because that status records whether the Namespace is terminating.
   const observed = item.kindId === namespaces ? old.object.status : status;
   const isOther = !sameJson(desired, present);
   const isSame =
@@ -238,8 +240,8 @@ function comparableMetadata({
 }
 
 /**
- * Plans a restore to a different cluster: the store is replaced by the backup, except that nodes that have
- * already joined are retained.
+ * Plans the restore of a backup that was taken from a different cluster. The backup replaces the contents of
+ * the store, but the nodes that have already joined this cluster are retained.
  */
 function replacement(saved: RegistryState, now: RegistryState, end: MarkForDeletion): Step[] {
   const steps: Step[] = [];

@@ -1,6 +1,7 @@
 /**
- * Decrypts the Secrets in a backup, which contains them encrypted as they were stored (docs/design/0037).
- * Decryption happens before the restore changes anything; the store then re-encrypts them with its own key.
+ * Decrypts the Secrets in a backup. A backup contains Secrets in the encrypted form in which they were stored
+ * (docs/design/0037). They are decrypted before the restore changes anything. The store then re-encrypts them
+ * with its own key.
  */
 import { ApiError } from '../../meta/api-error.ts';
 import type { Backup, BackupEntry } from '../../meta/backup-file.ts';
@@ -10,8 +11,8 @@ import { registryPrefix } from '../objects/keys.ts';
 
 export interface DecryptOptions {
   /**
-   * Whether to skip Secrets that cannot be decrypted, leaving the cluster's current copies unchanged, instead
-   * of failing.
+   * Whether to skip Secrets that cannot be decrypted, instead of failing. The cluster's current copy of a
+   * skipped Secret stays unchanged.
    */
   withoutSecrets: boolean;
 }

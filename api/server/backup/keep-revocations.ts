@@ -18,8 +18,8 @@ import type { Entry, RegistryState } from './registry-state.ts';
 const recordKey = storeKey(names.ConfigMap, credentialsKey);
 
 /**
- * Returns the backup's entries with the credentials ConfigMap replaced by one that also has the cluster's
- * current revocations.
+ * Returns the backup's entries, with one change: the cluster's current certificate revocations are merged
+ * into the credentials ConfigMap.
  */
 export function keepRevocations(saved: readonly Entry[], now: RegistryState): Entry[] {
   const entries = new Map(saved.map((entry) => [entry.key, entry]));

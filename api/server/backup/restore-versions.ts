@@ -53,8 +53,8 @@ function* batchesOf(versions: readonly BackupEntry[]): Generator<BackupEntry[]> 
 }
 
 /**
- * Sorts an object's versions chronologically. Versions with the same timestamp (one-second resolution) are
- * ordered by the revision that they replaced.
+ * Sorts an object's versions chronologically. Timestamps have one-second resolution, so they can tie. Each
+ * version records the store revision that it replaced, and that revision breaks ties.
  */
 function inOrder(versions: readonly BackupEntry[]): BackupEntry[] {
   const timed = versions.map((entry) => ({

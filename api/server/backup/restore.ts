@@ -34,15 +34,16 @@ const stepsAtOnce = 100;
 const bytesAtOnce = 1024 * 1024;
 const listPage = 5000;
 /**
- * The TTL of the restore lock: how long the API servers keep responding with 503 if the restoring server
- * dies.
+ * The TTL of the restore lock. API servers respond with 503 while the lock exists. If the server that
+ * performs the restore dies, they keep doing so until this TTL expires.
  */
 const leaseSeconds = 30;
 /** How often this server checks whether its watch cache has observed the start or end of the restore. */
 const pollMs = 20;
 /**
- * The maximum number of plan-and-write rounds. More than one can be needed because requests already in flight
- * may still write.
+ * A restore repeatedly compares the store with the backup and writes the differences. This is the maximum
+ * number of these rounds. More than one round may be needed, because requests that were already in flight may
+ * still write to the store.
  */
 const maxRounds = 20;
 
@@ -76,7 +77,8 @@ export async function planRestore(parts: RestoreBackend, { entries }: Backup): P
 }
 
 /**
- * Restores the backup and returns the writes of the first round, which describe what changed. Throws ApiError
+ * Restores the backup. Requests that are already in flight may still write to the store, so a restore can
+ * take several passes. Returns the writes of the first pass, which describe what changed. Throws ApiError
  * Conflict if another restore is in progress.
  */
 export async function restore(backend: Backend, backup: Backup): Promise<Step[]> {
@@ -105,7 +107,10 @@ function uidOf(kv: KeyValue | undefined): string | undefined {
   return kv && (JSON.parse(kv.value.toString()) as AnyObject).metadata.uid;
 }
 
-/** Takes the restore lock. From then until `open` is called, every API server rejects reads and writes. */
+/**
+ * Takes the restore lock. Every API server then rejects reads and writes until the caller releases the lock
+ * by calling `open` on the result.
+ */
 async function acquireRestoreLock({
   store,
   cache,
@@ -141,8 +146,8 @@ async function acquireRestoreLock({
 }
 
 /**
- * Performs a batch of the restore's writes. A write is skipped if its key has changed since the restore was
- * planned. The next planning round computes that write again.
+ * Performs a batch of the restore's writes. A write is skipped if its key has changed since the writes were
+ * planned. The restore then plans again, and recomputes the skipped write.
  */
 async function write(store: Store, steps: readonly Step[]): Promise<void> {
   const { succeeded } = await store.transact({

@@ -155,9 +155,9 @@ export class ClaimPlan {
   }
 
   /**
-   * The preconditions of the transaction: first those for PersistentVolumeClaims, then those for
-   * PersistentVolumes. The order matters, because `learn` reads the results of a failed transaction in the
-   * same order.
+   * The preconditions of the transaction. Those for PersistentVolumeClaims come first, followed by those for
+   * PersistentVolumes. The order matters: when a transaction fails, the `learn` method expects its results in
+   * this order.
    */
   get compares(): Compare[] {
     return [

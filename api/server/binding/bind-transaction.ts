@@ -82,7 +82,10 @@ interface Accepted {
   value: Buffer;
 }
 
-/** The last known state of a node and its allocation record, from the cache or the store. */
+/**
+ * The last known Node object, and the stored record of the resources allocated on that node. They come from
+ * the cache or from the store.
+ */
 interface SeenNode {
   node: CachedObject | undefined;
   record: AllocationRecord | PlannedRecord | undefined;
@@ -109,7 +112,7 @@ export class BindTransaction {
   readonly #claims: ClaimSnapshots;
   /**
    * Whether the nodes, tasks and PersistentVolumeClaims were read from the store rather than the cache. The
-   * cache may be stale, so a bind is rejected for good only when this is true.
+   * cache may be stale, so the rejection of a bind is final only if this field is true.
    */
   #fresh = false;
 
@@ -359,7 +362,10 @@ interface Fit {
   placed: Task;
   wanted: TaskAllocation;
   claimed: TaskClaims;
-  /** The resources that the task takes directly from the node's capacity, keyed by resource name. */
+  /**
+   * The resources that are deducted from the node's free capacity for this task, keyed by resource name. This
+   * excludes resources that come from capacity that a Reservation already holds.
+   */
   taken: ResourceAmounts;
 }
 

@@ -17,8 +17,9 @@ import { nodeSupplyOf } from './bind-transaction.ts';
 
 /**
  * Prepares the creation of a task that already has `spec.nodeName` set. Sets the task's Scheduled condition,
- * and returns what the write needs to allocate the task's resources on that node. Returns undefined for any
- * other object. Throws ApiError Conflict if this task can only be bound after creation.
+ * and returns the data needed to allocate the task's resources on that node. Returns undefined if the object
+ * is not a task or has no `spec.nodeName`. Throws ApiError Conflict if this task can only be bound after
+ * creation.
  */
 export function placementOf(
   { served, backend }: Pick<Call, 'served' | 'backend'>,

@@ -96,9 +96,9 @@ async function commitWithRetries(guard: Guard, backend: BindBackend, requests: R
 }
 
 /**
- * Computes the task updates for a preemption from the watch cache. Returns undefined if a task is missing or
- * the computation throws. The cache may be stale in those cases, so the caller must retry with tasks read
- * from the store.
+ * Computes the task updates for a preemption, reading the tasks from the watch cache. Returns undefined if a
+ * task is missing or the computation throws. Either failure may be caused by a stale cache, so the caller
+ * must then retry with tasks read from the store.
  */
 function writesFromCache(requests: Requests, read: TaskReader, nowMs: number): Write[] | undefined {
   try {
@@ -169,8 +169,9 @@ function nominated(task: Task, { name, uid, node }: BindRequest): Task {
 }
 
 /**
- * Returns the task marked for deletion, or undefined if it needs no eviction. The grace period is at least
- * one second, so that the node agent, not the API server, reports when the task has terminated.
+ * Returns a copy of the task that is marked for deletion. Returns undefined if the task needs no eviction.
+ * The grace period is at least one second, so that the node agent, not the API server, reports when the task
+ * has terminated.
  */
 function evicted(
   task: Task,

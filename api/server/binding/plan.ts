@@ -33,7 +33,8 @@ export interface Plan {
   revision: number | undefined;
   binds: readonly PlannedBind[];
   /**
-   * Evictions that belong to an AllOrNothing plan as a whole, in addition to those of its individual binds.
+   * Evictions that are needed for the scheduling plan as a whole, rather than for one of its binds. Only an
+   * AllOrNothing plan has them. They are in addition to the evictions of the individual binds.
    */
   evictions: readonly EvictionRequest[];
 }

@@ -1,11 +1,11 @@
 /**
- * Serves core/v1 Endpoints. If a user created the Endpoints object of a Service, it is served from the store.
- * For every other Service, the object is computed from the Service's EndpointSlices. Computing starts with
- * the first request for Endpoints. From then on, the watch cache holds the computed objects as if they were
- * stored.
+ * Serves core/v1 Endpoints. If a user created the Endpoints object of a Service, that object is served from
+ * the store. For every other Service, the object is computed from the Service's EndpointSlices. The API
+ * server starts computing these objects at the first request for Endpoints. From then on, the watch cache
+ * holds the computed objects as if they were stored.
  *
- * Invariant: a computed Endpoints object depends only on its Service and that Service's EndpointSlices. Its
- * updates appear in the same order as their updates.
+ * Invariant: a computed Endpoints object depends only on its Service and that Service's EndpointSlices.
+ * Updates to the Endpoints object appear in the same order as the updates to the Service and the slices.
  */
 import { anyKind } from '../../kinds/define-kind.ts';
 import { names } from '../../kinds/names.ts';
@@ -23,8 +23,9 @@ import { KindCache } from '../watch/kind-cache.ts';
 import type { WatchCache } from '../watch/watch-cache.ts';
 
 /**
- * Starts computing Endpoints on the first request for them. Requests from the controllers do not start it,
- * because they need only the stored objects.
+ * The API server computes Endpoints objects from Services and EndpointSlices. This function starts that
+ * computation when a client first requests Endpoints. Requests from Gantry's controllers do not start it,
+ * because the controllers need only the Endpoints objects that are in the store.
  */
 export function serveEndpoints(
   { cache, hubs }: Pick<Backend, 'cache' | 'hubs'>,

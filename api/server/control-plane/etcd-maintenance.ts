@@ -29,8 +29,8 @@ export interface MaintenanceOptions {
   clock: Clock;
   logger: Logger;
   /**
-   * A member is defragmented when at least half of its database file, and at least this many bytes, are
-   * unused. Defaults to 64 MiB.
+   * An etcd member is defragmented when the unused space in its database file is at least this many bytes and
+   * at least half of the file. Defaults to 64 MiB.
    */
   minUnusedBytes?: number;
 }

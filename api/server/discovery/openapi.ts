@@ -1,6 +1,7 @@
 /**
  * Derives OpenAPI documents from the kinds' schemas, for `kubectl create`, `apply` and `explain`. OpenAPI v3
- * has one document per group and version; v2 is a single document, used by kubectl 1.27 and 1.28.
+ * has one document per API group and version. OpenAPI v2 is a single document, which kubectl 1.27 and 1.28
+ * use.
  */
 import { createHash } from 'node:crypto';
 import { isJsonObject } from '../../../lib/json.ts';

@@ -58,7 +58,8 @@ export class KeyRing {
   }
 
   /**
-   * Reloads the key file, to which an operator may have restored a key. Throws if the file cannot be read.
+   * Reloads the key file, because an operator may have restored a key to it. Throws if the file cannot be
+   * read.
    */
   read(): Promise<void> {
     return this.#change((keys) => keys);

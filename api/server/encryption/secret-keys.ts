@@ -46,7 +46,10 @@ interface SecretKeysOptions {
 export interface RegisteredServer {
   address: string;
   port: number;
-  /** Whether the server can read encrypted Secrets. Unset for releases without encryption support. */
+  /**
+   * Whether the server can read encrypted Secrets. Unset if the server runs a Gantry release that does not
+   * support encryption.
+   */
   readsSealed?: boolean;
 }
 
@@ -61,8 +64,8 @@ export class SecretKeys {
   readonly #loop: Loop;
   readonly #startedMs: number;
   /**
-   * The IDs of keys that an administrator imported. They are retained even if unused, because a backup that
-   * needs them may be restored later.
+   * The IDs of the keys that an administrator imported. These keys are retained even if no Secret uses them,
+   * because the administrator may later restore a backup that needs them.
    */
   readonly #added = new Set<string>();
   /** The `namespace/name` of each Secret that cannot be decrypted. */
@@ -214,8 +217,9 @@ export class SecretKeys {
 
   async #rewrite(): Promise<void> {
     const { store, keys, logger } = this.#parts;
-    // Rewrite each Secret that could not be decrypted earlier, as soon as its key is available. The write
-    // makes the watch caches replace their placeholder with the real Secret.
+    // The watch caches hold a placeholder for each Secret that could not be decrypted. Rewrite such a Secret
+    // as soon as its encryption key is available. The write makes the caches replace the placeholder with the
+    // real Secret.
     const closed = [...store.closed];
     const lost = new Set<string>();
     for await (const kv of scanPrefix(store.stored, secretPrefixes.objects)) {

@@ -15,8 +15,8 @@ import { ApiError } from '../../meta/api-error.ts';
 export const maxBodyBytes = 3 * 1024 * 1024;
 export const maxDepth = 64;
 /**
- * The maximum number of values in a body. Parsing millions of tiny values would block the event loop even
- * within the size limit.
+ * The maximum number of JSON values in a request body. A body within the size limit could still hold millions
+ * of tiny values, and parsing them would block the event loop.
  */
 const maxValues = 200_000;
 /** The maximum number of object fields in a body. Field names cost more to parse than values. */
@@ -159,8 +159,8 @@ class Inspection {
 }
 
 /**
- * Throws BadRequest if a value is nested too deeply. Needed after patching, because patch operations can add
- * depth that `decodeJson` never saw.
+ * Throws BadRequest if a value is nested too deeply. `decodeJson` checks the depth of the request body only.
+ * A patch can make the resulting object deeper than that, so the object must be checked again after patching.
  */
 export function requireBoundedDepth(root: unknown): void {
   let level = [root];

@@ -45,7 +45,7 @@ export interface ClientTimeouts {
   headersMs: number;
   /** The time allowed for sending the entire request. */
   requestMs: number;
-  /** The time that a client may stop reading while response data is pending. */
+  /** The maximum time for which a client may stop reading while the server has response data to send. */
   readMs: number;
 }
 
@@ -66,8 +66,8 @@ type Handle = (request: ApiRequest) => Promise<ApiResponse>;
 
 const maxConnections = 20_000;
 /**
- * The groups (certificate Organization values) of administrators, nodes and control plane components. Their
- * connections are never closed to stay within the connection limit.
+ * The groups (certificate Organization values) of administrators, nodes and control plane components. When
+ * the server reaches its connection limit and must close connections, it never closes those of these groups.
  */
 const protectedGroups: readonly string[] = [groupNames.masters, groupNames.nodes, 'system:gantry'];
 /**
@@ -156,8 +156,8 @@ function createServer(
     headersTimeout: clientTimeouts.headersMs,
     requestTimeout: clientTimeouts.requestMs,
     keepAliveTimeout: 75_000,
-    // How often Node checks the header and request timeouts. Its default of 30 s is longer than the header
-    // timeout.
+    // How often Node.js checks the header and request timeouts. The default interval of 30 s is too long,
+    // because it exceeds the header timeout.
     connectionsCheckingInterval: clientTimeouts.headersMs / 10,
     maxHeaderSize: 16 * 1024,
   });
@@ -201,7 +201,8 @@ async function answer(handle: Handle, raw: IncomingMessage, writer: ResponseWrit
     }
     response.end();
   } catch {
-    // The status has already been sent, so close the connection to signal that the response is incomplete.
+    // The HTTP status code has already been sent, so close the connection to signal that the response is
+    // incomplete.
     response.destroy();
   }
 }
@@ -297,7 +298,10 @@ class SocketRequest implements ApiRequest {
     if (!this.mayUpgrade && hasBody(this.#raw)) this.body = await bodyOf(this.#raw);
   }
 
-  /** Returns the body as a stream. Stopping early does not destroy it, so the rest can still be discarded. */
+  /**
+   * Returns the request body as a stream. If the caller stops reading early, the underlying stream is not
+   * destroyed. The server can then still read and discard the rest of the body.
+   */
   bodyStream(): AsyncIterable<Buffer> {
     return this.#raw.iterator({ destroyOnReturn: false });
   }

@@ -34,9 +34,9 @@ function laneCapacities({ reads, writes, longRunning, streams }: Capacities) {
     read: reads,
     write: writes,
     'long-running': longRunning,
-    // The listener has an overall limit on open streams. Ordinary users together may use two thirds of it. A
-    // user with few open streams may still open one, until five sixths are in use. The rest stays available
-    // to administrators.
+    // The listener has an overall limit on open streams. Ordinary users together may use two thirds of that
+    // limit. Beyond that point, only a user with few open streams may open another, and only until five
+    // sixths of the limit are in use. The rest stays available to administrators.
     stream: Math.ceil((streams * 2) / 3),
     dashboard: 2000,
     'admin-read': 400,
@@ -58,8 +58,8 @@ const waitingLanes: readonly string[] = ['long-running', 'stream', 'dashboard'] 
 
 const guaranteedSlots = 2;
 /**
- * The fraction by which the in-flight requests of a class may exceed the limit of that class. Only clients
- * with fewer than `guaranteedSlots` requests in flight may use this extra capacity.
+ * Each class of requests has a limit on its in-flight requests. A class may exceed its limit by this
+ * fraction. Only clients with fewer than `guaranteedSlots` requests in flight may use this extra capacity.
  */
 const reserve = 0.25;
 const retryAfterSeconds = 1;
@@ -119,8 +119,8 @@ class LaneUse {
   }
 
   /**
-   * The number of additional requests that fit within the concurrency limit. It can be negative, because
-   * clients with few requests in flight may exceed the limit.
+   * The number of additional requests that fit within the concurrency limit. The number can be negative,
+   * because a client that has few requests in flight is admitted even when the limit is reached.
    */
   get free(): number {
     return this.capacity - this.total;

@@ -27,8 +27,9 @@ export class ResponseWriter {
     const { response } = this;
     const { socket } = response;
     const { clock, chunks, readMs } = this.#options;
-    // Write pre-encoded chunks directly to the socket. Let Node encode them if the response has no socket yet
-    // (pipelining) or is not chunked (HTTP/1.0).
+    // Normally, write the already encoded HTTP chunk directly to the socket. Write through Node's response
+    // object instead in two cases: if the response has no socket yet (pipelining), or if it does not use
+    // chunked encoding (HTTP/1.0).
     const direct = socket && response.chunkedEncoding && piece.length > 0;
     const target = direct ? socket : response;
     if (direct ? socket.write(chunks.chunkOf(piece)) : response.write(piece)) return;

@@ -38,7 +38,10 @@ export interface StreamLimits {
   streams: number;
   /** How long a stream may carry no data in either direction before it is closed. */
   idleMs: number;
-  /** The maximum size of one client message. Node agents reject messages larger than the default. */
+  /**
+   * The maximum size of one client message. Node agents reject any message that is larger than this setting's
+   * default value.
+   */
   messageBytes: number;
 }
 
@@ -65,9 +68,9 @@ export class UpgradeHandler {
   readonly #webSockets: WebSocketServer;
   readonly #open = new Set<Duplex>();
   /**
-   * The number of upgrade requests that are being served. The limit on open streams applies to this number.
-   * Rejected requests are not counted, although their sockets may still be in `#open`. Otherwise a client
-   * could exhaust the limit by keeping those sockets open.
+   * The number of upgrade requests that are being served. The limit on open streams applies to this number. A
+   * rejected request is not counted, even while its socket is still open. If it were, a client could exhaust
+   * the limit by keeping such sockets open.
    */
   #serving = 0;
 
@@ -212,8 +215,8 @@ export class UpgradeHandler {
 }
 
 /**
- * Writes the 101 response manually and returns the raw socket, including any bytes already read after the
- * headers.
+ * Writes the 101 response manually and returns the raw socket. Any bytes that were already read after the
+ * request headers are pushed back into the socket.
  */
 function openSocket({ socket, head }: Upgrade, headers: ApiResponse['headers']): Duplex {
   const lines = Object.entries(headers).flatMap(([name, values]) =>
@@ -225,8 +228,8 @@ function openSocket({ socket, head }: Upgrade, headers: ApiResponse['headers']):
 }
 
 /**
- * Pipes data in both directions and resolves when both sides have closed. All data from the server is flushed
- * to the client first.
+ * Pipes data in both directions, and resolves when both sides have closed. If the server closes first, its
+ * remaining data is flushed to the client before the client's connection is closed.
  */
 function passBytes(client: Duplex, server: Duplex): Promise<void> {
   client.pipe(server).pipe(client);

@@ -19,7 +19,8 @@ export type Write = Parameters<WriteObserver['note']>[0];
 const eventKind = kindId(names.Event);
 const taskKind = kindId(names.Task);
 /**
- * Routine task lifecycle events that the journal omits. It records only a task's placement and termination.
+ * The reasons of routine task lifecycle Events, which the journal omits. Of a task's lifecycle, the journal
+ * records only the placement and the termination.
  */
 const routineReasons = new Set([
   'Pulling',
@@ -112,9 +113,9 @@ function ofTask(
 }
 
 /**
- * Returns the reason why the task was removed, if its status records one. Sometimes a new task is started
- * first, to replace a task that is about to be removed. The old task then gets the `leavingCondition`
- * condition, whose message is the reason.
+ * Returns the reason why the task was removed, if its status records one. The reason is the message of the
+ * task's Leaving condition. A task gets that condition when a replacement task is started before the task
+ * itself is removed.
  */
 function removalReason({ status }: Task): string[] {
   const { message } = conditionOf(status.conditions, leavingCondition) ?? {};

@@ -113,7 +113,7 @@ export class Journal implements WriteObserver {
       this.#waiting = this.#waiting.slice(entries.length);
       this.#addedBytes += value.length;
     }
-    // Trim early after many writes, because waiting for the hourly trim could fill the store.
+    // After many writes, trim the journal right away. The store could fill up before the next hourly trim.
     if (this.#addedBytes < defaultMaxBytes / 2) return;
     this.#addedBytes = 0;
     this.#trimmer.wake();
@@ -188,7 +188,10 @@ export async function boundJournal(store: Store, mostBytes: number = defaultMaxB
   }
 }
 
-/** Returns each journal entry of a stored batch, with its share of the batch's compressed size. */
+/**
+ * Returns the journal entries in one stored batch. The batch is compressed as a whole, so each entry's size
+ * is computed as its proportional share of the compressed size.
+ */
 async function entriesWithSizes(
   bundle: Buffer,
 ): Promise<{ entry: JournalEntry; namespace: string; bytes: number }[]> {

@@ -1,9 +1,14 @@
 /**
- * Serves the metrics history at `GET /measurements?of=cluster|node|queue|namespace|job|task`. `namespace`,
- * `name` and (for tasks) `job` filter the series. The time range is `from` and `to` in milliseconds since the
- * epoch, or `last` (such as `10m`); `step` sets the minimum resolution. Reading an object's usage requires
- * permission to read the object. Cluster totals require listing nodes, and namespace totals require listing
- * that namespace's tasks.
+ * Serves the metrics history at `GET /measurements?of=cluster|node|queue|namespace|job|task`. The other query
+ * parameters are:
+ *
+ * - `namespace`, `name` and (for tasks) `job`, which filter the series.
+ * - `from` and `to`, which give the time range in milliseconds since the epoch. Alternatively, `last` gives a
+ *   duration such as `10m`.
+ * - `step`, which sets the minimum resolution.
+ *
+ * Reading an object's usage requires permission to read the object. Cluster totals require permission to list
+ * nodes. Namespace totals require permission to list that namespace's tasks.
  */
 import {
   type MeasurementScope,

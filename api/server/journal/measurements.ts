@@ -34,7 +34,10 @@ import {
 import { takeSample } from './take-sample.ts';
 
 const minuteMs = 60_000;
-/** The maximum number of objects in one store value, which limits it to a few hundred kilobytes. */
+/**
+ * The maximum number of objects whose metrics go into one value in the store. This limits the value's size to
+ * a few hundred kilobytes.
+ */
 const maxObjectsPerValue = 4_000;
 /**
  * The maximum stored size of the metrics history for each object type (such as node or job) and resolution.
@@ -115,7 +118,10 @@ export class MeasurementRecorder {
     }
   }
 
-  /** Appends a sample to the stored blocks. Returns false if another API server wrote first. */
+  /**
+   * Appends a sample to the blocks of samples in the store. Returns false if another API server wrote to
+   * those blocks first.
+   */
   async #append(level: Level, thing: MeasurementScope, atMs: number, sample: Sample): Promise<boolean> {
     const stored = await this.#partsOf(level, thing, atMs);
     const known = new Set(stored.flatMap(({ block }) => [...block.things.keys()]));
@@ -154,7 +160,10 @@ export class MeasurementRecorder {
   }
 }
 
-/** Deletes the oldest blocks under `prefix` until the rest fit in `maxBytes`. Keys sort chronologically. */
+/**
+ * Deletes the oldest blocks of metric samples under `prefix`, until the remaining blocks fit in `maxBytes`.
+ * The store keys of the blocks sort in chronological order.
+ */
 async function removeOldest(store: Parts['store'], prefix: string, maxBytes: number): Promise<void> {
   const sizes: { key: string; bytes: number }[] = [];
   for await (const { key, value } of scanPrefix(store, prefix)) sizes.push({ key, bytes: value.length });

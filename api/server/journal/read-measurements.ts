@@ -1,6 +1,6 @@
 /**
- * Defines the store layout of the metrics history and reads it. The resolution is one minute for the last
- * hours and ten minutes for the last day.
+ * Defines how the metrics history is laid out in the store, and reads that history. The resolution is one
+ * minute for the most recent hours, and ten minutes for the whole last day.
  */
 import type { MeasurementScope } from '../../kinds/history/measurements.ts';
 import type { Store } from '../../store/store.ts';
@@ -9,7 +9,10 @@ import { scanPrefix } from '../objects/scan-prefix.ts';
 import { keyTime } from './journal.ts';
 import { type Block, decodeBlock, type Measured } from './measured-block.ts';
 
-/** One resolution of the metrics history. `blockMs` is the time span that one store value covers. */
+/**
+ * The metrics history is stored at several time resolutions, and this describes one of them. `blockMs` is the
+ * time span that one value in the store covers.
+ */
 export interface Level {
   name: string;
   stepMs: number;
@@ -70,8 +73,8 @@ export async function readMeasured(
   const untilMs = Math.min(toMs, (minutes.times[0] ?? Number.POSITIVE_INFINITY) - 1);
   const steps = await readLevel(store, coarse, thing, { fromMs: stepsFromMs, toMs: untilMs, isWanted });
   const { times, things } = joined([steps, minutes]);
-  // The samples before `notBeforeMs` were excluded. Drop any object that has no values left, so that the
-  // result does not reveal its name.
+  // The reads above excluded the samples from before `notBeforeMs`. Drop any object that has no samples left,
+  // so that the result does not reveal the object's name.
   if (notBeforeMs > 0)
     for (const [key, columns] of things)
       if (Object.values(columns).every((column) => column.every((value) => value === null)))

@@ -21,8 +21,8 @@ interface SelectableMeta {
 type Reader<T> = (object: AnyObject) => T;
 
 /**
- * For each object that is about to be stored, the labels and fields that selectors can match on. The map key
- * is the object's serialized bytes.
+ * Caches selectable metadata for objects that are about to be stored. The key is an object's serialized
+ * bytes. The value holds the object's labels and fields that selectors can match on.
  */
 const described = new WeakMap<Buffer, readonly SelectableMeta[]>();
 
@@ -68,13 +68,17 @@ export class CachedObject {
     const object = new CachedObject(key, modRevision, withRevision(value, modRevision));
     const metas = described.get(value);
     if (metas) object.#metas = metas;
-    // Delete the precomputed selector data instead of waiting for the buffer to be garbage collected, because
-    // an in-process store may hold the buffer for a long time.
+    // The precomputed labels and fields for selectors are cached per buffer. Delete that cache entry now
+    // instead of waiting for the buffer to be garbage collected, because an in-process store may hold the
+    // buffer for a long time.
     if (metas) described.delete(value);
     return object;
   }
 
-  /** The last state of this object, as a watch shows it when the object is deleted at `revision`. */
+  /**
+   * Returns a copy of this object with `revision` as its resourceVersion. A watch reports this copy as the
+   * object's last state if the object is deleted at `revision`.
+   */
   atRevision(revision: Revision): CachedObject {
     return new CachedObject(this.key, revision, replaceRevision(this.bytes, this.revision, revision));
   }
@@ -95,7 +99,9 @@ export class CachedObject {
     return JSON.parse(this.bytes.toString()) as T;
   }
 
-  /** The kinds for which this object has already extracted the labels and fields that selectors match on. */
+  /**
+   * The kinds for which this object's selectable labels and fields have already been extracted and cached.
+   */
   get kinds(): AnyKind[] {
     return this.#metas.map(({ kind }) => kind);
   }

@@ -1,4 +1,7 @@
-/** Divides a budget of bytes among namespaces, for trimming the history and the journal. */
+/**
+ * Divides a storage budget, in bytes, fairly among namespaces. The result is used to trim the object history
+ * and the journal.
+ */
 
 /**
  * Computes a common size limit by max-min fairness. If every size above the limit is cut down to it, the sum

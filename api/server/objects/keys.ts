@@ -71,8 +71,8 @@ export function isClaimKey(key: string): boolean {
 }
 
 /**
- * Returns the key that reserves a unique value for one object. An example of `claim` is
- * `addresses/10.96.0.7`.
+ * Returns the store key that reserves a unique value, such as an IP address, for one object. `claim`
+ * identifies the value, for example `addresses/10.96.0.7`.
  */
 export function claimKey(claim: string): string {
   return claimPrefix + claim;
@@ -87,8 +87,9 @@ export function disruptionKey(budget: string): string {
 }
 
 /**
- * Returns the store key that is written whenever an object is created in a namespace that has ResourceQuotas.
- * Concurrent creates conflict on it, so they cannot exceed a quota together.
+ * Returns the store key that guards a namespace's ResourceQuotas. If the namespace has quotas, every create
+ * in the namespace writes this key. Concurrent creates therefore conflict, and cannot together exceed a
+ * quota.
  */
 export function quotaKey(namespace: string): string {
   return quotaPrefix + namespace;

@@ -60,8 +60,8 @@ function annotationCauses(annotations: ObjectMeta['annotations'] = {}): Cause[] 
 }
 
 /**
- * Checks the total size of a label or annotation map. Callers skip per-key validation if it is too large,
- * which bounds the work for hostile objects.
+ * Checks the total size of a label or annotation map. If the map is too large, callers skip the validation of
+ * its individual keys. This limits the work that a maliciously large object can cause.
  */
 function sizeCauses(field: string, map: Record<string, string>): Cause[] {
   let bytes = 0;

@@ -37,8 +37,8 @@ export function withRevision(stored: Buffer, revision: Revision): Buffer {
 }
 
 /**
- * Returns the serialized object with a different resourceVersion. When an object is deleted, this sets the
- * resourceVersion of its final state to the revision of the deletion.
+ * Returns the serialized object with a different resourceVersion. This is used when an object is deleted: the
+ * object's final state gets the revision of the deletion as its resourceVersion.
  */
 export function replaceRevision(wire: Buffer, from: Revision, to: Revision): Buffer {
   const at = wire.indexOf(metadataOpening) + metadataOpening.length + versionOpening.length;

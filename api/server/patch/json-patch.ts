@@ -1,8 +1,8 @@
 /**
  * Implements JSON patch (RFC 6902). `applyOperations` modifies its argument in place.
  *
- * Invariant: the limits below bound the running time of any patch. Pointers can reach only the own properties
- * of plain objects and the items of lists.
+ * Invariants: the limits in this file cap the running time of any patch. A JSON pointer can reach only list
+ * items and the own (not inherited) properties of plain objects.
  */
 
 import { isJsonObject, type JsonObject } from '../../../lib/json.ts';
@@ -12,8 +12,8 @@ import { maxDepth } from '../http/decode-body.ts';
 /** The maximum number of operations in a patch, as in Kubernetes. */
 const maxOperations = 10_000;
 /**
- * The maximum number of bytes that all `copy` operations of one patch may add. A value that is not a string
- * counts as `memberBytes` bytes.
+ * The maximum number of bytes that all `copy` operations of one patch may add together. Each copied value
+ * other than a string is counted at a fixed size, `memberBytes`.
  */
 const maxCopiedBytes = 1024 * 1024;
 const memberBytes = 16;

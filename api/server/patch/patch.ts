@@ -23,8 +23,11 @@ export const patchTypes = {
 } as const;
 
 /**
- * Returns a new object; `object` is not changed. Throws ApiError UnsupportedMediaType, BadRequest (not a
- * patch) or Invalid (a JSON patch that cannot be applied to this object).
+ * Applies a patch and returns the result as a new object. `object` is not changed. Throws one of these
+ * ApiErrors:
+ * - UnsupportedMediaType if the content type is not a supported patch type.
+ * - BadRequest if the body is not a patch.
+ * - Invalid if a JSON patch cannot be applied to this object.
  */
 export function applyPatch(contentType: string, patch: unknown, object: AnyObject, kind: AnyKind): AnyObject {
   const mediaType = contentType.split(';', 1)[0]?.trim().toLowerCase();

@@ -11,8 +11,8 @@ import { groupNames, nodeNameOf } from '../user.ts';
 import { ensureObject } from './bootstrap.ts';
 
 /**
- * The interval between certificate expiry warnings. Events expire after one hour, so each new Event replaces
- * the last.
+ * The interval between certificate expiry warnings. It equals the one-hour lifetime of an Event, so a new
+ * warning Event is created just as the previous one expires.
  */
 const intervalMs = 3_600_000;
 const component = 'gantry-apiserver';

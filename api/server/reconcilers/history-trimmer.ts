@@ -18,8 +18,8 @@ export interface HistoryLimits {
 const defaultLimits: HistoryLimits = { perObject: 50, bytes: 256 << 20 };
 const intervalMs = 3_600_000;
 /**
- * After this many bytes of new history, trimming runs immediately, because an hour of heavy writes could fill
- * the store.
+ * The history is normally trimmed once an hour. Once this many bytes of history have been added, it is
+ * trimmed immediately, because an hour of heavy writes could fill the store.
  */
 const earlyAfterBytes = 128 << 20;
 /** The number of deletes per transaction. etcd allows 128 operations by default. */
@@ -85,8 +85,8 @@ export async function removeOldVersions(
 }
 
 /**
- * Returns the oldest store revision to retain. Deleting the object versions before that revision brings their
- * total size within `mostBytes`. Returns undefined if all versions already fit.
+ * Returns the oldest store revision to retain. If all object versions before that revision are deleted, the
+ * remaining versions fit in `mostBytes`. Returns undefined if all versions already fit.
  */
 function oldestWithin(kept: RetainedVersion[], mostBytes: number): Revision | undefined {
   let bytes = 0;

@@ -37,7 +37,7 @@ import { kubernetesServiceAddress, kubernetesServiceName } from './kubernetes-se
 
 /** The address at which nodes and tasks reach an API server. */
 export interface ApiServerAddress {
-  /** An IP address in the family of one of the service ranges. */
+  /** The API server's IP address. Its IP family must match that of one of the Service CIDRs. */
   address: string;
   port: number;
 }

@@ -13,9 +13,9 @@ import type { Backend } from '../call.ts';
 import { storageLimitsKey } from '../objects/keys.ts';
 
 /**
- * Raises the storage limits of large namespaces, once per cluster. A store key records that this has been
- * done. The key is written last, so if the API server crashes midway, the next one to start finishes the
- * work.
+ * Raises the storage limit of each namespace that is too large for its current limit. This runs once per
+ * cluster, and a store key records that it has been done. The key is written last. If the API server crashes
+ * midway, the next API server to start therefore finishes the work.
  */
 export async function raiseLimitsOfLargeNamespaces(backend: Backend): Promise<void> {
   const { store, cache, kinds, objects, storage, logger } = backend;

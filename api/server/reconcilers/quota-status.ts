@@ -1,6 +1,6 @@
 /**
- * Updates the usage in the status of every ResourceQuota. All API servers compute the same values, so only
- * the first one has to write.
+ * Updates the usage in the status of every ResourceQuota. Every API server runs this loop and computes the
+ * same values. Once one server has written an update, the others have nothing to write.
  */
 
 import type { Timer } from '../../../lib/clock.ts';

@@ -29,8 +29,8 @@ interface PublishedKey {
   publicKey: string;
   untilMs: number;
   /**
-   * The server's previous public keys (PEM), and the ID of the rotation that generated `publicKey`. Older
-   * Gantry versions write neither field.
+   * `former` holds the server's previous public keys (PEM). `rotation` is the ID of the key rotation that
+   * generated `publicKey`. Older Gantry versions write neither field.
    */
   former?: string[];
   rotation?: number;
@@ -156,8 +156,9 @@ export class TokenKeyExchange {
   }
 
   /**
-   * Publishes this server's public keys in a store entry that is valid for at least two hours. Renews the
-   * entry when one hour remains, because most tokens are valid for one hour.
+   * Publishes this server's public keys in a store entry that is valid for at least two hours. The entry is
+   * renewed when it has one hour left. Most tokens are valid for one hour, so the entry outlasts the tokens
+   * that were signed with these keys.
    */
   async #publish(written: KeyValue | undefined, keys: TokenKeys): Promise<void> {
     const { store, tokens, clock } = this.#backend;
@@ -184,8 +185,9 @@ function dataOf({ data }: AnyObject): RecordData | undefined {
 }
 
 /**
- * Returns whether this server's token signing keys are up to date with the key rotation. The current key must
- * have been generated for this rotation. Previous keys may remain only while the rotation still accepts them.
+ * Returns whether this server has caught up with the given rotation of the token signing keys. The server's
+ * current key must have been generated for this rotation. The server may still have previous keys only if the
+ * rotation still accepts tokens signed with them.
  */
 function isCurrent({ rotation: own, former }: TokenKeys, { id, oldestAccepted }: TokenKeyRotation): boolean {
   return own === id && (!former || oldestAccepted < id);

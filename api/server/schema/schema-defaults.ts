@@ -25,7 +25,10 @@ import {
  */
 export type EmptyValueMode = 'typed' | 'exact';
 
-/** Returns the value to store: `value` itself for objects and arrays. Idempotent. */
+/**
+ * Applies the schema's defaults to `value` and returns the value to store. Objects and arrays are modified in
+ * place. Idempotent.
+ */
 export function withDefaults(schema: JsonSchema, value: unknown, reading: EmptyValueMode = 'exact'): unknown {
   if (isQuantitySchema(schema)) return canonicalForm(value);
   if (Array.isArray(value)) fillItems(schema, value, reading);
@@ -45,8 +48,8 @@ function fillItems({ items, maxItems }: JsonSchema, array: unknown[], reading: E
 }
 
 /**
- * Applies defaults to an object. Visits only the fields that are present or have a default, which is a small
- * part of most schemas.
+ * Applies defaults to an object. Visits only the fields that are present or have a default. In most schemas,
+ * these are a small fraction of all fields.
  */
 function fillMembers(schema: JsonSchema, object: JsonObject, reading: EmptyValueMode): void {
   const { members, others, defaults } = planOf(schema);
@@ -69,14 +72,14 @@ interface Member {
   /** The field's schema, if its value may need defaulting or normalization. */
   inner: JsonSchema | undefined;
   /**
-   * The empty value ('' or 0) that means "unset" for this field, if there is one. The value is treated as if
-   * the field were omitted, because it would otherwise fail validation.
+   * The empty value ('' or 0) that means "unset" for this field, or undefined if the field has no such value.
+   * A field with this value is treated as omitted, because the value would otherwise fail validation.
    */
   absentAs: '' | 0 | undefined;
   initial: unknown;
 }
 
-/** The information needed to default an object, computed once per schema. */
+/** The rules for applying defaults to an object's fields. They are computed once per schema. */
 interface Plan {
   members: ReadonlyMap<string, Member>;
   /** The rule for fields that the schema does not name (additionalProperties). */

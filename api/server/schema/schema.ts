@@ -89,14 +89,16 @@ function newAjv(allErrors: boolean): Ajv {
     addUsedSchema: false,
     inlineRefs: false,
     formats,
-    // ajv's optimiser doubles the time to compile and saves microseconds per object.
+    // Turn off ajv's optimizer. It doubles the time to compile a schema, and saves only microseconds per
+    // validated object.
     code: { optimize: false, regExp: linearRegExp },
   });
 }
 
 /**
- * Adapts a schema node for ajv. Unknown fields are checked separately, and quantities are always strings
- * after defaulting.
+ * Adapts a schema node for the ajv validator. The adapted node allows unknown fields, because they are
+ * checked separately. It declares quantities as strings, because defaulting has already converted them to
+ * strings.
  */
 function forValidation(node: JsonSchema): JsonSchema {
   if (isQuantitySchema(node)) return { type: 'string', format: 'quantity' };

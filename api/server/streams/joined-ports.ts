@@ -64,7 +64,7 @@ export class JoinedPorts implements MessageStream {
   }
 }
 
-/** Returns the message with its channel number shifted by `by`. */
+/** Returns the message with `by` added to its channel number. */
 function moved(message: Buffer, by: number): Buffer {
   if (by === 0 || message.length === 0) return message;
   const copy = Buffer.from(message);

@@ -5,8 +5,8 @@
 import type { MessageListener } from './message-stream.ts';
 
 /**
- * The maximum number of bytes buffered before the stream is resumed. Normal clients send little before the
- * relay starts.
+ * A stream starts paused, and buffers incoming messages until it is first resumed. This is the maximum number
+ * of bytes in that buffer. Normal clients send little data before the server starts to relay the stream.
  */
 const maxEarlyBytes = 256 * 1024;
 

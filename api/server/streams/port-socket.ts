@@ -22,7 +22,10 @@ export class PortSocket extends Duplex {
   readonly #agent: MessageStream;
   #isNamed = false;
 
-  /** `agent` is the port-forward stream from the node agent. It must be paused, so that no data is lost. */
+  /**
+   * `agent` is the port-forward stream from the node agent. The caller must pass the stream in a paused
+   * state, so that no data is lost.
+   */
   constructor(agent: MessageStream) {
     super({ allowHalfOpen: true });
     this.#agent = agent;

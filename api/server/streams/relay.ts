@@ -43,8 +43,8 @@ export async function relay(
     idle = clock.after(idleMs, end);
   };
   const closed = [closedWith(client), closedWith(agent)];
-  // If the client's connection breaks, terminate the agent's stream immediately, because the agent may not be
-  // reading.
+  // If the client's connection breaks, terminate the stream to the node agent immediately. A graceful close
+  // could stall, because the agent may not be reading from the stream.
   client.listen({ message() {}, closed: (code) => void (code === closeCode.broken && agent.terminate()) });
   forward(client, agent, { clock, onMessage, timeoutMs: closeTimeoutMs });
   // A command may exit long before the client has read all of its output. After the agent's stream closes,

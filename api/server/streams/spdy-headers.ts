@@ -12,7 +12,10 @@ const maxHeaders = 100;
 /** The maximum decompressed size of a header block, which guards against compression bombs. */
 const maxBlockBytes = 64 * 1024;
 
-/** The size of the deflate window, which is how far back a block may refer. */
+/**
+ * The size of the deflate window. Compressed data can refer to earlier output that is at most this many bytes
+ * back.
+ */
 const windowBytes = 32 * 1024;
 const zlibMethod = 8;
 const zlibFlagDictionary = 0x20;

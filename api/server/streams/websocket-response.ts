@@ -64,7 +64,7 @@ export async function sendResponseMessages(
 
 const newline = 0x0a;
 
-/** Splits a watch chunk into lines. Chunks always contain whole lines. */
+/** Splits a chunk of a watch response into lines. A chunk never contains a partial line. */
 function* linesOf(chunk: Buffer): Generator<Buffer> {
   for (let start = 0; start < chunk.length; ) {
     const end = chunk.indexOf(newline, start);

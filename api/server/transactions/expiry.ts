@@ -10,8 +10,8 @@ import type { WriteStore } from './transaction-batcher.ts';
 
 const bucketMs = 60_000;
 /**
- * Objects that are created in the same time window share a store lease. The window is the objects' TTL
- * divided by this constant, but at least one minute.
+ * Objects that are created in the same time window share a store lease. The length of the window is the
+ * objects' TTL divided by this constant. The window is never shorter than one minute.
  */
 const bucketsPerLife = 1000;
 

@@ -41,7 +41,10 @@ export class JointTransaction implements WriteStore {
     });
   }
 
-  /** Records that a writer has finished, with or without a write, or has failed. */
+  /**
+   * Records that one of the requests that share this transaction has finished or failed. A request may finish
+   * without writing anything.
+   */
   end(outcome: 'done' | 'failed'): void {
     this.#writers--;
     this.#failed ||= outcome === 'failed';
@@ -86,10 +89,12 @@ export class JointTransaction implements WriteStore {
 }
 
 /**
- * Several requests in one transaction may write the same shared store key (`isSharedKey`). This function
- * keeps only the last write to each such key, which loses no data. One type of shared key lists the resources
- * allocated on a node, and its last write includes all earlier changes (allocation-records.ts). The other
- * shared keys have no content.
+ * Several requests in one transaction may write the same shared store key (see `isSharedKey`). This function
+ * keeps only the last write to each shared key.
+ *
+ * No data is lost, because there are only two types of shared key. The first type lists the resources
+ * allocated on a node, and its last write includes all earlier changes (allocation-records.ts). Keys of the
+ * second type have no content.
  */
 function withoutOverwritten(operations: readonly Operation[]): Operation[] {
   const last = new Map(operations.map((operation) => [operation.key, operation]));
@@ -103,8 +108,8 @@ function idOf({ key, modRevision }: Compare): string {
 }
 
 /**
- * The error for writers that are aborted because another one failed. Clients see the original failure
- * instead.
+ * Returns the error for a write that is aborted because another write in the same transaction failed. Clients
+ * do not see this error; they get the error of the write that failed.
  */
 function abandoned(): ApiError {
   return new ApiError(

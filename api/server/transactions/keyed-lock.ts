@@ -1,6 +1,7 @@
 /**
- * A per-key lock within one API server. Without it, concurrent optimistic writes to the same object would
- * conflict and retry; serialized, each succeeds on its first attempt.
+ * A per-key lock within one API server. Without the lock, concurrent optimistic writes to the same object
+ * would conflict and have to retry. With the lock, the writes run one at a time, and each succeeds on its
+ * first attempt.
  */
 import type { Clock } from '../../../lib/clock.ts';
 import { isStoreUnavailable, maxQueuedMs, notSentError } from './store-unavailable.ts';
@@ -18,8 +19,9 @@ export class KeyedLock {
   }
 
   /**
-   * Runs `act` after all earlier holders of the key have finished. Throws ApiError ServiceUnavailable if the
-   * store stopped responding meanwhile (see store-unavailable.ts).
+   * Acquires the lock for the key and runs `act`, after all earlier callers with the same key have finished.
+   * Throws ApiError ServiceUnavailable if the store stopped responding during the wait (see
+   * store-unavailable.ts).
    */
   async run<T>(key: string, act: () => Promise<T>): Promise<T> {
     const before = this.#last.get(key);

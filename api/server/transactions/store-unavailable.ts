@@ -7,8 +7,8 @@
 import { ApiError, hasReason } from '../../meta/api-error.ts';
 
 /**
- * When a store call times out, queued requests that have waited longer than this are rejected immediately.
- * Requests that have waited less are still sent to the store.
+ * When a call to the store times out, other requests may be queued behind it. Those that have been queued for
+ * longer than this limit are rejected immediately. The others are still sent to the store.
  */
 export const maxQueuedMs = 1000;
 

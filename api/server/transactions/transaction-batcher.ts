@@ -100,7 +100,10 @@ export class TransactionBatcher {
     }
   }
 
-  /** Rejects the transactions that were already queued while a store call timed out. */
+  /**
+   * Called after a store call has failed because the store is unavailable. Rejects the queued transactions
+   * that have been waiting for at least `maxQueuedMs`.
+   */
   #refuseWaiting(): void {
     const latestMs = this.#clock.monotonicMs() - maxQueuedMs;
     for (const { arrivedAtMs, reject } of this.#waiting) if (arrivedAtMs <= latestMs) reject(notSentError());
@@ -120,9 +123,9 @@ export class TransactionBatcher {
 type Failed = Extract<TransactionResult, { succeeded: false }>;
 
 /**
- * Checks one transaction of a batch whose preconditions (compares) failed. If one of this transaction's own
- * preconditions failed, returns the failure result for it. Returns undefined if all of its own preconditions
- * hold.
+ * Called for each transaction in a batch after the batch's combined preconditions (compares) have failed. If
+ * one of this transaction's own preconditions failed, returns the transaction's failure result. Returns
+ * undefined if all of its own preconditions hold.
  */
 export function ownFailure(
   { compares }: Transaction,

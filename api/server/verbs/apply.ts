@@ -39,7 +39,10 @@ function isApply({ request }: Call): boolean {
   return request.headers['content-type']?.split(';', 1)[0]?.trim().toLowerCase() === patchTypes.apply;
 }
 
-/** The maximum number of attempts if the object is concurrently created and deleted during an apply. */
+/**
+ * The maximum number of attempts for one apply. An apply is retried if other clients concurrently create or
+ * delete the object.
+ */
 const maxAttempts = 4;
 
 export async function applyObject(call: Call): Promise<ApiResponse> {

@@ -30,8 +30,8 @@ interface ConvertedWatch {
 }
 
 /**
- * Converts a stream of watch events. If the webhook fails, ends with an ERROR event, so that the client
- * relists instead of missing events.
+ * Converts the objects in a stream of watch events to the requested API version. If the conversion webhook
+ * fails, the stream ends with an ERROR event. The client then relists instead of missing events.
  */
 export async function* convertedFrames(
   stored: AsyncIterable<Buffer>,

@@ -53,7 +53,8 @@ export async function createDraft(call: Call, draft: AnyObject, track: Track): P
     try {
       return objectResponse(call, await create(call, wanted, { generated, dryRun, track, review }), 201);
     } catch (error) {
-      // Retry if a concurrent request took the name, IP address or port that the server picked.
+      // Retry if the API server picked a name, IP address or port for this object, and a concurrent request
+      // took it first.
       const isCollision =
         (generated && hasReason(error, 'AlreadyExists')) ||
         (isTakenClaim(error) && needsAllocation(call.served.kind, wanted));
@@ -97,8 +98,8 @@ async function create(
   if (generated) call.audit.name = object.metadata.name;
   const more = review && object.metadata.annotations?.[podAnnotation];
   validateObject(served, object);
-  // A mutating webhook receives a task as a Pod, and may set fields that only Pods have. Those fields are
-  // stored in an annotation on the task. Restore that annotation after validation, so that the fields are not
+  // A mutating webhook sees a task as a Pod, and may set fields that exist only on Pods. The task stores
+  // those fields in an annotation. Set that annotation again after validation, so that the fields are not
   // lost.
   if (more !== undefined)
     object.metadata.annotations = { ...object.metadata.annotations, [podAnnotation]: more };

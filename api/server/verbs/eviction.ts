@@ -100,7 +100,10 @@ function reasonIn({ metadata }: EvictionBody): string {
   return typeof reason === 'string' ? reason.slice(0, 1024) : '';
 }
 
-/** Returns the task's job if the eviction should start a replacement first and the job supports that. */
+/**
+ * Returns the task's job if the eviction should start a new task before it terminates the old one. That is
+ * the case if an annotation requests it and the job supports it. Otherwise returns undefined.
+ */
 function jobForReplacement({ backend: { cache }, path }: Call, { metadata }: EvictionBody): Job | undefined {
   const task = cache.kind(names.Task).get(`${path.namespace}/${path.name}`)?.parse() as Task | undefined;
   const isAsked = [metadata, task?.metadata].some(

@@ -1,7 +1,10 @@
 /**
  * Adds hints for the Job and CronJob kinds, which exist in both batch/v1 and gantry.dev. In kubectl, plain
- * `jobs` and `cronjobs` mean batch/v1, but in earlier releases they meant Gantry's kinds. A NotFound error
- * therefore mentions a Gantry object with the same name, and a kubectl list warns if it omits Gantry objects.
+ * `jobs` and `cronjobs` mean the batch/v1 kinds, but in earlier Gantry releases they meant the gantry.dev
+ * kinds. There are two hints:
+ * - If a batch/v1 object is not found but a gantry.dev object has the same name, the NotFound error says so.
+ * - If kubectl lists batch/v1 objects and gantry.dev objects exist too, a warning says that the list omits
+ *   them.
  */
 import { type KindNames, names, systemNamespace } from '../../kinds/names.ts';
 import { ApiError, hasReason } from '../../meta/api-error.ts';
@@ -56,7 +59,8 @@ function isUsersOwn(object: AnyObject): boolean {
 }
 
 /**
- * Returns the gantry.dev kind that has an object with the requested name, if the user may read that object.
+ * Checks whether an object with the requested name exists in the gantry.dev API group. If so, and if the user
+ * may read that object, returns its kind.
  */
 function gantryKindWithName({
   backend,

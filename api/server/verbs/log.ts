@@ -40,8 +40,8 @@ export async function taskLog(call: Call): Promise<ApiResponse> {
 interface LogRequest {
   task: Task;
   /**
-   * A cutoff time: the node agent refuses to return the logs of older tasks. Older tasks belonged to a
-   * deleted namespace that had the same name as the current one.
+   * The node agent refuses to return the logs of tasks that are older than this time. Those tasks belonged to
+   * a deleted namespace that had the same name as the current one.
    */
   notBefore?: string | undefined;
 }

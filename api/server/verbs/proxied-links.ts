@@ -1,6 +1,6 @@
 /**
- * Rewrites links in proxied HTML pages, which do not know that they are served behind a proxy. A link to
- * `/style.css` gets the proxy path as a prefix. Pure functions.
+ * Rewrites the links in proxied HTML pages, because the pages are not written to be served behind a proxy.
+ * For example, a link to `/style.css` gets the proxy path as a prefix. Pure functions.
  */
 
 const attributes = 'href|src|action|formaction|poster|background|longdesc|data|cite';

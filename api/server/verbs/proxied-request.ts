@@ -44,8 +44,8 @@ export async function forwardRequest(request: ApiRequest, passage: ProxyTarget):
   });
   const answered = responseOf(sent);
   const body = Readable.from(request.mayUpgrade ? [] : (request.bodyStream?.() ?? [request.body]));
-  // Avoid stream.pipeline: if the backend responds early, it would destroy the request and the unread part of
-  // the response.
+  // Do not use stream.pipeline here. If the backend responded early, pipeline would destroy the request, and
+  // the unread part of the response with it.
   body.on('error', (error) => sent.destroy(error)).pipe(sent);
   sent.once('close', () => body.destroy());
   const { response, upgraded } = await answered;
@@ -62,8 +62,9 @@ export async function forwardRequest(request: ApiRequest, passage: ProxyTarget):
 }
 
 /**
- * Ignores EPIPE and ECONNRESET on writes. A backend may respond and close before reading the whole request,
- * and Node.js would then destroy the socket and lose the unread response.
+ * Ignores EPIPE and ECONNRESET errors on writes. A backend may send its response and close the connection
+ * before it has read the whole request. The next write then fails. By default, Node.js would destroy the
+ * socket, and the unread response would be lost.
  */
 function ignoreWriteResets(socket: Duplex): void {
   const unlessHungUp = (done: (error?: Error | null) => void) => (error?: NodeJS.ErrnoException | null) =>

@@ -141,8 +141,9 @@ function unitOfSize(unit: Task, { allocation, node }: AllocatedSpace, key: strin
 }
 
 /**
- * Allocates node resources for a resize, if the node has enough capacity. The task gets its current requests
- * or its new requests, whichever are larger. The outcome is recorded in the task's resize conditions.
+ * Allocates node resources for a resize, if the node has enough capacity. The amount allocated to the task is
+ * the larger of its current requests and its new requests. The outcome is recorded in the task's resize
+ * conditions.
  */
 function reserve(
   { backend }: Call,

@@ -10,9 +10,9 @@ export async function taskOf(call: Call): Promise<Task> {
 }
 
 /**
- * Returns the task that owns the containers in which the requested task runs. Usually this is the requested
- * task itself. If the requested task runs inside a Mesos executor, returns the executor's task instead.
- * Throws ApiError NotFound.
+ * Returns the task whose containers actually run the requested task. Usually this is the requested task
+ * itself. If the requested task runs inside a Mesos executor, this is the executor's task. Throws ApiError
+ * NotFound if either task does not exist.
  */
 export async function runningTaskOf(call: Call): Promise<Task> {
   const task = await taskOf(call);

@@ -18,15 +18,16 @@ type Handle = (backend: Backend, request: ApiRequest) => Promise<ApiResponse>;
 type Operation = Pick<ApiRequest, 'method' | 'url' | 'headers' | 'body' | 'json'>;
 
 /**
- * The maximum number of operations. etcd allows 128 by default, and some objects need more than one write.
+ * The maximum number of API operations in one transaction. It is below etcd's default limit of 128, because
+ * some objects need more than one etcd write.
  */
 const maxOperations = 100;
 const methods = ['POST', 'PUT', 'PATCH', 'DELETE'];
 const parts = [undefined, 'status', 'scale'];
 
 /**
- * Runs a transaction and returns the responses in order in `objects`. Throws the error of the first operation
- * that failed.
+ * Runs a transaction. The `objects` field of the result lists the responses to the operations, in order. If
+ * any operation fails, throws the error of the first one that failed.
  */
 export async function postTransaction(
   backend: Backend,
@@ -45,7 +46,8 @@ export async function postTransaction(
   const answers = await Promise.all(
     operations.map(async (operation, index) => {
       const headers = { ...request.headers, ...operation.headers };
-      // Copy these two properties explicitly: on a socket request they are getters, which a spread omits.
+      // Copy `signal` and `remoteAddress` explicitly. If the request arrived over a socket, these properties
+      // are getters, and spread syntax does not copy them.
       const { signal, remoteAddress } = request;
       const connection = { signal, ...(remoteAddress === undefined ? {} : { remoteAddress }) };
       const answer = await handle(within, { ...request, ...connection, ...operation, headers });

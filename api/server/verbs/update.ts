@@ -1,6 +1,7 @@
 /**
- * Handles PUT and PATCH of an object or its subresources. Both derive a proposed object from the stored one,
- * run the same steps on it, and retry after a concurrent write.
+ * Handles PUT and PATCH requests for an object or its subresources. Both verbs first derive a proposed object
+ * from the stored object. They then process the proposed object in the same way, and retry if a concurrent
+ * write causes a conflict.
  */
 import { type EphemeralContainer, ephemeralChangeCauses } from '../../kinds/tasks/task-ephemeral.ts';
 import { ApiError } from '../../meta/api-error.ts';
@@ -40,7 +41,10 @@ import type { Changed } from '../writes/object-store.ts';
 import type { Change } from '../writes/proposal.ts';
 import { jsonBody } from './body.ts';
 
-/** Builds the proposed object from a mutable copy of the stored one. */
+/**
+ * A function that receives a mutable copy of the stored object, and returns the new object that the request
+ * wants to store.
+ */
 export type Proposal = (stored: AnyObject) => AnyObject;
 
 export async function updateObject(call: Call): Promise<ApiResponse> {
@@ -49,8 +53,8 @@ export async function updateObject(call: Call): Promise<ApiResponse> {
   const { fieldValidation } = writeParameters(call.query);
   call.warnings.push(...checkFields(call.served, body, fieldValidation));
   const { kind, schema } = call.served;
-  // For built-in kinds, an empty field that the request omits is restored from the stored object. Skip this
-  // for custom resources, because only their controller knows what an unset field means.
+  // For built-in kinds, if the request omits a field whose stored value is empty, keep the stored value. Do
+  // not do this for custom resources, because only their controller knows what an unset field means.
   const isCustom = kind.storageVersion !== undefined;
   const { object } = await changeObject(call, (stored) => {
     // Give each attempt its own copy of the body. An attempt adds defaults and omitted empty fields to the
@@ -122,8 +126,9 @@ export function requireVisibleToNode(call: Call, old: AnyObject): void {
 
 function proposedOf(call: Call, old: AnyObject, propose: Proposal): AnyObject {
   const { served } = call;
-  // Skip the read access check for the `demand` subresource, which nodes call to scale up jobs that they may
-  // not read. That request has no body, so it cannot be used to learn the job's content.
+  // Skip the read access check for the `demand` subresource. A node calls that subresource to scale up a job,
+  // even if the node may not read the job. The request has no body, so it cannot be used to learn the job's
+  // content.
   if (call.path.subresource !== 'demand') requireVisibleToNode(call, old);
   const proposed = propose(draftOf(old));
   const { uid, resourceVersion } = proposed.metadata;

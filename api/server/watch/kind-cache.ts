@@ -23,7 +23,10 @@ export interface KindEvent {
 
 export interface KindListener {
   onEvent(event: KindEvent): void;
-  /** Called after the cache has been relisted. Events in between may have been missed. */
+  /**
+   * Called after the cache has relisted its objects. The listener may have missed events that occurred before
+   * the relist.
+   */
   onReset(): void;
 }
 
@@ -61,7 +64,10 @@ export class KindCache {
     return this.#objects.size;
   }
 
-  /** The total number of changes so far. Pass it to `keysChangedAfter` later. */
+  /**
+   * The total number of changes so far. A caller can save this number and later pass it to
+   * `keysChangedAfter`, to find out which objects have changed since.
+   */
   get changes(): number {
     return this.#changes;
   }

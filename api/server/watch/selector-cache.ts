@@ -8,9 +8,10 @@ import { type Selection, selects } from './selection.ts';
 
 interface Remembered {
   /**
-   * The kind for which the result was computed. The result is valid only for this exact kind, because the
-   * selectable fields may differ otherwise. For example, it cannot be reused for another API version, after a
-   * CRD update, or for Pods if it was computed for Tasks.
+   * The kind for which this selector result was computed. The result is valid only for this exact kind
+   * definition, because another definition may have different selectable fields. For example, the result
+   * cannot be reused for another API version or after a CRD update. A result for Tasks cannot be reused for
+   * Pods.
    */
   kind: Selection['kind'];
   /** The cache's change counter when `keys` was computed. */

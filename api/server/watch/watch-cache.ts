@@ -28,8 +28,8 @@ import { NamespaceSizes } from './namespace-sizes.ts';
 const freshnessTimeoutMs = 3000;
 const nudgeAfterMs = 50;
 /**
- * The page size for listing the store. etcd scans all remaining keys for each page, so 60,000 keys take twice
- * as long in pages of 500.
+ * The page size for listing the store. The pages are large because etcd scans all remaining keys for each
+ * page. With a page size of 500, listing 60,000 keys would take twice as long.
  */
 const listPage = 5000;
 const auditIntervalMs = 5 * 60_000;
@@ -217,8 +217,9 @@ export class WatchCache {
   }
 
   /**
-   * Writes a dummy key to advance the cache. Other programs that share the etcd can raise its revision
-   * without producing any event under our prefix.
+   * Writes a dummy key, so that the cache receives an event and advances to the store's current revision.
+   * This is needed if other programs share the etcd cluster. Their writes raise etcd's revision without
+   * producing any event under Gantry's key prefix.
    */
   async #nudge(): Promise<void> {
     if (this.#nudging) return;
@@ -335,8 +336,9 @@ export class WatchCache {
   }
 
   /**
-   * Handles an event for the store key that exists while a backup is being restored. After this key is
-   * created, the cache ignores all other events. When the key is deleted, the cache lists the store again.
+   * A special key exists in the store while a backup is being restored. This method handles events for that
+   * key. Once the key has been created, the cache ignores all other events. When the key is deleted, the
+   * cache relists from the store.
    */
   #follow({ type }: StoreEvent): void {
     this.isRestoring = true;

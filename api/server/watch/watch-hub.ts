@@ -30,7 +30,7 @@ export interface WatchOptions {
   selection: Selection;
   format: EventFormat;
   bookmarks: boolean;
-  /** The serialized events to send before live events. */
+  /** The serialized events that the watcher receives first, before any live events. */
   initial: Iterable<Buffer>;
 }
 
@@ -52,9 +52,9 @@ export class WatchHub implements KindListener {
   readonly #clock: Clock;
   readonly #groups = new Map<string, Group>();
   /**
-   * An index of the watcher groups whose selector requires a field to equal a value, such as a watch for the
-   * tasks of one node. It is keyed by field and then by value. With this index, an event is checked only
-   * against the groups that it can match.
+   * An index of watcher groups, keyed by field name and then by field value. It contains the groups whose
+   * selector requires a field to equal a value, as in a watch for the tasks of one node. With this index, an
+   * event is checked only against the groups that it can match.
    */
   readonly #byField = new Map<string, Map<string, Set<Group>>>();
   readonly #unindexed = new Set<Group>();

@@ -55,7 +55,7 @@ export class WatchHubs {
     for (const hub of this.#hubs.values()) yield [hub.kind, hub.watchers];
   }
 
-  /** Closes the watches of a kind that was removed or redefined. */
+  /** Closes all watches on a kind, after that kind was removed or redefined. */
   end(kind: AnyKind): void {
     const id = hubId(kind);
     this.#hubs.get(id)?.close();

@@ -1,6 +1,7 @@
 /**
- * Runs transactions that also update a node's allocation record. All tasks on a node share that record, so it
- * is locked during the write. The transaction is retried if the only conflict was on the record.
+ * Runs transactions that also update a node's allocation record, which is the store entry that lists the
+ * resources allocated on that node. All tasks on a node share the record, so it is locked during the write. A
+ * transaction is retried if its only conflict was on the record.
  */
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import { names } from '../../kinds/names.ts';
@@ -47,8 +48,9 @@ export class AllocatedWrites {
   }
 
   /**
-   * Commits a create, allocating resources on the node if `place` is set. Throws ApiError NotFound if the
-   * node does not exist, or Conflict if the task does not fit.
+   * Commits the transaction that creates an object. If `place` is set, the object is a task that already
+   * names its node, and the transaction also allocates the task's resources on that node. Throws ApiError
+   * NotFound if the node does not exist, or Conflict if the task does not fit.
    */
   async create(place: Placement | undefined, transaction: Transaction): Promise<TransactionResult> {
     const { store, cache } = this.#parts;

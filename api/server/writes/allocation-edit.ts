@@ -40,7 +40,8 @@ export function allocationEdit(
   const { key } = current;
   if (!next || !holdsAllocation(node, String(next.status?.['phase'])))
     return { node, edit: (allocation) => withoutTask(allocation, key) ?? allocation };
-  // Fast path: for most status writes, a byte search shows that no resize is in progress.
+  // Fast path: search the stored bytes for the resize-in-progress condition. Most status writes involve no
+  // resize, so they can return here without parsing the task.
   if (!current.bytes.includes(resizeInProgress)) return undefined;
   const [before, after] = [current.parse(), next] as [Task, Task];
   const isDone =

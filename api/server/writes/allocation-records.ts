@@ -1,7 +1,9 @@
 /**
- * Tracks the latest known allocation record of each node, with one lock per node. Binds and task terminations
- * on a node all write its record and would otherwise conflict. Store compares detect writes by other API
- * servers.
+ * Tracks the latest known allocation record of each node. An allocation record is a store entry that lists
+ * the resources allocated on one node.
+ *
+ * Every bind and task termination on a node writes that node's record. A lock per node keeps these writes
+ * from conflicting within this API server. Transaction preconditions detect writes by other API servers.
  */
 import type { Revision } from '../../store/store.ts';
 import { type Lock, noLock } from '../transactions/keyed-lock.ts';
@@ -53,14 +55,14 @@ export class AllocationRecords {
   }
 
   /**
-   * Called before a transaction with this write is submitted. Does nothing here; JointAllocationRecords
-   * overrides it.
+   * Called before a transaction that changes the resources allocated on a node is submitted. This base
+   * implementation does nothing. JointAllocationRecords overrides it.
    */
   plan(_node: string, _write: AllocationWrite): void {}
 
   /**
-   * Remembers that this server has written or deleted a node's allocation record, so that later writes need
-   * not wait for the watch cache.
+   * Remembers that this server has written or deleted a node's allocation record, which holds the resources
+   * allocated on the node. Later writes then do not have to wait for the change to reach the watch cache.
    */
   wrote(
     node: string,
@@ -73,9 +75,9 @@ export class AllocationRecords {
 }
 
 /**
- * Tracks node allocation records for several requests whose writes are committed in one transaction. Each
- * request sees the uncommitted changes of the earlier requests. Only the final value of each record is stored
- * (joint-transaction.ts).
+ * Tracks node allocation records, which list the resources allocated on each node, for several requests that
+ * are committed in one transaction. Each request sees the uncommitted changes of the earlier requests. Only
+ * the final value of each record is stored (joint-transaction.ts).
  */
 export class JointAllocationRecords extends AllocationRecords {
   readonly #planned = new Map<string, PlannedRecord>();

@@ -70,9 +70,10 @@ export interface TaskAllocation {
 export const diskResource = 'ephemeral-storage';
 
 /**
- * The stored form of an allocation, in which tasks with identical allocations are grouped. This keeps the
- * record small: a node runs many tasks of few jobs, and the whole record is rewritten on every bind and
- * termination.
+ * The stored form of the record that lists the resources allocated to each task on a node. Tasks with
+ * identical resources share one entry. This keeps the record small, because a node typically runs many tasks
+ * from only a few jobs. The size matters because the whole record is rewritten whenever a task is bound or
+ * terminates.
  */
 interface WrittenAllocation extends Partial<Allocation> {
   alike?: AllocationGroup[];
@@ -83,11 +84,15 @@ interface AllocationGroup {
   tasks: string[];
 }
 
-/** Decodes an allocation record into a copy that the caller may modify. */
+/**
+ * Decodes the stored record of the resources that are allocated on a node. Returns a copy that the caller may
+ * modify.
+ */
 export function readAllocation(record: AllocationRecord | PlannedRecord | undefined): Allocation {
   if (!record) return { tasks: {} };
   if ('allocation' in record) return { ...record.allocation, tasks: { ...record.allocation.tasks } };
-  // Older Gantry versions stored each task separately under `tasks`.
+  // Tasks with equal allocations are stored in groups, under `alike`. Older Gantry versions stored each task
+  // separately under `tasks`, so read both fields.
   const { alike = [], tasks = {}, ...rest } = JSON.parse(record.value.toString()) as WrittenAllocation;
   for (const { held, tasks: keys } of alike) for (const key of keys) tasks[key] = held;
   return { tasks, ...rest };
@@ -95,9 +100,10 @@ export function readAllocation(record: AllocationRecord | PlannedRecord | undefi
 
 function writtenAllocation({ tasks, ...rest }: Allocation): WrittenAllocation {
   /**
-   * Groups tasks that have equal resource allocations. Each group has two keys. The first is the allocation
-   * object itself, a fast lookup for tasks decoded from the store, which share one object. The second is the
-   * allocation's JSON text, which matches newly added tasks.
+   * Groups tasks that have equal resource allocations. The map holds each group under two keys. The first key
+   * is the allocation object itself. It gives a fast lookup for tasks that were decoded from the store,
+   * because the tasks of a group then share one object. The second key is the allocation's JSON text, which
+   * finds the group for a newly added task.
    */
   const groups = new Map<TaskAllocation | string, AllocationGroup>();
   for (const [key, held] of Object.entries(tasks)) {
@@ -151,7 +157,10 @@ export function sumOf({ tasks, volumes = {} }: Allocation): ResourceAmounts {
   return sum;
 }
 
-/** A node's capacity and current allocation. `used` is the sum of the allocation. */
+/**
+ * A node's capacity and current allocation. `used` is the total of the resources that are allocated on the
+ * node.
+ */
 export interface NodeSpace {
   allocation: Allocation;
   used: ResourceAmounts;
@@ -225,7 +234,8 @@ export function allocationWrite(
   const operation: Operation = {
     type: 'put',
     key,
-    // Serialize lazily: if a transaction has several writes to this record, only the last is stored.
+    // Serialize the record lazily. If a transaction writes this record several times, only the last value is
+    // stored, so the earlier values never need to be serialized.
     get value() {
       return (bytes ??= Buffer.from(JSON.stringify(writtenAllocation(next))));
     },

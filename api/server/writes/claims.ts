@@ -1,7 +1,7 @@
 /**
  * A claim is a store key that reserves a unique value, such as a Service IP, for one object. Claims are
- * created and deleted in the same transaction as the object, on condition that they do not exist yet, so two
- * objects never hold the same value.
+ * created and deleted in the same transaction that writes the object. The transaction fails if a new claim's
+ * key already exists, so two objects never hold the same value.
  */
 import type { AnyKind, Claim } from '../../kinds/define-kind.ts';
 import { ApiError } from '../../meta/api-error.ts';
@@ -14,7 +14,10 @@ import { invalidError } from '../schema/field-errors.ts';
 export interface ClaimChange {
   compares: Compare[];
   operations: Operation[];
-  /** The newly acquired claims, in the same order as `compares`. */
+  /**
+   * The unique values, such as Service IPs, that the write newly claims. They are in the same order as
+   * `compares`.
+   */
   taken: Claim[];
 }
 
@@ -68,7 +71,10 @@ export function rejectTakenClaims(
   if (causes.length > 0) throw invalidError(kind, name, causes);
 }
 
-/** Returns whether a write failed because another object holds one of its claims. */
+/**
+ * Returns whether a write failed because the object needs a unique value, such as a Service IP, that another
+ * object has already claimed.
+ */
 export function isTakenClaim(error: unknown): boolean {
   return (
     error instanceof ApiError &&

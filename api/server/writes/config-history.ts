@@ -1,6 +1,7 @@
 /**
- * Reads a ConfigMap or Secret as it was at a given revision, even if it has since been deleted. It uses the
- * object history (versions.ts). If that version is no longer retained, the next known version is used.
+ * Reads a ConfigMap or Secret as it was at a given revision, even if the object has since been deleted. The
+ * data comes from the object history (versions.ts). If the history no longer has the requested version, the
+ * next newer known version is used.
  */
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import type { KeyValue, Revision, Store } from '../../store/store.ts';
@@ -19,8 +20,8 @@ export interface ConfigHistoryQuery {
 }
 
 /**
- * Returns the ConfigMap or Secret as it was at revision `asOf`. The history may show that this version can no
- * longer be read. In that case, returns a later version and sets its resourceVersion to 0.
+ * Returns the ConfigMap or Secret as it was at revision `asOf`. If the object's history marks that version as
+ * unreadable, returns a later version with its resourceVersion set to 0.
  */
 export async function configAtRevision(
   { cache, store }: { cache: WatchCache; store: Store },

@@ -1,10 +1,10 @@
 /**
  * Enforces disruption budgets for voluntary disruptions (evictions and preemptions) across all API servers.
- * The guard reads the budget's record, syncs the cache and checks the budget. One transaction then verifies
- * that the record is unchanged, terminates the tasks and rewrites the record.
+ * Each budget has a store key, `/registry/disruptions/<budget>`, that records its last disruption. The guard
+ * reads that key, syncs the cache and checks the budget. One transaction then verifies that the key is
+ * unchanged, terminates the tasks and rewrites the key.
  *
- * Invariant: every disruption writes `/registry/disruptions/<budget>` in its transaction. A check that missed
- * a concurrent disruption has therefore read an older record, and its transaction fails.
+ *  Invariant: every disruption writes the budget's key in its transaction. If a check misses a concurrent disruption, it has therefore read an outdated version of the key, and its own transaction fails.
  */
 import type { Compare, Operation } from '../../store/store.ts';
 import { disruptionKey } from '../objects/keys.ts';
@@ -16,15 +16,18 @@ import type { Disruption, DisruptionBudget } from './disruption.ts';
 import { jobBudgetsOver } from './job-budgets.ts';
 import { podBudgetsOver } from './pod-budgets.ts';
 
-/** The compares and operations that a guard adds to the transaction it protects. */
+/**
+ * The preconditions (compares) and operations that a disruption budget check adds to the transaction that
+ * disrupts the tasks.
+ */
 export interface GuardedWrite {
   compares: Compare[];
   operations: Operation[];
 }
 
 /**
- * Checks the budgets. Call it on every attempt, after reading the tasks. Throws ApiError TooManyRequests if a
- * budget would be violated.
+ * Checks the disruption budgets. Call it on every attempt to commit the write, after reading the tasks that
+ * the write disrupts. Throws ApiError TooManyRequests if a budget would be violated.
  */
 export type Guard = () => Promise<GuardedWrite>;
 
@@ -47,7 +50,10 @@ export class DisruptionGuard {
   readonly #store: WriteStore;
   readonly #cache: WatchCache;
   readonly #expiry: Expiry;
-  /** Serializes disruptions of the same budget within this server, which would otherwise conflict. */
+  /**
+   * Serializes the disruptions that this server makes under the same budget. If they ran concurrently, their
+   * transactions would conflict.
+   */
   readonly #lock: Lock;
 
   constructor({ store, cache, expiry, lock }: DisruptionGuardParts) {

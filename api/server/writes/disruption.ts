@@ -1,13 +1,17 @@
 /**
- * Types shared by disruption-guard.ts and the budget implementations. Budget errors have no Retry-After,
- * because Kubernetes clients would then retry silently and `kubectl drain` would not print why it is waiting.
+ * Types shared by disruption-guard.ts and the disruption budget implementations. The error for a violated
+ * budget deliberately has no Retry-After header. With that header, Kubernetes clients would retry silently,
+ * and `kubectl drain` would not print why it is waiting.
  */
 import type { ApiError } from '../../meta/api-error.ts';
 
 /** A voluntary disruption of one task, such as an eviction or preemption. */
 export interface Disruption {
   key: string;
-  /** Whether the task is terminated even if that violates its budget. It still counts against the budget. */
+  /**
+   * Whether to terminate the task even if that violates its disruption budget. The termination still counts
+   * against the budget.
+   */
   overrides: boolean;
 }
 
@@ -16,7 +20,8 @@ export interface DisruptionBudget {
   /** The budget's plural resource name and key, such as `jobs/<namespace>/<name>`. */
   name: string;
   /**
-   * Checks the budget against the cache. Returns the error if it would be violated, or undefined otherwise.
+   * Checks the disruption budget against the watch cache. Returns an error if the disruptions would violate
+   * the budget, or undefined otherwise.
    */
   refusal: () => ApiError | undefined;
 }

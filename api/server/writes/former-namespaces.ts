@@ -1,10 +1,10 @@
 /**
  * Isolates a namespace from a deleted namespace of the same name. Old revisions, object history, the journal,
- * metrics history and logs outlive a namespace, and its name may be reused by another team.
+ * metrics history and logs outlive a namespace, and another team may reuse the namespace's name.
  *
- * Invariant: a user whose permission is limited to one namespace sees nothing from before its creation or
- * after its deletion. Every read of historical data goes through this file. Users with the same permission
- * cluster-wide are not restricted.
+ * Invariant: a user whose permission is limited to one namespace sees no data from before that namespace was
+ * created or after it was deleted. Every read of historical data goes through this file. Users who have the
+ * same permission cluster-wide are not restricted.
  */
 import { type KindNames, names } from '../../kinds/names.ts';
 import { ApiError } from '../../meta/api-error.ts';
@@ -41,8 +41,9 @@ export async function historyStartTime(sources: Sources, read: NamespacedRead): 
   const namespace = confinedTo(sources, read);
   if (!namespace) return undefined;
   const { creationTimestamp: created = '', uid } = namespace.parse().metadata;
-  // Timestamps have one-second resolution. An earlier namespace with this name may have been deleted in the
-  // same second in which this one was created. In that case, start the readable history one second later.
+  // Find the time from which this namespace's history may be read. An earlier namespace with the same name
+  // may have been deleted in the same second in which this one was created. Timestamps have only one-second
+  // resolution, so in that case start one second later.
   for await (const kv of scanPrefix(sources.store, versionsKey(names.Namespace, namespace.key))) {
     const { before, time } = readVersion(kv);
     if (before && before.metadata.uid !== uid && time >= created) return timestamp(Date.parse(time) + 1000);
@@ -80,25 +81,29 @@ export function onNamespaceDeleted(sources: Sources, read: NamespacedRead, end: 
     onEvent: ({ type, object }) => {
       if (type === 'DELETED' && object.key === name) end();
     },
-    // Nothing to do: the watch hubs close all watches on a cache reset.
+    // Nothing to do, because the API server already closes all watches when the watch cache is reset.
     onReset: () => {},
   });
 }
 
-/** Returns the Namespace whose lifetime limits the read, or undefined if the read is unrestricted. */
+/**
+ * Some users may read only data from the lifetime of the current namespace. Returns that Namespace if this
+ * restriction applies to the read, and undefined otherwise.
+ */
 function confinedTo(
   { cache, grants }: Sources,
   { user, kind: { group, plural: resource }, namespace, subresource }: NamespacedRead,
 ): CachedObject | undefined {
   if (namespace === undefined) return undefined;
   const asked = subresource === undefined ? { verb: 'list' } : { verb: 'get', subresource };
-  // Always restrict nodes, because they read only on behalf of the namespace's current tasks.
+  // Never give a node unrestricted access to the namespace's history. A node reads only on behalf of the
+  // tasks that currently exist in the namespace.
   const readsAll =
     nodeNameOf(user) === undefined && authorize({ user, group, resource, ...asked }, grants).allowed;
   return readsAll ? undefined : cache.kind(names.Namespace).get(namespace);
 }
 
-/** Describes a resource request as a NamespacedRead. */
+/** Extracts the user, kind, namespace and subresource from a read request. */
 export function readOf(call: {
   user: User;
   served: { kind: KindNames };

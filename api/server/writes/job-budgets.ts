@@ -1,6 +1,6 @@
 /**
- * Checks the disruption budgets of jobs (`spec.disruption.maxUnavailable`) against the watch cache.
- * disruption-guard.ts protects the result against concurrent disruptions.
+ * Checks the disruption budgets of jobs (`spec.disruption.maxUnavailable`) against the watch cache. A
+ * concurrent disruption could invalidate the result of a check; disruption-guard.ts prevents that.
  */
 import { anyKind } from '../../kinds/define-kind.ts';
 import { tasksWithReadyReplacement } from '../../kinds/disruptions/surge-replacement.ts';

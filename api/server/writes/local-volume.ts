@@ -56,7 +56,8 @@ export function localVolume(
 }
 
 /**
- * Returns the node on which the volume has allocated disk space, or undefined if Gantry did not provision it.
+ * Returns the node that holds the volume's disk space. Returns undefined if Gantry did not provision the
+ * volume.
  */
 export function nodeThatHolds(volume: PersistentVolume): string | undefined {
   return isProvisioned(volume) ? nodeOfVolume(volume) : undefined;

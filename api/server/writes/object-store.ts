@@ -1,7 +1,8 @@
 /**
- * Writes API objects to the store with optimistic concurrency: each write is one transaction that compares
- * the revisions it was based on. The first attempt uses the watch cache. If that fails, it is retried with
- * the stored object, so a stale cache costs an extra read but never causes a wrong result.
+ * Writes API objects to the store with optimistic concurrency. Each write is one transaction, which succeeds
+ * only if the revisions that the write was based on are still current. The first attempt is based on the
+ * object in the watch cache. If that attempt fails, the write is retried with the object from the store. A
+ * stale cache therefore costs an extra read, but never causes a wrong result.
  */
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import { names } from '../../kinds/names.ts';
@@ -98,7 +99,10 @@ export interface ObjectStoreDependencies {
   lock: Lock;
   journal: WriteObserver;
   storage: StorageLimits;
-  /** Receives the size of each version that is about to be added to the history. */
+  /**
+   * Is notified of the size of each object version that is about to be added to the history of previous
+   * versions.
+   */
   history: { noteVersion(bytes: number): void };
 }
 
@@ -398,9 +402,9 @@ export class ObjectStore {
   }
 
   /**
-   * Returns the CRD of a custom kind, so that the create transaction can check that the CRD is unchanged.
-   * Without that check, a custom resource could be created after its CRD's deletion has cleaned up all the
-   * others.
+   * Returns the CRD of a custom kind. The transaction that creates a custom resource checks that this CRD is
+   * unchanged. Without that check, the custom resource could be created just after the CRD and all of its
+   * existing resources were deleted.
    */
   #openDefinition(kind: AnyKind): CachedObject | undefined {
     if (kind.storageVersion === undefined || kind.earlierVersions) return undefined;
@@ -472,7 +476,10 @@ export class ObjectStore {
     });
   }
 
-  /** Makes one attempt of `changeWithAllocation`. Returns undefined after a write conflict. */
+  /**
+   * Makes one attempt to update a task together with the resources allocated on its node, on behalf of
+   * `changeWithAllocation`. Returns undefined after a write conflict.
+   */
   async #changeAllocated(
     kind: AnyKind,
     current: CachedObject,

@@ -1,7 +1,8 @@
 /**
- * Checks PodDisruptionBudgets against the watch cache. The errors match the Kubernetes API server's, which
- * `kubectl drain` relies on. disruption-guard.ts protects the result against concurrent disruptions. Unlike
- * in Kubernetes, a task may be covered by several budgets, and all of them are checked.
+ * Checks PodDisruptionBudgets against the watch cache. The errors match those of the Kubernetes API server,
+ * because `kubectl drain` relies on them. disruption-guard.ts ensures that concurrent disruptions cannot
+ * invalidate a check. Unlike in Kubernetes, a task may be covered by several budgets, and all of them are
+ * checked.
  */
 import { anyKind } from '../../kinds/define-kind.ts';
 import { coversLabels, podBudgetCounts } from '../../kinds/disruptions/pod-budget-counts.ts';

@@ -1,6 +1,6 @@
 /**
- * Computes a proposed change to one object before it is written. object-store.ts first computes it from the
- * cached object, and then commits it.
+ * Computes a proposed change to one object before the change is written. object-store.ts first computes the
+ * change from the cached object, and then commits the change to the store.
  */
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
@@ -19,7 +19,7 @@ export type Change = { type: 'put'; object: AnyObject; old?: AnyObject } | { typ
  */
 export type Decision = (current: CachedObject) => Change;
 
-/** A change to `current` that has been computed but not yet written. */
+/** A change that has been computed but not yet written. `current` is the object before the change. */
 export interface Proposal {
   current: CachedObject;
   /** The new object; `value` is its serialized form. Both are unset for a removal. */
@@ -36,8 +36,9 @@ export function propose(kind: AnyKind, current: CachedObject, decide: Decision):
 }
 
 /**
- * Computes a proposed write from a cached object. Returns undefined if that fails or changes nothing. Either
- * result may be caused by a stale cache, so the caller must then retry with the object from the store.
+ * Computes a proposed write from a cached object. Returns undefined if the computation throws, or if the
+ * write would change nothing. A stale cache can cause either outcome, so the caller must then retry with the
+ * object from the store.
  */
 export function proposeOnCached(...details: Parameters<typeof propose>): Proposal | undefined {
   try {
@@ -52,8 +53,8 @@ export function proposeOnCached(...details: Parameters<typeof propose>): Proposa
 export function isNoOp({ current, value }: Proposal): boolean {
   if (!value) return false;
   const wire = withRevision(value, current.revision);
-  // Equal JSON has the same length and byte sum regardless of key order, so most changes are detected without
-  // parsing.
+  // Compare lengths and byte sums first, which detects most changes without parsing. Two JSON texts that
+  // differ only in key order have the same length and the same sum of byte values.
   if (wire.length !== current.bytes.length) return false;
   if (wire.equals(current.bytes)) return true;
   if (sumOf(wire) !== sumOf(current.bytes)) return false;

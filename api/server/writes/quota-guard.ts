@@ -1,11 +1,13 @@
 /**
- * Enforces ResourceQuotas on creates across all API servers. The guard reads the namespace's quota record,
- * syncs the cache and checks the usage. One transaction then verifies that the record is unchanged, stores
- * the object and rewrites the record.
+ * Enforces ResourceQuotas when objects are created, even if several API servers create objects at the same
+ * time. Each namespace with quotas has a quota record, which is the store key `/registry/quotas/<namespace>`.
+ * Namespaces without quotas have no record.
  *
- * Invariant: every create that counts against a quota also writes `/registry/quotas/<namespace>`. A check
- * that missed a concurrent create has therefore read an older record, and its transaction fails. Namespaces
- * without quotas have no record.
+ * The guard reads the record, syncs the cache and checks the quota usage. One transaction then verifies that
+ * the record is unchanged, stores the object and rewrites the record.
+ *
+ * Invariant: every create that counts against a quota also writes the record. If a usage check missed a
+ * concurrent create, the guard has therefore read an outdated record, and its transaction fails.
  */
 
 import { type KindNames, names } from '../../kinds/names.ts';

@@ -15,7 +15,10 @@ import type { WatchCache } from '../watch/watch-cache.ts';
 
 type Kind = ServedKind['kind'];
 
-/** Kinds that consume quota resources in addition to their object count. */
+/**
+ * A quota can limit the number of objects of a kind. Objects of the kinds in this list also count against
+ * other quota resources.
+ */
 const withAmounts = [names.Task, names.PersistentVolumeClaim, names.Service].map(kindId);
 const hasAmounts = (kind: Kind): boolean => withAmounts.includes(kindId(kind));
 

@@ -1,8 +1,10 @@
 /**
  * Accounts for Reservations in a node's resource allocation. A Reservation holds capacity through placeholder
- * tasks, called units, which run nothing. A task that is bound into a unit uses the unit's capacity instead
- * of the node's for as long as the unit exists. Capacity moves between the unit and the task in the same
- * write that binds or terminates the task, so no other task can take it in between.
+ * tasks, called units, which run nothing. A real task can be bound to a unit. For as long as the unit exists,
+ * that task uses the unit's capacity instead of the node's.
+ *
+ * The write that binds or terminates the task also moves the capacity between the unit and the task. No other
+ * task can therefore take the capacity in between.
  */
 import {
   chooseUnit,
@@ -56,9 +58,9 @@ export function unitFor(task: Task, tasks: Tasks, requests: ResourceAmounts): st
 }
 
 /**
- * Returns what a task would take from the node itself if it ran on a Reservation's capacity. Resources that
- * the Reservation already holds are not included. `key` identifies the task that holds this capacity for the
- * Reservation.
+ * Returns the additional node resources that a task would use if it ran on a Reservation's capacity. The
+ * result excludes resources that the Reservation already holds. `key` identifies the placeholder task through
+ * which the Reservation holds that capacity.
  */
 export function takenWithUnit(tasks: Tasks, key: string, requests: ResourceAmounts): ResourceAmounts {
   const before = unitCapacityOf(tasks, key);

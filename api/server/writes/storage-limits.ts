@@ -1,10 +1,10 @@
 /**
- * Limits how much of the store one namespace can use (docs/security/tenant-limits.md). It limits both the
- * total size of objects and the tenants' write rate, because the store keeps every revision until the next
- * compaction.
+ * Limits how much of the store one namespace can use (docs/security/tenant-limits.md). There are two limits:
+ * the total size of the objects, and the rate at which tenants write. The rate matters because the store
+ * keeps every revision until the next compaction.
  *
- * Sizes come from the watch cache, so concurrent writes can exceed a limit by their own size. Deletes are
- * never limited.
+ * Sizes come from the watch cache, which does not include writes that are still in flight. Concurrent writes
+ * can therefore exceed a limit by the size of those writes. Deletes are never limited.
  */
 
 import type { Clock } from '../../../lib/clock.ts';
@@ -46,8 +46,8 @@ export interface SizedWrite {
 }
 
 /**
- * Some categories of writes have their own size limit. Each value here is multiplied by the namespace's
- * normal size limit.
+ * Some categories of writes have their own size limit. That limit is the namespace's normal size limit
+ * multiplied by the factor given here.
  */
 const allowances = {
   /**
@@ -58,18 +58,21 @@ const allowances = {
   /** Controllers may exceed the limit, so that they can replace failed tasks in a full namespace. */
   controllers: 1.25,
   /**
-   * Small updates have the highest size limit. Users can therefore still scale down a job after controllers
-   * have filled the namespace with objects.
+   * Small updates may fill a namespace further than any other kind of write. Users can therefore still scale
+   * down a job after controllers have filled the namespace with objects.
    */
   smallUpdates: 1.5,
 };
 const smallUpdateBytes = 1024;
 
-/** The write burst that a namespace is allowed, in seconds at the sustained rate. */
+/**
+ * The size of the write burst that a namespace is allowed. A burst may write as much data as the sustained
+ * rate permits in this many seconds.
+ */
 const burstSeconds = 300;
 /**
- * The write burst, in seconds at the sustained rate, that is allowed for updates that do not grow an object.
- * These updates are still rate limited, because each one stores a full new copy of the object.
+ * The burst allowance for updates that do not grow an object, expressed as seconds of writes at the sustained
+ * rate limit. These updates are still rate limited, because each one stores a full new copy of the object.
  */
 const shrinkingBurstSeconds = 360;
 
@@ -99,8 +102,8 @@ export class StorageLimits {
   }
 
   /**
-   * Returns a namespace's size limit in bytes. System namespaces are unlimited unless they have the
-   * annotation.
+   * Returns a namespace's size limit in bytes. The gantry.dev/storage-limit annotation on the namespace
+   * overrides the default. Without that annotation, system namespaces are unlimited.
    */
   limitOf(namespace: string): number {
     const isOwn = namespace === systemNamespace || namespace === nodeLeaseNamespace;
@@ -124,7 +127,7 @@ export class StorageLimits {
     if (refusal && !isClusterAdmin(user, this.#grants)) throw refusal;
   }
 
-  /** Counts a stored write against the rate of its namespace. */
+  /** Counts a completed write against the write rate limit of its namespace. */
   charge({ user, kind, key, bytes }: SizedWrite): void {
     if (!kind.namespaced || isAdmin(user) || isSystemComponent(user)) return;
     const { namespace = '' } = splitKey(key);

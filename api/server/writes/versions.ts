@@ -22,8 +22,8 @@ export const historyRetentionSeconds = 30 * 86_400;
 const largestBytes = 256 * 1024;
 
 /**
- * Records up to this size are not compressed. Setting up the compressor would dominate their cost and save
- * only a kilobyte or two.
+ * History records up to this size are not compressed. For such a small record, setting up the compressor
+ * would be most of the cost, and compression would save only a kilobyte or two.
  */
 const maxUncompressedBytes = 4096;
 /**
@@ -46,7 +46,8 @@ const kindsWithoutHistory = new Set(
 );
 
 /**
- * Secret types that hold credentials. They have no history, so that a deleted credential cannot be recovered.
+ * The Secret types that hold credentials. The API server records no history for Secrets of these types, so
+ * that a deleted credential cannot be recovered.
  */
 const revocable = new Set<unknown>([bootstrapSecretType, 'kubernetes.io/service-account-token']);
 

@@ -1,7 +1,8 @@
 /**
- * Decides when to notify a receiver, and records the result of each attempt. Uses only the objects' statuses.
- * A burst of alerts is batched into one message, and the next message follows a minute later at the earliest.
- * A failing receiver is retried with exponential backoff. Pure functions.
+ * Decides when to send alert notifications to a receiver, and records the result of each attempt. The only
+ * state is the status of the objects that the alerts are about. A burst of alerts is batched into one
+ * message, and the next message follows a minute later at the earliest. Failed deliveries are retried with
+ * exponential backoff. Pure functions.
  */
 import type { Notification } from '../../../api/kinds/alerts/notify.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
@@ -23,7 +24,7 @@ const maxAttempts = 150;
 export interface Delivery {
   /** The notifications that have not been sent yet. */
   pending: ObjectNotification[];
-  /** The time until the pending notifications should be sent. */
+  /** How long to wait before sending the pending notifications. */
   waitMs: number;
 }
 

@@ -41,7 +41,8 @@ export async function sendMail(
       ? {}
       : {
           auth: { user: decodeURIComponent(username), pass: decodeURIComponent(password) },
-          // Otherwise a man in the middle could strip STARTTLS and read the password.
+          // Require TLS when logging in. Otherwise a man in the middle could strip STARTTLS and read the
+          // password.
           requireTLS: true,
         }),
     connectionTimeout: timeoutMs,

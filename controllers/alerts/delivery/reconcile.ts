@@ -1,7 +1,7 @@
 /**
- * The alert delivery controller sends the pending notifications in objects' statuses to their receivers, and
- * records the result in the same statuses. If it crashes between the two steps, it resends the notifications
- * with the same IDs.
+ * The alert delivery controller reads pending notifications from each object's status and sends them to their
+ * receivers. It then records the result in that status. If the controller crashes after sending but before
+ * recording, it resends the notifications with the same IDs.
  */
 import type { Notification } from '../../../api/kinds/alerts/notify.ts';
 import { hasUnsent, type Receiver, receiversOf } from '../../../api/kinds/alerts/receiver.ts';
@@ -29,16 +29,16 @@ const kinds = [Job, CronJob, Probe] as readonly Resource<AlertingObject>[];
 
 export interface DeliveryOptions {
   /**
-   * Addresses of the cluster's own machines to which notifications may be sent. By default, sending to any of
-   * the cluster's machines is forbidden.
+   * By default, notifications may not be sent to any of the cluster's own machines. This option lists the
+   * addresses that are exempt from that rule.
    */
   allowed?: AddressGuardOptions['allowed'];
   send?: Send;
 }
 
 /**
- * The number of receivers that are called concurrently. It is high so that an unresponsive receiver does not
- * delay others, in any namespace.
+ * The maximum number of alert receivers that are called concurrently. The limit is high so that an
+ * unresponsive receiver does not delay other receivers, in its own namespace or in any other.
  */
 const concurrency = 256;
 const maxCallsPerNamespace = 16;

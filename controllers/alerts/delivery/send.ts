@@ -23,8 +23,8 @@ export interface SendContext {
 const timeoutMs = 10_000;
 
 /**
- * Sends a message. If only some recipients were rejected, returns a message that lists them. Throws an error
- * with the cause if the message was not delivered at all.
+ * Sends an alert message to a receiver. If only some recipients were rejected, returns a text that lists
+ * them. If the message was not delivered at all, throws an error that states the cause.
  */
 export type Send = (
   receiver: Receiver,

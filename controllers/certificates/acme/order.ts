@@ -62,8 +62,8 @@ interface Authorization {
 const firstPauseMs = 500;
 const longestPauseMs = 15_000;
 /**
- * How long to poll for a status change. A CA validates from several locations, and normally signs within
- * seconds.
+ * How long to poll the ACME server for a status change. A CA validates each challenge from several network
+ * locations, and normally signs the certificate within seconds.
  */
 const pollTimeoutMs = 180_000;
 

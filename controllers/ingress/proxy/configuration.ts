@@ -39,7 +39,7 @@ export function serverOptions(
   const { protocol, verified, weight } = server;
   const verifyOption =
     verified === undefined
-      ? 'none' // A task's self-managed certificate has no known CA, so it cannot be verified.
+      ? 'none' // Skip verification if the task manages its own certificate, because the proxy does not know that certificate's CA.
       : `required ca-file ${serviceAuthority} verifyhost ${verified}`;
   const protocolOptions = {
     http: '',
@@ -51,7 +51,7 @@ export function serverOptions(
 
 /**
  * Returns the contents of all HAProxy files, keyed by path. `generation` is embedded in the configuration, so
- * that the driver can detect when HAProxy has loaded it.
+ * that the code that manages HAProxy (driver.ts) can detect when HAProxy has loaded this configuration.
  */
 export function filesFor(
   routes: Routes,
@@ -148,8 +148,8 @@ function backendsText(backends: Routes['backends'], retries: Routes['retries'], 
     ...wanted,
     ...spareBackends.map((name) => `backend ${name}\n${httpBackendDirectives()}`),
     `backend ${unavailable}\n`,
-    // This unused backend loads the service CA file at startup, because servers added at runtime can only use
-    // files that are already loaded.
+    // This backend is never used. It only makes HAProxy load the service CA file at startup. A server that is
+    // added at runtime can use only files that HAProxy has already loaded.
     `backend trust\n  server none 127.0.0.1:1 disabled ssl verify required ca-file ${paths.serviceAuthority}\n`,
     `backend ${refused}\n  mode tcp\n`,
     `backend ${broken}\n  http-request return status 500 content-type text/plain string "the rule for this path names no service that there is\\n"\n`,

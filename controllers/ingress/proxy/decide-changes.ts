@@ -44,7 +44,10 @@ export interface RuntimeChanges {
  */
 const poolOptions = ' pool-max-conn -1 pool-purge-delay 5s';
 
-/** Above this number of commands, a reload is faster. */
+/**
+ * The maximum number of runtime commands to send to HAProxy for one update. If an update needs more,
+ * reloading HAProxy is faster.
+ */
 const maxCommands = 1_000;
 
 export function stateAfterReload(routes: Routes, spares: readonly string[]): RunningState {
@@ -116,8 +119,8 @@ function backendCommands(
   for (const [name, servers] of routes.backends) {
     if (!running.backends.has(name)) {
       const spare = spares.shift();
-      // Spare backends (empty, preconfigured HAProxy backends for new Services) support only HTTP with the
-      // default retry policy.
+      // A new Service can use a spare backend, which is an empty, preconfigured HAProxy backend. Spare
+      // backends support only HTTP with the default retry policy.
       if (spare === undefined || name.endsWith(tcpBackendSuffix) || routes.retries?.has(name))
         return undefined;
       aliases.set(name, spare);
@@ -187,8 +190,8 @@ function mapCommands(
   known: ReadonlyMap<string, string>,
   wanted: ReadonlyMap<string, string>,
 ): { set: string[]; gone: string[] } {
-  // Escape semicolons, which separate commands. A validated path contains no other character that is special
-  // on the socket.
+  // Escape semicolons, which separate commands on HAProxy's control socket. A validated URL path contains no
+  // other character that is special in these commands.
   const word = (key: string): string => key.replaceAll(';', '\\;');
   const set = [...wanted].flatMap(([key, value]) => {
     if (known.get(key) === value) return [];

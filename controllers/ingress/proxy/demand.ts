@@ -27,7 +27,10 @@ export class DemandReporter {
     this.#options = options;
   }
 
-  /** Reports demand for the jobs that have open requests, or have received requests since the last poll. */
+  /**
+   * Tells the API server which scale-to-zero jobs are in use. A job is in use if it has open requests, or has
+   * received requests since the last poll.
+   */
   async look(): Promise<void> {
     const { driver } = this.#options;
     if (!driver.backends.some((backend) => this.#jobsOf(backend).length > 0)) return;
@@ -46,7 +49,10 @@ export class DemandReporter {
     return service ? wokenJobs(service.metadata) : [];
   }
 
-  /** Reports demand for one job. A deleted job is ignored. */
+  /**
+   * Tells the API server that clients are trying to reach the job. Ignores the error if the job has been
+   * deleted.
+   */
   async #report(job: string): Promise<void> {
     try {
       await this.#options.client.raw(objectPath(Job, splitKey(job), 'demand'), { method: 'POST', body: {} });

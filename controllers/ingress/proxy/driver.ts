@@ -83,7 +83,7 @@ export class Driver {
    * respond.
    */
   async requests(): Promise<Map<string, Requests>> {
-    // The arguments select the backend rows (2) of all HAProxy proxies (-1).
+    // In `show stat`, the first -1 selects all HAProxy proxies, and 2 selects only the rows of backends.
     const table = await this.#options.ask(this.#paths.worker, 'show stat -1 2 -1');
     const counted = new Map<string, Requests>();
     for (const row of table.split('\n')) {

@@ -1,7 +1,7 @@
 /**
- * Passive health checks for backend servers. A task on a lost node stays Ready for a while, so HAProxy marks
- * a server down after three consecutive connection failures, and then checks it every second until it
- * recovers. Healthy servers are checked only once a day. Pure functions.
+ * Passive health checks for backend servers. They are needed because a task on a lost node stays Ready for a
+ * while. HAProxy marks a server down after three consecutive connection failures, and then checks it every
+ * second until it recovers. Healthy servers are checked only once a day. Pure functions.
  */
 import type { Routes, Server } from '../routes.ts';
 

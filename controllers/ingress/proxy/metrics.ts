@@ -6,8 +6,8 @@ import { metricsSecretKey } from '../metrics-token.ts';
 import { binds, type ProxyLayout } from './layout.ts';
 
 /**
- * The stick table that counts requests by rule name (see ../routes.ts). An entry expires after a day without
- * requests.
+ * The name of the HAProxy stick table that counts requests for each route rule (see ../routes.ts). An entry
+ * expires after a day without requests.
  */
 export const rulesTable = 'rules';
 

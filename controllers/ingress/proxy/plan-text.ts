@@ -1,10 +1,13 @@
 /**
- * Serializes plans for the proxy's Lua script (plan-script.ts). Fields are separated by `|`, and each field
- * is a letter followed by `:`-separated values. Fields before the first backend apply to all backends; fields
- * after a backend apply only to that backend. Pure functions.
+ * Serializes request handling plans for the proxy's Lua script (plan-script.ts). A plan tells the proxy how
+ * to match, modify and forward a request. Pure functions.
  *
- * Invariant: values contain only letters, digits, `-._~` and percent escapes, so they cannot be
- * misinterpreted by the script, in a map file or on the control socket.
+ * In the serialized text, fields are separated by `|`. Each field is a letter followed by `:`-separated
+ * values. Fields before the first backend apply to all backends. Fields after a backend apply only to that
+ * backend.
+ *
+ * Invariant: values contain only letters, digits, `-._~` and percent escapes. A value therefore cannot be
+ * misinterpreted by the script, in an HAProxy map file or on the control socket.
  */
 import type {
   CorsPolicy,
@@ -16,7 +19,10 @@ import type {
   RequestModifiers,
 } from '../plans.ts';
 
-/** Serializes a plan. `nameOf` maps a backend to its name in the running HAProxy process. */
+/**
+ * Serializes a request handling plan (see ../plans.ts) as text. `nameOf` maps a backend to its name in the
+ * running HAProxy process.
+ */
 export function planText(plan: Plan, nameOf: (backend: string) => string = (name) => name): string {
   const { when = {}, otherwise, rule, otherRule, redirect, sharing, copies = [], timeoutMs, shares } = plan;
   return [

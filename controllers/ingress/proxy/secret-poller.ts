@@ -1,6 +1,7 @@
 /**
- * Polls the Secrets that Ingresses reference. The proxies may read only these Secrets, so they cannot use a
- * watch. Polling is faster while a Secret is missing, because users often create the Ingress first.
+ * Polls the Secrets that Ingresses reference. The ingress proxies cannot watch Secrets, because they have
+ * permission to read only the referenced ones. Polling is faster while a Secret is missing, because users
+ * often create an Ingress before its Secret.
  */
 import { Secret } from '../../../api/kinds/resources.ts';
 import { hasReason } from '../../../api/meta/api-error.ts';
@@ -12,8 +13,8 @@ import { Loop } from '../../../lib/loop.ts';
 const missingPauseMs = 1_000;
 const usualPauseMs = 10_000;
 /**
- * The time that each Secret adds to the polling interval. It limits polling to about twenty reads per second
- * when there are many Secrets.
+ * The polling interval grows with the number of Secrets, by this much per Secret. This limits polling to
+ * about twenty reads per second when there are many Secrets.
  */
 const pauseForEachMs = 50;
 

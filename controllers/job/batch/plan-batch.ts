@@ -65,8 +65,8 @@ function terminatingIndexes(job: Job, slots: ReadonlyMap<number, Slot>): Readonl
 }
 
 /**
- * Returns deletions for live tasks that are no longer needed, and for all but the latest failed attempt of
- * each index.
+ * Returns delete actions for two groups of tasks: live tasks that are no longer needed, and old failed
+ * attempts. The latest failed attempt of each task index is not deleted.
  */
 function leftovers(slots: ReadonlyMap<number, Slot>, isOpen: IndexTest): DeleteTask[] {
   const deletions: DeleteTask[] = [];

@@ -1,7 +1,7 @@
 /**
- * Tracks in-flight provider calls and their latest results. Calls can take minutes, so they run in the
- * background and enqueue their pool when they finish. Correctness does not depend on this state: a forgotten
- * call is repeated with the same machine id.
+ * Tracks in-flight provider calls and their latest results. A call can take minutes, so it runs in the
+ * background. When the call finishes, its node pool is enqueued for a reconcile. Correctness does not depend
+ * on this in-memory state. If the state is lost, the controller repeats the call with the same machine ID.
  */
 
 import type { ProviderCall } from '../../../api/kinds/autoscaling/node-pool.ts';
@@ -22,8 +22,9 @@ export interface ProviderOptions {
 }
 
 /**
- * The limit on concurrent provider calls that all pools share. Calls are limited because each may start a
- * process. Beyond this limit, every pool may always run one provision call and one release call.
+ * The limit on concurrent provider calls, shared by all node pools. Calls are limited because each may start
+ * a process. Even when this limit is reached, every pool may still run one provision call and one release
+ * call.
  */
 const sharedCallsAtOnce = 16;
 
@@ -77,8 +78,9 @@ export class ProviderCalls {
       call.answer = await this.#call(pool.spec[verb], { pool, verb, machine, client });
       this.#onEnd(name);
     };
-    // Queue the call in both the pool's own concurrency limiter and the limiter shared by all pools. The call
-    // runs once, in whichever has capacity first. A hung provider therefore cannot block other pools.
+    // Queue the call in two concurrency limiters: the pool's own, and the one that all pools share. The call
+    // runs only once, in the limiter that has capacity first. A hung provider may fill the shared limiter,
+    // but other pools can still make calls through their own limiters.
     void this.#ownOf(name)[verb].run(callOnce);
     void this.#shared.run(callOnce);
   }
@@ -95,8 +97,8 @@ export class ProviderCalls {
   }
 
   /**
-   * Returns the result of the call for the machine's current phase and attempt. Results of earlier calls are
-   * ignored.
+   * Returns the result of the provider call that was made for the machine's current phase and attempt. The
+   * results of calls for earlier phases or attempts are ignored.
    */
   answerOf(pool: NodePool, machine: Machine): ProviderResult | undefined {
     const call = this.#calls.get(keyOf(pool, machine));

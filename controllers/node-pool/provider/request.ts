@@ -19,8 +19,8 @@ export interface MachineRequest {
   /** The name of the machine's node, if it has joined the cluster. */
   node?: string;
   /**
-   * The resources that the machine should have. The provider passes `labels` and `taints` to the agent's
-   * --labels and --taints flags.
+   * `resources` is the capacity that the machine should have. The provider passes `labels` and `taints` to
+   * the agent's --labels and --taints flags.
    */
   resources: ResourceList;
   labels: Record<string, string>;

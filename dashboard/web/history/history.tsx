@@ -1,6 +1,6 @@
 /**
- * Shows the last day of an object or the cluster: usage and request charts, and the timeline for the same
- * time range.
+ * Shows the last day's history of an object or of the whole cluster. The view has charts of resource usage
+ * and requests, and a timeline for the same time range.
  */
 import type { ComponentChildren } from 'preact';
 import { useCallback, useMemo, useState } from 'preact/hooks';

@@ -82,7 +82,7 @@ const states = [
   ['unknown', '--quiet'],
 ] as const;
 
-/** Returns the chart of task counts by state. It has no lines if the series is that of a single task. */
+/** Returns the chart of task counts by state. The chart is empty if the metrics belong to a single task. */
 function taskChart(columnOf: (measure: Measure) => Column | undefined, length: number): ChartData {
   const known = states.flatMap(([state, colour]): Line[] => {
     const column = columnOf(state);

@@ -60,7 +60,10 @@ export function plotOptions({
   };
 }
 
-/** Formats a tick as a time, or as a date at midnight. */
+/**
+ * Formats a tick on the time axis. A tick at midnight shows the date, and all other ticks show the time of
+ * day.
+ */
 function tickText(epochMs: number): string {
   const text = timeText(epochMs, 'minute');
   return text === '00:00' ? timeText(epochMs, 'day') : text;

@@ -27,14 +27,14 @@ export function storeKey(key: string): void {
 
 function takeKey(): void {
   const [, key] = /^#key=(.+)$/.exec(location.hash) ?? [];
-  // If the dashboard requires a login, ignore a key in the URL. Otherwise a crafted link could log the user
-  // in to another account.
+  // If the dashboard requires a login, ignore any access key in the URL. Otherwise a crafted link could log
+  // the user in to another account.
   if (key === undefined || hasLogin) return;
   storeKey(key);
   history.replaceState(null, '', '#/');
 }
 
 takeKey();
-// Opening a new URL in a tab that already shows the dashboard changes only the fragment, and does not reload
-// the page.
+// The user may open a URL with a new key in a tab that already shows the dashboard. That changes only the URL
+// fragment and does not reload the page, so also read the key whenever the fragment changes.
 addEventListener('hashchange', takeKey);

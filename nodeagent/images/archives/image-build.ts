@@ -10,7 +10,7 @@ export interface BuildOptions {
   archive: string;
   /** The name of the image inside the archive. */
   name: string;
-  /** umoci's flags for the image's configuration. */
+  /** The flags that set the image's configuration, in the syntax of umoci, the tool that builds the image. */
   config: readonly string[];
 }
 

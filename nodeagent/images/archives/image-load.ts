@@ -32,7 +32,8 @@ export function loadImage(
   { name, report = silentReport }: LoadOptions = {},
 ): Promise<Image[]> {
   return inScratch(directory, async (scratch) => {
-    // skopeo splits its argument at colons, so pass it a symlink instead of the caller's path.
+    // The caller's path may contain colons, and skopeo splits its argument at colons. Pass skopeo a symlink
+    // to the archive instead.
     const source = join(scratch, 'archive');
     await symlink(await decompressArchive(resolve(archive), join(scratch, 'plain')), source);
     const contents = await archiveContents(source, name);

@@ -18,7 +18,10 @@ export interface Credential {
   registryToken?: string;
 }
 
-/** One entry of a Docker configuration, and of `configs` in a registries file. */
+/**
+ * The login fields for one registry. They appear in a Docker configuration file, and under `configs` in a
+ * registries file.
+ */
 export interface LoginFields {
   auth?: unknown;
   username?: unknown;

@@ -1,6 +1,6 @@
 /**
- * Matches the host wildcards that image pull secrets allow: `*.example.com`, `registry?.example.com:5000`.
- * Pure functions.
+ * Matches registry hosts against the wildcard patterns that image pull secrets may contain, such as
+ * `*.example.com` and `registry?.example.com:5000`. Pure functions.
  */
 
 /** The maximum length of a host name, and therefore of a useful pattern. */

@@ -40,8 +40,8 @@ export class ImagePeers {
   }
 
   /**
-   * Returns a function that downloads blobs from the nodes that have this image. Never throws: a failed
-   * lookup means no peers.
+   * Looks up the other nodes that have this image, and returns a function that downloads blobs from them.
+   * Never throws. If the lookup fails, the function behaves as if no node had the image.
    */
   async having(digest: string, signal: AbortSignal): Promise<PeerFetch> {
     const { client, node, logger } = this.#options;

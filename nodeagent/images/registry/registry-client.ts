@@ -138,8 +138,9 @@ export class RegistryClient {
         throw error;
       },
     );
-    // Do not retry with the same Authorization header that was just rejected. Compare with the header that
-    // this request sent, not the cached one, which a concurrent request may have updated.
+    // Do not retry if the new Authorization header is the one that the registry just rejected. Compare the
+    // new header with the header that this request sent. The cached header is not suitable for that, because
+    // a concurrent request may have updated it.
     if (header === undefined || header === known) return response;
     response.resume();
     this.#headers.set(key, header);

@@ -49,8 +49,8 @@ async function tokenFor(
       'ServiceUnavailable',
       `registry ${hostOf(registry)} refers to a token service that does not use https`,
     );
-  // If the authentication challenge specifies a scope, use it instead of deriving one from the repository
-  // name. A registry that remaps repository paths requires a different scope.
+  // If the authentication challenge specifies a scope, use that scope instead of deriving one from the
+  // repository name. The derived scope would be wrong for a registry that remaps repository paths.
   const scopes = scope === undefined ? [`repository:${repository}:pull`] : scope.split(' ');
   const wanted = [
     ...(service === undefined ? [] : [['service', service]]),

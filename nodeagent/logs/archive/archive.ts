@@ -1,6 +1,7 @@
 /**
- * The log archive stores copies of logs so that they outlive their node. It is a directory shared by all
- * nodes or an S3-compatible bucket. Any file in it may have been written by another node.
+ * The log archive stores copies of logs, so that the logs outlive their node. The archive is either an
+ * S3-compatible bucket or a directory that all nodes share. Any file in it may have been written by another
+ * node.
  */
 /** A store of named files. Names are relative paths whose components the caller has validated. */
 export interface LogArchive {

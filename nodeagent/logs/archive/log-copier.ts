@@ -27,7 +27,8 @@ export interface CopiedLog {
 
 export interface LogDestination {
   /**
-   * The file extension of the checkpoint that records how much of a log has been sent to this destination.
+   * A checkpoint file records how much of a log has been sent to this destination. This is the extension of
+   * that file's name.
    */
   mark: string;
   maxPieceBytes: number;
@@ -72,7 +73,10 @@ export class LogCopier {
     return new Loop({ name: `logs-${destination.mark}`, step: () => this.copy(), intervalMs, clock, logger });
   }
 
-  /** Copies all new log output. Throws the destination's error; the next call resumes from the checkpoint. */
+  /**
+   * Copies all new log output to the destination. If the destination fails, this method throws that error.
+   * The next call then resumes from the last saved position in each log.
+   */
   async copy(): Promise<void> {
     const { records, logDirectory, keptLogs } = this.#options;
     const present = records();

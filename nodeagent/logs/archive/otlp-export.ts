@@ -46,7 +46,10 @@ export function otlpUrl(text: string): URL | undefined {
 
 export class OtlpExport implements LogDestination {
   readonly mark = 'exported';
-  /** Each chunk is sent as one request. This size also keeps every line within Loki's line length limit. */
+  /**
+   * The maximum size of a chunk of a log. Each chunk is sent as one request. The limit also keeps every line
+   * within Loki's line length limit.
+   */
   readonly maxPieceBytes = 250_000;
   readonly #options: OtlpOptions;
 

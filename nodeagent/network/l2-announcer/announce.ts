@@ -10,8 +10,9 @@ import { advertise, isAdvertised } from './neighbour-discovery.ts';
 const times = 3;
 
 /**
- * Announces that the address is now on this machine, because neighbors may cache its previous location for
- * minutes. Returns an error message if the announcement could not be sent.
+ * Announces to the local network that the address is now on this machine. Without the announcement, neighbors
+ * may cache the address's previous location for minutes. Returns an error message if the announcement could
+ * not be sent.
  */
 export async function announce(address: string, device: string): Promise<string | undefined> {
   if (isIpAddress(address, 6)) return advertise(address, device, times);

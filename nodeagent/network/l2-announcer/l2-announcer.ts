@@ -103,8 +103,8 @@ export class L2Announcer {
   }
 
   /**
-   * Stops renewing the load balancer IPs. They stay on their interfaces until they expire, so that a
-   * restarted agent can take over without a gap.
+   * Stops extending the lifetime of the load balancer IPs on this node's interfaces. The IPs stay on the
+   * interfaces until their lifetime expires, so that a restarted agent can take over without an interruption.
    */
   stop(): Promise<void> {
     return this.#loop.stop();

@@ -28,15 +28,15 @@ export async function advertise(address: string, device: string, times: number):
 }
 
 /**
- * Returns whether another machine responds to a neighbor solicitation. Multicast loopback is off, so this
- * works even while this machine holds the address.
+ * Sends a neighbor solicitation for the address, and returns whether another machine responds. Multicast
+ * loopback is off, so this machine does not respond to itself even if it holds the address.
  */
 export async function isAdvertised(address: string, device: string): Promise<boolean> {
   const head = [types.solicitation, 0, 0, 0, 0, 0, 0, 0];
   const input = await message(head, { address, device, option: options.source });
   if (!input) return false;
   const { stdout } = await exchange(input, { to: solicitedGroup(address), device });
-  // The output is every ICMPv6 message that arrived, concatenated.
+  // `stdout` contains all ICMPv6 messages that were received, one after another.
   const heard = Buffer.from(stdout, 'latin1');
   const target = bytesOf(address);
   for (let at = heard.indexOf(target, head.length); at >= 0; at = heard.indexOf(target, at + 1))

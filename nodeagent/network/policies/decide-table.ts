@@ -91,8 +91,8 @@ const setName = ({ id }: PeerGroup): string => `peers_${id}`;
 
 /**
  * Returns the rules of an nftables chain. Allowed packets get the `return` verdict, and all others are
- * dropped. A dropped packet makes the client retry, so a newly started pod can connect as soon as its address
- * has been added to the allowed set.
+ * dropped. A client resends dropped packets. A newly started pod therefore connects as soon as its address
+ * has been added to the set of allowed addresses.
  */
 function rulesOf({ allowances }: Isolation, direction: Direction, words: FamilySyntax): string[] {
   const other = `${words.nft} ${direction === 'Ingress' ? 'saddr' : 'daddr'}`;

@@ -60,9 +60,12 @@ export class NodePolicies {
   #started: Promise<void> | undefined;
   #running: Promise<void> = Promise.resolve();
   #next: Promise<void> | undefined;
-  /** The table last installed for each IP family. If there is no entry, the table is rebuilt in full. */
+  /**
+   * The network policy rule table that was last installed for each IP family. If a family has no entry, its
+   * table is rebuilt in full.
+   */
   readonly #tables = new Map<FamilySyntax, PolicyTable>();
-  /** Whether the tables have been removed because there are no policies. */
+  /** Whether the agent has removed its nftables tables for network policies, because no policies exist. */
   #isCleared = false;
   #bridge = '';
 
@@ -161,8 +164,8 @@ export class NodePolicies {
 
   async #resync(): Promise<void> {
     await this.#startData();
-    // Load the policies even if no task is starting. The agent also needs them to check the connections that
-    // it proxies (see isAllowed).
+    // Load the network policies even if no task is starting. The agent also needs the policies when it
+    // proxies a connection, to check that the connection is allowed (see isAllowed).
     if (!this.#data.isKnown) void this.#data.whenKnown();
     for (const words of [...this.#tables.keys()]) if (!(await hasTable(words))) this.#tables.delete(words);
     await this.#apply();
@@ -170,7 +173,9 @@ export class NodePolicies {
   }
 
   /**
-   * Resolves after a sync that starts after this call. Calls that arrive during a sync share the next one.
+   * Requests a sync of the network policy rules, and resolves when that sync has finished. A sync that is
+   * already running does not count. All calls that arrive while a sync is running wait for the same next
+   * sync.
    */
   #apply(): Promise<void> {
     this.#next ??= this.#running
@@ -242,8 +247,8 @@ async function hasTable({ nft }: FamilySyntax): Promise<boolean> {
 }
 
 /**
- * Returns an interface's MAC address, or undefined if it does not exist. The task bridge is created with the
- * first task network.
+ * Returns an interface's MAC address, or undefined if the interface does not exist. For example, the bridge
+ * that connects the node's tasks does not exist until the first task network is created.
  */
 async function macOf(link: string): Promise<string | undefined> {
   const { stdout } = await tryCommand('ip', ['-json', 'link', 'show', link]);

@@ -41,7 +41,8 @@ export function wholeTable(table: PolicyTable): string {
       ...(words.family === 6 ? [`${findingNeighbours} accept`] : []),
       'ct direction reply accept',
       'ct state related accept',
-      // A task may always reach itself, which can happen through a Service.
+      // Always allow traffic from a task to itself. Such traffic occurs when a task connects to its own
+      // Service.
       `${nft} saddr . ${nft} daddr @selves accept`,
       `${nft} saddr vmap @egress`,
       `${nft} daddr vmap @ingress`,
@@ -103,7 +104,8 @@ export function bridgeTable({ mac, taskRanges }: { mac: string; taskRanges: read
     `delete table ${name}`,
     `add table ${name}`,
     `add chain ${name} prerouting { type filter hook prerouting priority -300; policy accept; }`,
-    // Leave IPv6 neighbor discovery on the bridge, because it stops working when routed.
+    // Let IPv6 neighbor discovery packets cross the bridge unchanged. Neighbor discovery stops working if its
+    // packets are routed.
     ...(taskRanges.some((range) => familySyntax(range).family === 6)
       ? [`add rule ${name} prerouting ${findingNeighbours} accept`]
       : []),

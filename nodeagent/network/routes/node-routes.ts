@@ -1,7 +1,7 @@
 /**
- * Maintains the routes to tasks on other nodes, and the related nftables rules, for one IP family. They stay
- * in place when the agent exits, because tasks keep running. The loop also restores routes that the kernel
- * dropped when their interface went down.
+ * Maintains the routes to tasks on other nodes, and the related nftables rules, for one IP family. The routes
+ * and rules stay in place when the agent exits, because tasks keep running. The kernel drops routes when
+ * their interface goes down, so a periodic sync restores missing routes.
  */
 import { type Clock, sleep } from '../../../lib/clock.ts';
 import { messageOf } from '../../../lib/errors.ts';
@@ -82,7 +82,10 @@ export class NodeRoutes {
     return this.#problem;
   }
 
-  /** Calls `listener` when `range` or `problem` changes. */
+  /**
+   * Calls `listener` when this node's task CIDR (`range`) changes, or when the reason for missing routes
+   * (`problem`) changes.
+   */
   onChange(listener: () => void): void {
     this.#listeners.push(listener);
   }
@@ -130,8 +133,9 @@ export class NodeRoutes {
   async #apply(own: string): Promise<void> {
     const { ranges, mode } = this.#options;
     const { family, option } = this.#syntax;
-    // Enable IPv6 forwarding here. For IPv4, the CNI bridge plugin enables forwarding. If the plugin did so
-    // for IPv6 too, the machine would ignore router advertisements and could lose its default route.
+    // For IPv4, the CNI bridge plugin enables forwarding. For IPv6, the agent enables it here instead. If the
+    // plugin enabled IPv6 forwarding, the machine would ignore router advertisements and could lose its
+    // default route.
     if (family === 6) await allowForwarding(family);
     const known = ranges.others.filter(({ address }) => familySyntax(address).family === family);
     const routes = await readJson<KernelRoute>('ip', option, 'route', 'show');

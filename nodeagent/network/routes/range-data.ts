@@ -112,8 +112,8 @@ export class RangeData {
   }
 
   /**
-   * The CIDRs of all nodes. Falls back to the on-disk copy if the ConfigMap is missing, because the
-   * controllers recreate it.
+   * The CIDRs of all nodes, read from a ConfigMap. If the ConfigMap is missing, the on-disk copy is used
+   * until the controllers recreate the ConfigMap.
    */
   get #all(): NodeRange[] {
     const [record] = this.#record.cache.list();

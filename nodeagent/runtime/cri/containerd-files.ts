@@ -13,8 +13,8 @@ export interface ContainerdDirectories {
 }
 
 /**
- * Returns the last started containerd process, which may have exited. Undefined if none was started since
- * boot.
+ * Returns the most recently started containerd process, which may have exited. Returns undefined if none was
+ * started since boot.
  */
 export function knownContainerd(place: ContainerdDirectories): ProcessId | undefined {
   try {

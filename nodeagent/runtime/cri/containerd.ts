@@ -1,9 +1,10 @@
 /**
- * Manages a private containerd instance, separate from any other on the machine. The agent starts it,
- * restarts it if it dies and leaves it running on exit. Containers survive without it, because their parent
- * process is a shim.
+ * Manages a private containerd instance, separate from any other on the machine. The agent starts containerd
+ * and restarts it if it dies. When the agent exits, it leaves containerd running. Containers keep running
+ * even if containerd dies, because their parent process is a shim.
  *
- *   <root>/containerd/  images, snapshots, log      <run>/containerd/  socket, state, config.toml, process.json
+ *   <root>/containerd/  images, snapshots, log
+ *   <run>/containerd/   socket, state, config.toml, process.json
  */
 import { closeSync, openSync, readFileSync } from 'node:fs';
 import { mkdir, rm, writeFile } from 'node:fs/promises';

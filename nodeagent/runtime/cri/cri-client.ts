@@ -19,7 +19,10 @@ const reasonOf: Partial<Record<number, Reason>> = {
   [status.ALREADY_EXISTS]: 'AlreadyExists',
   [status.INVALID_ARGUMENT]: 'BadRequest',
 };
-/** The maximum response size. CRI limits each of a command's two output streams to half of this. */
+/**
+ * The maximum size of a CRI response. When a response holds a command's output, CRI limits stdout and stderr
+ * to half of this size each.
+ */
 const maxResponseBytes = 32 * 1024 ** 2;
 const waitForEngineMs = 120_000;
 

@@ -20,7 +20,7 @@ import {
  * clients, so the agent uses these labels to find its own.
  */
 export const labels = {
-  /** The agent's root directory, which identifies the agent. */
+  /** The label that identifies the agent. Its value is the agent's root directory. */
   agent: 'gantry.dev/agent',
   /** The UID of the task. */
   task: 'gantry.dev/task',
@@ -148,7 +148,8 @@ function securityOf(
 ): ContainerConfig['linux']['securityContext'] {
   const { capabilities, noNewPrivileges, privileged, masked, groups } = spec.security ?? defaultSecurity;
   return {
-    // The engine drops capabilities before adding them, so the container gets exactly the added ones.
+    // Drop all capabilities and add the required ones. The container engine applies the drops first, so the
+    // container gets exactly the capabilities that are added.
     capabilities: {
       dropCapabilities: ['ALL'],
       addCapabilities: capabilities.map((name) => name.replace(/^CAP_/, '')),

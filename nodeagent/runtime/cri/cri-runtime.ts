@@ -66,7 +66,10 @@ export interface CriRuntimeOptions {
   privateFiles?: PrivateFileScan;
 }
 
-/** The interval for polling exited containers, because the engine does not push exit events. */
+/**
+ * How often the runtime polls for containers that have exited. Polling is needed because the container engine
+ * does not push exit events.
+ */
 const exitPollMs = 500;
 const removalTries = 5;
 const removalPauseMs = 100;
@@ -133,8 +136,8 @@ export class CriRuntime implements Runtime {
   }
 
   /**
-   * Creates the container's parent cgroup and sets the PID limit, which CRI lacks. The engine applies the
-   * other limits to a child cgroup.
+   * Creates the container's parent cgroup and sets the PID limit on it, because CRI has no setting for that
+   * limit. The container engine applies the other limits to a child cgroup.
    */
   async #limitGroup(path: string, { cpuShares, pids }: ContainerLimits): Promise<void> {
     const { cgroups } = this.#options;

@@ -96,7 +96,8 @@ export class EngineCommand implements Command {
       for await (const chunk of this.#socket as AsyncIterable<Buffer>)
         for (const frame of frames.push(chunk)) await this.#take(frame);
     } catch {
-      // One side dropped the connection. Any exit status received before that is still used.
+      // The agent or the container engine dropped the connection. If an exit status arrived before that, it
+      // is still used.
     }
     this.#socket.destroy();
     this.stdin?.destroy();

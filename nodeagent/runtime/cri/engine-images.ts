@@ -37,7 +37,8 @@ const noticeTimeoutMs = 10_000;
 export class EngineImages {
   readonly #options: EngineImagesOptions;
   /**
-   * The repository name of imported images. It is unique per image store, because agents may share an engine.
+   * The repository name for images that the agent imports into the container engine. Several agents may share
+   * one engine, so the name is unique to the agent's image store.
    */
   readonly #repository: string;
   readonly #inFlight = new Map<string, Promise<void>>();
@@ -102,7 +103,10 @@ export class EngineImages {
     this.#pruning ??= new Loop({ name: 'engine-images', step, intervalMs: pruneMs, clock, logger }).start();
   }
 
-  /** Removes images from the engine that are no longer in the store. Running containers keep their files. */
+  /**
+   * Removes an image from the container engine once it is no longer in the agent's image store. Running
+   * containers keep their files.
+   */
   async #prune(): Promise<void> {
     const { engine, imageDirectory } = this.#options;
     const { images } = await engine.call('ListImages', {});
@@ -113,7 +117,10 @@ export class EngineImages {
     }
   }
 
-  /** Calls `make` unless the engine already has the image. Concurrent calls for one image share the work. */
+  /**
+   * Calls `make` to add an image to the container engine, unless the engine already has the image. Concurrent
+   * calls for the same image share one call of `make`.
+   */
   #once(name: string, make: () => Promise<void>): Promise<void> {
     const underWay = this.#inFlight.get(name);
     if (underWay) return underWay;

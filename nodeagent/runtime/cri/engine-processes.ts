@@ -14,7 +14,10 @@ export async function writtenFiles(pid: number): Promise<string | undefined> {
   return /^\S+ \S+ \S+ \S+ \/ .* - overlay .*upperdir=([^,\n]+)/m.exec(mounts)?.[1];
 }
 
-/** Returns the engine's ID of the container that a process is in, taken from the name of its cgroup. */
+/**
+ * Returns the ID of the container in which a process runs. This is the ID that the container engine assigned.
+ * It is taken from the name of the process's cgroup.
+ */
 export async function engineIdOf(pid: number): Promise<string | undefined> {
   const groups = await readFile(`/proc/${pid}/cgroup`, 'utf8').catch(() => '');
   return /\/([0-9a-f]{64})$/m.exec(groups)?.[1];

@@ -12,7 +12,10 @@ import { identify, type ProcessId } from '../process-id.ts';
 import { killSession } from '../process-session.ts';
 
 const pollMs = 20;
-/** The command line of a process that runc is still setting up, before it executes the command. */
+/**
+ * The command line that a process has while runc is still setting it up, before it executes the requested
+ * command.
+ */
 const runcInitCmdline = 'runc\0init\0';
 const findTimeoutMs = 5000;
 
@@ -42,7 +45,8 @@ export async function findExecProcess({
   over,
   clock,
 }: ExpectedExec): Promise<ProcessId | undefined> {
-  // Ignore the first argument, which may have been resolved to a full path or preceded by an interpreter.
+  // Ignore the program name when matching command lines. In the running process, the name may have been
+  // resolved to a full path, or an interpreter may precede it.
   const words = command
     .slice(1)
     .map((word) => `${word}\0`)
@@ -65,7 +69,10 @@ export async function endSession(leader: ProcessId | undefined): Promise<void> {
   if (leader) await killSession(leader);
 }
 
-/** Wraps a command so that `kill` also kills its process in the container, not only the connection. */
+/**
+ * Wraps an exec command, so that `kill` also kills the command's process in the container. Otherwise `kill`
+ * would only close the connection to that process.
+ */
 export function withProcessKill(command: Command, process: Promise<ProcessId | undefined>): Command {
   const { stdin, stdout, stderr, exited } = command;
   const kill = async (): Promise<void> => {

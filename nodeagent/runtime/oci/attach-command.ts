@@ -1,6 +1,6 @@
 /**
- * Attaches to a container through its supervisor. A helper command forwards stdin; output is read from the
- * container's log.
+ * Attaches to a container through the process that supervises the container. A helper command forwards stdin
+ * to the container. The container's output is read from its log.
  */
 import { toolEnvironment } from '../../command.ts';
 import type { Attachment } from '../command.ts';
@@ -29,7 +29,8 @@ function startInput(
   const child = execa(command, args, {
     env: toolEnvironment,
     extendEnv: false,
-    // The supervisor's output duplicates the log. Discard it so that the supervisor never blocks.
+    // The process that supervises the container sends the container's output to this helper command. That
+    // output is already in the log. Discard it, so that the supervising process never blocks.
     stdio: ['pipe', 'ignore', 'ignore'],
     buffer: false,
     reject: false,

@@ -37,8 +37,8 @@ export interface OciConfigInputs {
   host: HostFacts;
   rootPath: string;
   /**
-   * The path of a mount of the host's sysfs, without submounts. This path is bind-mounted into the container.
-   * If unset, the container mounts its own sysfs.
+   * The path at which the host's sysfs is mounted without its submounts. This path is bind-mounted into the
+   * container. If unset, the container mounts its own sysfs.
    */
   sysfs?: string | undefined;
   /** Whether runc needs UID and GID mappings in the config even when joining an existing user namespace. */
@@ -164,8 +164,8 @@ const cgroupMount: Mount = {
 };
 
 /**
- * Returns a bind mount for /sys. A container can mount a new sysfs only if its user namespace owns its
- * network namespace.
+ * Returns a bind mount for /sys, for containers that cannot mount a new sysfs. The kernel allows a new sysfs
+ * only if the container's user namespace owns the container's network namespace.
  */
 function boundSys(source: string): Mount {
   return { ...ownSys, type: 'bind', source, options: ['bind', ...ownSys.options] };

@@ -21,7 +21,10 @@ export interface SupervisorOptions {
   logPath: string;
   exitDirectory: string;
   socketDirectory: string;
-  /** The container's own runtime directory, for PID files and the OOM kill marker. */
+  /**
+   * A directory that belongs to this container alone. It holds the PID files, and the file that records an
+   * OOM kill.
+   */
   runDirectory: string;
   terminal: boolean;
   stdin: 'once' | 'open' | undefined;
@@ -61,7 +64,7 @@ export async function createUnderConmon(
   return { reason: 'ContainerCannotRun', message: (answer?.message ?? end).trim() };
 }
 
-/** Kills the daemonized conmon process. A runc that is still creating the container exits with it. */
+/** Kills the daemonized conmon process. If runc is still creating the container, runc exits too. */
 function killConmon({ runDirectory }: SupervisorOptions): void {
   try {
     const pid = Number(readFileSync(`${runDirectory}/conmon.pid`, 'utf8'));

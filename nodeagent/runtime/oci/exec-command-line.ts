@@ -25,8 +25,8 @@ export interface ExecCommandLine {
   errorFile: string;
   terminal?: ExecTerminal;
   /**
-   * The environment of the host process. A command inside a container gets the container's environment
-   * instead.
+   * The environment of the process that is started on the host. If that process runs the command inside a
+   * container, the command gets the container's environment instead.
    */
   env?: Record<string, string>;
   cwd?: string;
@@ -36,9 +36,10 @@ export interface ExecTerminal {
   /** The file that receives the path of the terminal device on the host, shortly after the command starts. */
   file: string;
   /**
-   * Sets the initial terminal size. Must be called before the exec command starts. The command then waits for
-   * one line on file descriptor 3. That line is either the size (`<rows> <columns>`) or empty. If the command
-   * reads EOF instead, it exits.
+   * Sets the initial terminal size. Must be called before the exec command starts.
+   *
+   * After this call, the command waits at startup for one line on file descriptor 3. That line either
+   * contains the size (`<rows> <columns>`) or is empty. If the command reads EOF instead, it exits.
    */
   prepare(size: TerminalSize | undefined): void;
 }
@@ -86,8 +87,8 @@ export function runcExec(
 }
 
 /**
- * Builds exec command lines for a task that runs as a plain process. Each command gets its own session so
- * that it can be killed as a whole.
+ * Builds exec command lines for a task that runs as a plain process. Each command runs in its own Unix
+ * session, so that it can be killed together with all its child processes.
  */
 export function plainExec(place: { cwd: string; env: Record<string, string> }): PrepareExec {
   return async (_cid, { args, terminal, directory }) => {
@@ -102,9 +103,9 @@ export function plainExec(place: { cwd: string; env: Record<string, string> }): 
 }
 
 /**
- * Wraps a command line in `script` (bsdutils) to allocate a pseudo-terminal, which Node.js cannot do.
- * `script` takes a shell command, so all arguments are passed in environment variables instead of being
- * quoted into it.
+ * Wraps a command line in the `script` program (from bsdutils), which allocates a pseudo-terminal. Node.js
+ * cannot allocate one itself. `script` takes its command as a single shell string. To avoid quoting the
+ * arguments in that string, they are passed in environment variables.
  */
 function onTerminal(
   { command, args, pidFile, errorFile, env = {} }: ExecCommandLine,

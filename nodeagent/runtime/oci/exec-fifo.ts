@@ -12,8 +12,8 @@ import { join } from 'node:path';
 import { toolEnvironment } from '../../command.ts';
 
 /**
- * Reads the FIFO, then deletes it. The read returns once the container's command is executed, which closes
- * the write end.
+ * A shell script that reads runc's exec FIFO and then deletes it. The read returns when the container
+ * executes its command, because that closes the FIFO's write end.
  */
 const script = 'read -r go < "$0"; [ "$go" ] && exec rm "$0"';
 /** A timeout is needed because a dead init process never opens the FIFO's write end. */

@@ -4,7 +4,8 @@
  * Invariant: after `kill` resolves, none of the command's processes remain. After `exited` resolves, none of
  * its temporary files remain.
  */
-// Uses child_process because the output is read later, and execa discards output that has no reader yet.
+// This module uses child_process instead of the execa library. The command's output is read only later, and
+// execa discards output that has no reader yet.
 import { type ChildProcess, spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { mkdir, readFile, rm } from 'node:fs/promises';
@@ -51,8 +52,8 @@ export class ExecProcess implements Command {
   readonly #clock: Clock;
   readonly #wantsInput: boolean;
   /**
-   * The pipe on which the command waits for its initial terminal size. Undefined once that is sent, or
-   * without a terminal.
+   * The pipe from which the command reads its initial terminal size. Undefined after the size has been sent,
+   * and if the command has no terminal.
    */
   #firstSize: Writable | undefined;
   #over = false;
@@ -107,7 +108,8 @@ export class ExecProcess implements Command {
   }
 
   /**
-   * Kills the command's session, after which runc exits. Killing only runc would leave the command running.
+   * Kills all processes in the command's Unix session, after which runc exits. Killing only runc would leave
+   * the command running.
    */
   async kill(): Promise<void> {
     this.#firstSize?.destroy();
@@ -133,7 +135,10 @@ export class ExecProcess implements Command {
     this.#child.once('exit', () => limit.cancel());
   }
 
-  /** Lets the waiting command start. Returns false if the command was not waiting. */
+  /**
+   * Starts a command that has been waiting for the terminal size. Returns false if the command was not
+   * waiting.
+   */
   #begin(size?: TerminalSize): boolean {
     const awaited = this.#firstSize;
     if (!awaited || this.#over) return false;
@@ -170,8 +175,8 @@ export class ExecProcess implements Command {
   }
 
   /**
-   * Interprets a non-zero exit code. An empty PID file means that the command never started, so runc's error
-   * is returned.
+   * Interprets a non-zero exit code of `runc exec`. If the PID file is empty, the command never started. In
+   * that case, the result includes the error message that runc logged.
    */
   async #failure(exitCode: number): Promise<ExecEnd> {
     const started = await readFile(this.#line.pidFile, 'utf8').catch(() => '');
@@ -190,8 +195,8 @@ function begin({ command, args, env, cwd, terminal }: ExecCommandLine, stdin: bo
 }
 
 /**
- * Resolves to the exit code, to null if a signal killed the process, or to the error if it could not be
- * started.
+ * Resolves to the process's exit code, or to null if a signal killed the process. If the process could not be
+ * started, resolves to the error.
  */
 function endOf(child: Child): Promise<number | null | Error> {
   return new Promise((resolve) => {

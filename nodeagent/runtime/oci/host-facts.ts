@@ -12,7 +12,10 @@ export interface HostFacts {
   maxOpenFiles: number;
   /** The lowest oom_score_adj that the agent is allowed to set. */
   minOomScoreAdj: number;
-  /** The entries of `hostMounts` that exist on this host. The cri driver adds their submounts. */
+  /**
+   * The host paths to mount read-only into containers: those in `hostMounts` (node-files.ts) that exist on
+   * this host. The cri driver also adds the mounts nested under these paths.
+   */
   hostPaths: string[];
   /** The files and directories under `hostPaths` that are masked in containers. */
   privatePaths?: string[];

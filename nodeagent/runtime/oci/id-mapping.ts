@@ -21,7 +21,10 @@ export interface MappedMount {
   source: string;
   /** The mount point. It must exist and be of the same type (file or directory) as the source. */
   target: string;
-  /** Mounts without ID mapping, for file systems on which the kernel does not support it. */
+  /**
+   * If set, the mount is created without ID mapping. This is for file systems on which the kernel does not
+   * support ID mapping.
+   */
   keepsOwners?: true;
 }
 
@@ -62,8 +65,8 @@ export async function mountMapped({ base }: UserRange, mounts: readonly MappedMo
 }
 
 /**
- * Tests whether this host supports user namespaces with idmapped mounts. Returns the error, or undefined if
- * it does.
+ * Tests whether this host supports user namespaces with idmapped mounts. Returns undefined if they are
+ * supported, and an error message otherwise.
  */
 export async function idMappingProblem(directory: string): Promise<string | undefined> {
   const home = join(directory, 'preflight-users');
@@ -71,7 +74,8 @@ export async function idMappingProblem(directory: string): Promise<string | unde
   const places = names.map((name) => join(home, name));
   const [lower = '', mapped = '', upper, work, merged = '', memory = '', mappedMemory = ''] = places;
   try {
-    // Clean up mounts left by an agent that was killed during this check.
+    // Clean up the mounts that an earlier agent process left behind if it was killed while running this same
+    // check.
     await removeTaskDirectory(home);
     for (const place of places) await mkdir(place, { recursive: true });
     await writeFile(join(lower, 'file'), '');

@@ -7,8 +7,8 @@ import { lstatSync, readdirSync, type Stats } from 'node:fs';
 import { dirname, join } from 'node:path';
 
 /**
- * Host paths mounted read-only at the same location. Only the trust store of /etc/ssl is included, because
- * that directory also holds private keys.
+ * The host paths that are mounted read-only into containers, at the same location as on the host. /etc/ssl
+ * also holds private keys, so the list includes its trust store but not the whole directory.
  */
 export const hostMounts = [
   '/usr',
@@ -29,9 +29,9 @@ export interface SearchRoot {
 }
 
 /**
- * The directories that are searched for private files at each container start. Administrators usually put
- * keys and configuration here. Searching the rest of /usr takes seconds, so private-file-scan.ts does that in
- * the background.
+ * The directories that are searched at each container start for private files, which are files that an
+ * ordinary user of the node cannot read. Administrators usually put keys and configuration in these
+ * directories. Searching the rest of /usr takes seconds, so private-file-scan.ts does that in the background.
  */
 const searchRoots: readonly SearchRoot[] = [
   { path: '/usr', depth: 1 },
@@ -90,7 +90,10 @@ function privatePathsIn(directory: string, depth: number): string[] {
   });
 }
 
-/** Lists a directory, skipping symlinks, which the container resolves inside its own root. */
+/**
+ * Lists the entries of a directory. Symlinks are skipped, because a container resolves them inside its own
+ * root file system.
+ */
 function entriesOf(directory: string): string[] {
   try {
     const entries = readdirSync(directory, { withFileTypes: true });

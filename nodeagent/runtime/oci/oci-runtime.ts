@@ -50,7 +50,7 @@ import { chosenSeccomp } from './seccomp-choice.ts';
 export interface OciRuntimeOptions {
   rootDirectory: string;
   /**
-   * The directory for runtime state. It must be short, because Unix socket paths are limited to 108
+   * The directory for runtime state. Its path must be short, because Unix socket paths are limited to 108
    * characters.
    */
   runDirectory: string;
@@ -67,7 +67,7 @@ export interface OciRuntimeOptions {
   privateFiles?: PrivateFileScan;
 }
 
-/** The numeric value of SOCK_SEQPACKET on Linux, as socat requires it. */
+/** The numeric value of SOCK_SEQPACKET on Linux. socat needs the socket type as a number. */
 const seqPacket = 5;
 const pollMs = 10;
 /** How long runc may take to start a command. */
@@ -224,8 +224,8 @@ export class OciRuntime implements Runtime {
   }
 
   /**
-   * Sends SIGCONT to the container's conmon, since a stopped conmon would never record the exit. Returns
-   * false if conmon is not running.
+   * Sends SIGCONT to conmon, the process that monitors the container. If conmon stayed suspended, it would
+   * never record the container's exit. Returns false if the conmon process does not exist.
    */
   #wakeConmon(cid: string): boolean {
     try {

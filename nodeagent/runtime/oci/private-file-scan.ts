@@ -28,8 +28,8 @@ interface ScanResult {
 export const scanIntervalMs = 600_000;
 
 /**
- * The `find` arguments that match files and directories that other users cannot read. They mirror `isPrivate`
- * in node-files.ts.
+ * The `find` arguments that match private files and directories, which are those that Unix "other" users
+ * cannot read. The arguments apply the same rule as `isPrivate` in node-files.ts.
  */
 const privateModes = '( -type d ! -perm -005 -o ! -type d ! -type l ! -perm -004 )'.split(' ');
 
@@ -67,8 +67,9 @@ export class PrivateFileScan {
   }
 
   /**
-   * Returns the private paths from the latest scan, waiting only if no scan has finished yet. Throws if that
-   * first scan fails, so that no container starts with private files visible.
+   * Returns the paths of the host's private files, which must be hidden from containers. The paths come from
+   * the latest scan, so the call waits only if no scan has finished yet. Throws if the first scan fails, so
+   * that no container starts with private files visible.
    */
   async paths(): Promise<string[]> {
     return (this.#result ?? (await this.#refresh())).paths;
@@ -97,8 +98,8 @@ export class PrivateFileScan {
   }
 
   /**
-   * Returns the time until a scan result expires. Returns zero for a future timestamp, which means that the
-   * clock was set back.
+   * Returns the time until a scan result expires. Returns zero if the scan's start time is in the future,
+   * which happens when the clock has been set back.
    */
   #remainingMs({ startedAtMs }: ScanResult): number {
     const ageMs = this.#options.clock.now() - startedAtMs;

@@ -37,7 +37,10 @@ export class ProcessHolders {
     this.#options = options;
   }
 
-  /** Starts the task's holder container if it is not running, and returns its PID. */
+  /**
+   * Starts the task's holder container if it is not running, and returns its PID. Like the Kubernetes pause
+   * container, the holder owns the task's shared PID namespace.
+   */
   ensure(spec: ContainerSpec): Promise<{ pid: number } | ContainerStartFailure> {
     const cid = `${basename(spec.cgroupPath)}${suffix}`.toLowerCase();
     return this.#lock.run(async () => {
@@ -51,8 +54,8 @@ export class ProcessHolders {
   }
 
   /**
-   * Returns the ID of the holder (pause) container whose PID namespace this container shares. Must be called
-   * before the container's bundle is deleted.
+   * Returns the ID of the pause container (the "holder") whose PID namespace this container shares. Must be
+   * called before this container's OCI bundle is deleted.
    */
   of(cid: string): string | undefined {
     return existsSync(this.#mark(cid)) ? readFileSync(this.#mark(cid), 'utf8') : undefined;
@@ -70,7 +73,7 @@ export class ProcessHolders {
   }
 
   /**
-   * Returns the container IDs without the pause containers ("holders") that are still in use. A pause
+   * Filters a list of container IDs, removing the pause containers ("holders") that are still in use. A pause
    * container is in use if another container in the list shares its PID namespace.
    */
   withoutHolders(cids: readonly string[]): string[] {

@@ -18,8 +18,8 @@ export interface RootfsOptions {
   mounts: string;
   userRange: UserRange | undefined;
   /**
-   * Whether /sys must be bind-mounted, because the container's user namespace does not own its network
-   * namespace.
+   * Whether /sys must be bind-mounted from the host. This is necessary if the container's network namespace
+   * is not owned by the container's user namespace.
    */
   needsSysfs: boolean;
 }
@@ -28,13 +28,16 @@ export interface RootfsOptions {
 export interface ContainerFiles {
   rootPath: string;
   mounts: BindMount[];
-  /** A mount of the host's /sys without its submounts, such as the host's cgroup tree. */
+  /**
+   * The path of a mount of the host's /sys. The mount excludes everything that is mounted below /sys, such as
+   * the host's cgroup tree.
+   */
   sysfs?: string;
 }
 
 /**
- * Prepares a container's root file system and mounts. The idmapped mounts are all created in a single batch,
- * because each batch spawns three processes.
+ * Prepares a container's root file system and mounts. All idmapped mounts are created in a single batch,
+ * because every batch, whatever its size, spawns three processes.
  */
 export async function prepareContainerFiles(
   { root, mounts }: { root: ContainerRoot; mounts: readonly BindMount[] },
@@ -102,8 +105,8 @@ const accounts = {
 };
 
 /**
- * Creates the empty root of a container without an image. Synchronous, because each small step is cheaper
- * than a thread pool round trip.
+ * Creates the empty root directory tree for a container that has no image. The file system calls are
+ * synchronous, because each one takes less time than a round trip through the Node.js thread pool.
  */
 export function makeSkeleton(root: string): string {
   mkdirSync(root, { mode: 0o755 });

@@ -14,8 +14,8 @@ export interface SeccompOptions {
 }
 
 /**
- * Returns the profile to apply, undefined for Unconfined, or a CreateContainerError if a Localhost profile
- * cannot be loaded.
+ * Returns the seccomp profile to apply. Returns undefined if the profile type is Unconfined. Returns a
+ * CreateContainerError if a Localhost profile cannot be loaded.
  */
 export async function chosenSeccomp(
   security: ContainerSecurity,

@@ -91,8 +91,8 @@ const openSockets = [
 const plainPersonalities = [0, 8, 0x20000, 0x20008, 0xffffffff];
 
 /**
- * Includes the 32-bit ABIs. x32 is omitted, because few kernels support it and it adds 5 ms to every
- * container start.
+ * The architectures that the seccomp profile allows, including the 32-bit ABIs. The x32 ABI is omitted,
+ * because few kernels support it and it adds 5 ms to every container start.
  */
 const architectures: Partial<Record<NodeJS.Architecture, string[]>> = {
   x64: ['SCMP_ARCH_X86_64', 'SCMP_ARCH_X86'],

@@ -1,7 +1,7 @@
 /**
- * Prefers nodes on which earlier attempts of the task have not failed (Borg, EuroSys'15 section 4, avoids
- * task and machine pairings that cause crashes). A node scores 100 with no failures, 50 with one and 33 with
- * two. This is only a preference, so a single-node cluster still retries the task.
+ * Prefers nodes on which earlier attempts of the task have not failed. Borg likewise avoids placing a task on
+ * a machine where it has crashed (EuroSys'15 section 4). A node scores 100 with no failures, 50 with one and
+ * 33 with two. This is only a preference, so a single-node cluster still retries the task.
  */
 import type { Plugin } from '../plugin.ts';
 

@@ -1,7 +1,9 @@
 /**
- * Spreads a job's tasks over racks and zones, as JobSpreading does over nodes (Borg, EuroSys'15 section 4,
- * spreading over failure domains). A node's score is the mean of its rack's and its zone's scores, which
- * range from 0 for the domain with the most tasks of the job to 100 for a domain with none. Gangs are
+ * Spreads a job's tasks over racks and zones, just as the JobSpreading plugin spreads them over nodes. Borg
+ * also spreads tasks over failure domains (EuroSys'15 section 4).
+ *
+ * Each rack and each zone gets a score. The one with the most tasks of the job scores 0, and one with no
+ * tasks of the job scores 100. A node's score is the mean of its rack's score and its zone's score. Gangs are
  * skipped, because their tasks should run close together.
  */
 
@@ -56,7 +58,10 @@ export const domainSpreading = {
 
 const nothing: readonly Topology[] = [];
 
-/** Returns the rack and zone topologies that have more than one domain to spread over. */
+/**
+ * Returns the topologies over which to spread the job's tasks: racks, zones or both. A topology is included
+ * only if it has more than one domain.
+ */
 function levelsFor({ job, gang }: SchedulingTask, snapshot: Snapshot): readonly Topology[] {
   if (job === undefined || gang) return nothing;
   return [rackLabel, zoneLabel]

@@ -1,10 +1,12 @@
 /**
- * Packs autoscaled machines so that some become empty and can be removed. It prefers the machines that are
- * likely to stay longest, because they run many jobs or long-running jobs. Empty machines come last, oldest
- * first. Permanent nodes rank above all autoscaled machines (docs/design/0029).
+ * A score plugin that packs tasks onto autoscaled machines, so that some machines become empty and can be
+ * removed. It prefers machines that run many jobs or long-running jobs, because those machines are likely to
+ * stay in the cluster longest. Empty machines rank last, and among them the oldest is preferred. Permanent
+ * nodes rank above all autoscaled machines (docs/design/0029).
  *
- * The score only breaks ties between other plugins. It applies only if the cluster has autoscaled machines,
- * and only to batch tasks, because services can be moved when a machine is removed.
+ * This score only breaks ties that the other plugins leave. It applies only if the cluster has autoscaled
+ * machines. It also applies only to batch tasks, because service tasks can be moved when a machine is
+ * removed.
  */
 import { timestamp } from '../../../api/meta/object-meta.ts';
 import type { Plugin } from '../plugin.ts';
@@ -55,7 +57,10 @@ const jobsPerService = 4;
  */
 const remembered = new WeakMap<Snapshot, { asOf: number; score: number }[]>();
 
-/** Scores permanent nodes 99 or more, autoscaled machines in use below 98, and empty machines below 49. */
+/**
+ * Returns the node's score. A permanent node scores 99 or more. An autoscaled node scores below 98 if it is
+ * in use, and below 49 if it is empty.
+ */
 function scoreAt(packed: ScoredResource[], snapshot: Snapshot, slot: number): number {
   const joinedMs = snapshot.machines.joinedMs(slot);
   if (joinedMs === undefined) return 99 + bestFit.scoreSlot(packed, snapshot, slot) / 100;
@@ -88,8 +93,8 @@ function lateness(ms: number): number {
 }
 
 /**
- * Returns the start time of each job on the machine. A standalone task counts as a job, and tasks that are
- * not bound yet are skipped.
+ * Returns the start time of each job that has tasks on the machine. A standalone task counts as a job. Tasks
+ * that are not bound yet are skipped.
  */
 function jobStarts({ residents }: Snapshot, slot: number, joinedMs: number): number[] {
   const starts = new Map<string, number>();
@@ -97,7 +102,7 @@ function jobStarts({ residents }: Snapshot, slot: number, joinedMs: number): num
     if (isReservation || startedMs === notStarted) continue;
     starts.set(job, Math.min(starts.get(job) ?? startedMs, startedMs));
   }
-  // Clamp each job's start time to the time at which the machine joined. A task that has not started yet uses
-  // its creation time instead, and the task may have been created before the machine joined.
+  // Treat no job as having started before the machine joined the cluster. An earlier time is possible because
+  // a task that has not started yet is represented by its creation time.
   return Array.from(starts.values(), (startMs) => Math.max(startMs, joinedMs));
 }

@@ -32,9 +32,10 @@ interface ScoreState {
   typicals: readonly Typical[];
   /**
    * Two caches of ExpectedFragmentation objects, which compute a node's expected GPU fragmentation.
-   * - `kinds` has one entry for each set of common GPU task types that some node can run.
-   * - `bySlot` has one entry for each row of the node table. `asOf` records the node's generation, and the
-   *   entry is stale once that generation changes.
+   * - `kinds` is keyed by the set of common GPU task types that a node can run. Nodes that can run the same
+   *   types share an entry.
+   * - `bySlot` has one entry for each row of the node table. `asOf` records the node's generation at the time
+   *   of caching. The entry is stale once that generation changes.
    */
   kinds: Map<string, ExpectedFragmentation>;
   bySlot: (ExpectedFragmentation | undefined)[];

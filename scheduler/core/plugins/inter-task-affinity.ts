@@ -148,9 +148,9 @@ function dimension(topologyKey: string, amountOf: Dimension['amountOf']): Dimens
 }
 
 /**
- * Returns one task counter for each topology key in `terms`. The counter examines the affinity terms of each
- * placed task. For every such term that is also in `terms`, it adds `amount(term)` to the task's topology
- * domain.
+ * Returns one counter for each topology key in `terms`. A counter has a value per topology domain, computed
+ * from the affinity terms of the tasks placed in that domain. Each of those affinity terms that is also in
+ * `terms` adds `amount(term)` to the value.
  */
 function heldDimensions(
   terms: readonly PlacedTaskTerm[],

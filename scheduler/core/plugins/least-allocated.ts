@@ -21,8 +21,8 @@ export const leastAllocated = {
 } satisfies Plugin<never, ScoredResource[]>;
 
 /**
- * Returns the mean free percentage after placement. A resource that the node lacks or has too little of
- * counts as full.
+ * Returns the percentage of the node's resources that would be free after the task is placed, averaged over
+ * the resources. If the node lacks a resource or has too little of it, that resource counts as 0% free.
  */
 function freeShare(packed: readonly ScoredResource[], slot: number): number {
   let sum = 0;

@@ -45,7 +45,10 @@ export const nodeAffinity = {
 
   relax: ({ spec }) => [...selectorRelaxations(spec), ...affinityRelaxations(spec)],
 
-  /** Requeues the task only if the affected node now matches. */
+  /**
+   * After a node is added or its labels change, requeues the task only if that node now matches the task's
+   * node selector and affinity.
+   */
   hint(event, task, snapshot) {
     if (event.type === 'NodeChanged' ? !event.changes.has('labels') : event.type !== 'NodeAdded')
       return false;
@@ -89,8 +92,8 @@ function affinityRelaxations({ affinity }: Task['spec']): Relaxation[] {
 }
 
 /**
- * Returns the percentage of preference weights that the node matches. It is not normalized against other
- * nodes, so it can be cached.
+ * Sums the weights of the preferred node affinity terms that the node matches, and returns the sum as a
+ * percentage of the total weight. The score is not normalized against other nodes, so it can be cached.
  */
 function scoreOf({ preferences, sum }: ScoreState, { names, labels }: Snapshot, slot: number): number {
   let matched = 0;

@@ -22,8 +22,8 @@ export const nodeResourcesFit = {
   name: 'NodeResourcesFit',
 
   /**
-   * Skips a task that may use capacity held by a Reservation. The ReservedRoom plugin (reserved-capacity.ts)
-   * checks the resources of such a task instead.
+   * Skips this filter for a task that is allowed to use the capacity of a Reservation. The ReservedRoom
+   * plugin (reserved-capacity.ts) checks that task's resources instead.
    */
   preFilter: ({ requests, reservation }, snapshot) =>
     reservation === undefined ? needsOf(requests, snapshot) : undefined,

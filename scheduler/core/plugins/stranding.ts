@@ -22,7 +22,11 @@ export const stranding = {
   scoreSlot: (packed, _snapshot, slot) => scoreOf(packed, slot),
 } satisfies Plugin<never, ScoredResource[]>;
 
-/** Returns the node's stranding score, ignoring resources that the node does not have. */
+/**
+ * Scores the node by how much of its free capacity would be stranded, which means unusable because another
+ * resource has run out. Less stranded capacity gives a higher score. Resources that the node does not have
+ * are ignored.
+ */
 function scoreOf(packed: readonly ScoredResource[], slot: number): number {
   let sum = 0;
   let least = 1;

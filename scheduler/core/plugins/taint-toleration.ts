@@ -50,8 +50,8 @@ export const taintToleration = {
   },
 
   /**
-   * Suggests tolerating each taint found on any node, except node condition taints, which disappear when the
-   * node is healthy.
+   * Suggests a toleration for each taint found on any node. Taints for node conditions are excluded, because
+   * they disappear when the node becomes healthy.
    */
   relax: (_task, { taintSets, taintSet, present, size }) => {
     const taints = new Map<string, Taint>();
@@ -67,7 +67,10 @@ export const taintToleration = {
     }));
   },
 
-  /** Requeues the task only if it now tolerates the affected node's taints. */
+  /**
+   * After a node is added or its taints change, requeues the task only if the task now tolerates that node's
+   * taints.
+   */
   hint(event, { tolerations }, { taintSet, taintSets }) {
     if (event.type === 'NodeChanged' ? !event.changes.has('taints') : event.type !== 'NodeAdded')
       return false;

@@ -101,8 +101,8 @@ export const topologySpread = {
       .join(', '),
 
   /**
-   * Returns the weighted number of matching tasks in the node's domains. A topology with more domains has a
-   * higher weight, because each of its domains holds fewer tasks.
+   * Returns the weighted number of matching tasks in the topology domains that contain this node. A topology
+   * key with more domains has a higher weight, because each of its domains holds fewer tasks.
    */
   scoreSlot({ rules, ledger }, _snapshot, slot) {
     let score = 0;

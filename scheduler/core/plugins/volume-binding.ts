@@ -11,14 +11,17 @@ import type { SchedulingTask } from '../snapshot/scheduling-task.ts';
 import type { ResourceColumns, Snapshot } from '../snapshot/snapshot.ts';
 
 interface FilterState {
-  /** Why one of the task's claims cannot be used on any node at present. */
+  /** The reason why one of the task's PersistentVolumeClaims currently cannot be used on any node. */
   problem: string | undefined;
   /** The node of each existing volume, with the name of its claim. */
   places: readonly { node: string; claim: string }[];
   /** Whether any volume must be provisioned. `bytes` is the disk space that the new volumes need. */
   needsProvisioning: boolean;
   bytes: number;
-  /** The task's own ephemeral-storage request, in addition to the new volumes. */
+  /**
+   * The task's own ephemeral-storage request. It does not include the disk space that the task's new volumes
+   * need.
+   */
   requested: number;
   disk: ResourceColumns | undefined;
 }

@@ -7,7 +7,10 @@ import type { Labels } from '../../../api/meta/label-selector.ts';
 import { type PlacedTaskTerm, selects, type TaskIdentity } from './task-identity.ts';
 
 const none: readonly PlacedTaskTerm[] = [];
-/** The index key for terms that do not require any label to have a single value. */
+/**
+ * An affinity term is indexed by a label for which its selector requires one specific value. Terms that have
+ * no such label are indexed under this key.
+ */
 const anyLabel = '';
 
 export class AffinityTermIndex {

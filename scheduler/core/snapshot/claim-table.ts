@@ -24,7 +24,10 @@ export interface ClaimState {
   node?: string;
   /** The disk space, in bytes, needed to provision a volume for the claim. */
   bytes?: number;
-  /** Why no task can use the claim now, phrased to follow the claim's name. */
+  /**
+   * The reason why no task can use the claim at the moment. The text is written to be appended to the claim's
+   * name in a message.
+   */
   problem?: string;
 }
 
@@ -35,7 +38,10 @@ interface Use {
   node: string;
   claimUid: string | undefined;
   tasks: number;
-  /** The bytes charged to the node for a volume that the scheduler has not seen yet. */
+  /**
+   * The disk space, in bytes, that is counted against the node for the claim's volume. It applies only until
+   * the scheduler receives the PersistentVolume object.
+   */
   bytes: number;
 }
 
@@ -44,12 +50,13 @@ export class ClaimTable {
   readonly #claims = new Map<string, PersistentVolumeClaim>();
   readonly #volumes = new Map<string, PersistentVolume>();
   /**
-   * The volumes by claim key and claim UID. The UID is needed because a retained volume still refers to a
-   * deleted claim, whose name a new claim can reuse.
+   * The volumes, indexed by the `namespace/name` and the UID of their PersistentVolumeClaim. The name alone
+   * is not enough. A retained volume still refers to its deleted claim, and a new claim can reuse that
+   * claim's name.
    */
   readonly #bound = new Map<string, PersistentVolume>();
   readonly #provisioners = new Map<string, string>();
-  /** The use of each claim by placed tasks, by claim key. */
+  /** How placed tasks use each PersistentVolumeClaim, keyed by the claim's `namespace/name`. */
   readonly #uses = new Map<string, Use>();
 
   constructor(charge: ChargeDisk) {

@@ -5,7 +5,10 @@
 import type { Task } from '../../../api/kinds/tasks/task.ts';
 import { controllerOf } from '../../../api/meta/object-meta.ts';
 
-/** The maximum number of task indexes for which failures are remembered. */
+/**
+ * The maximum number of entries in the failure history. There is one entry for each pair of job and task
+ * index.
+ */
 const maxWorks = 10_000;
 
 export class CrashRecord {

@@ -10,19 +10,23 @@
 
 export interface TypicalTask {
   cpuMilli: number;
-  /** The number of GPUs that the task needs. `gpuMilli` is the thousandths that it needs of each. */
+  /**
+   * `gpus` is the number of GPUs that the task needs. `gpuMilli` is the share that the task needs of each of
+   * those GPUs, in thousandths.
+   */
   gpus: number;
   gpuMilli: number;
   /**
-   * The fraction of the workload's tasks that have these resource requests. For one node, the fractions sum
-   * to at most 1, because tasks that cannot use the node's GPUs are left out.
+   * The fraction of the workload's tasks that have these resource requests. When a node is evaluated, tasks
+   * that cannot use the node's GPUs are left out. The remaining fractions can therefore sum to less than 1.
    */
   share: number;
 }
 
 /**
- * The fraction of tasks that the workload model must cover. The most common combinations of resource requests
- * are included until they reach this fraction, and rarer ones are ignored.
+ * GPU fragmentation is estimated from the most common combinations of resource requests. Combinations are
+ * included, most common first, until they account for this fraction of all tasks. Rarer combinations are
+ * ignored.
  */
 const popularity = 0.95;
 
@@ -44,13 +48,17 @@ export function typicalShares<T extends { count: number }>(shapes: Iterable<T>):
 }
 
 /**
- * Computes how much of a node's free GPU capacity the workload's most common tasks (`typicals`) could not
- * use. Nodes can share one instance if they accept the same subset of those tasks.
+ * Computes how much of a node's free GPU capacity is unusable for the workload's most common tasks
+ * (`typicals`). Several nodes can share one instance of this class if the same subset of those tasks may run
+ * on each of them.
  */
 export class ExpectedFragmentation {
   readonly #typicals: readonly (TypicalTask & { size: number })[];
   readonly #useless: number;
-  /** The distinct per-GPU requests of the typical tasks, in thousandths. */
+  /**
+   * The distinct amounts that the workload's most common tasks request from a single GPU, in thousandths of a
+   * GPU.
+   */
   readonly #sizes: readonly number[];
   /**
    * Scratch buffers, indexed by GPU request size. `#devices` holds the number of GPUs that have enough free

@@ -23,7 +23,7 @@ export interface GpuDemand {
 
 export interface TypicalDemand {
   demand: GpuDemand;
-  /** The fraction of all GPU tasks that have this shape. */
+  /** The fraction of all GPU tasks that have these resource requests and constraints. */
   share: number;
 }
 
@@ -34,8 +34,8 @@ export class GpuDemandMix {
   #changesLeft = 1;
 
   /**
-   * Adds (1) or removes (-1) a task with these requests and constraints. Returns whether the demand forecast
-   * (`typicals`) was recomputed.
+   * Adds a task to the GPU demand if `count` is 1, or removes one if `count` is -1. `demand` describes the
+   * task's requests and constraints. Returns whether the demand forecast (`typicals`) was recomputed.
    */
   change(demand: GpuDemand, count: 1 | -1): boolean {
     const known = this.#counts.get(demand.key) ?? { demand, count: 0 };

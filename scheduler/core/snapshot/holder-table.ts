@@ -7,7 +7,10 @@ import { emptyTally, RunningTally, type Tally } from './tally.ts';
 export class HolderTable {
   readonly #holders = new Map<string, RunningTally>();
 
-  /** Returns the number of tasks with this key on each node, by the node's row in the node table. */
+  /**
+   * Returns how many tasks on each node have this key, such as a host port or a job name. The result is
+   * indexed by the node's row in the node table.
+   */
   holders(key: string): Tally {
     return this.#holders.get(key) ?? emptyTally;
   }

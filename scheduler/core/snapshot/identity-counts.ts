@@ -6,7 +6,7 @@ import type { TaskIdentity } from './task-identity.ts';
 
 export interface Presence {
   count: number;
-  /** The number of these tasks that are terminating. */
+  /** The number of tasks included in `count` that are terminating. */
   ending: number;
 }
 
@@ -17,17 +17,20 @@ export interface TaskChange {
   ending: number;
 }
 
-/** All placed tasks that share one identity, and so are equivalent for affinity and topology spreading. */
+/**
+ * All placed tasks that have the same identity: the same namespace, labels and affinity terms. These tasks
+ * are equivalent for affinity and topology spreading.
+ */
 export interface TasksWithIdentity {
   identity: TaskIdentity;
-  /** The number of these tasks on each node, keyed by the node's row in the node table. */
+  /** The number of tasks with this identity on each node, keyed by the node's row in the node table. */
   places: ReadonlyMap<number, Presence>;
 }
 
 export class PresenceTable {
   /**
-   * The entries by identity key. Identities are interned so that readers can compare and cache them by
-   * reference.
+   * The task counts, keyed by task identity. An identity is a combination of namespace, labels and affinity
+   * terms. Equal identities share one object, so readers can compare and cache them by reference.
    */
   readonly #known = new Map<string, { identity: TaskIdentity; places: Map<number, Presence> }>();
 
@@ -36,9 +39,9 @@ export class PresenceTable {
   }
 
   /**
-   * Updates the node's count of tasks that have the same namespace, labels and affinity terms
-   * (`change.identity`). Returns the change, with `identity` replaced by the single instance that all such
-   * tasks share.
+   * Updates the number of tasks on the node that have the given identity (namespace, labels and affinity
+   * terms). Returns the same change, but with the canonical identity object that all tasks with this identity
+   * share.
    */
   change(slot: number, change: TaskChange): TaskChange {
     const { count, ending } = change;

@@ -20,8 +20,8 @@ interface Counted {
 
 export class JobTable {
   /**
-   * The jobs whose preemption cost has changed. A job stays in this set until the nodes that run its tasks
-   * have been recorded as changed in the node table.
+   * The jobs for which the cost of preempting their tasks has changed. The node table must mark each node
+   * that runs one of those tasks as changed. A job stays in this set until that has been done.
    */
   readonly changed = new Set<string>();
   readonly #holders = new HolderTable();

@@ -1,5 +1,6 @@
 /**
- * Records which nodes are autoscaled machines, which are removed when idle, and when each joined the cluster.
+ * Records which nodes are autoscaled machines, and when each of these machines joined the cluster. Unlike a
+ * permanent node, an autoscaled machine is removed when it is idle.
  */
 
 export class MachineTimes {

@@ -14,8 +14,8 @@ import type { ResourceAmounts } from '../../../api/meta/quantity.ts';
 export interface NodeFacts {
   name: string;
   /**
-   * CPU is in millicores and everything else in whole units. Reclaimed resources are included under their own
-   * resource names.
+   * The node's allocatable resources. CPU is in millicores, and everything else is in whole units. Reclaimed
+   * resources, which tasks request but do not use, are included under separate resource names.
    */
   allocatable: ResourceAmounts;
   /** The names of the node's GPUs. */
@@ -30,8 +30,8 @@ export interface NodeFacts {
   /** Whether the node can provision local volumes for PersistentVolumeClaims. */
   givesVolumes: boolean;
   /**
-   * The time at which the node joined, in milliseconds since the epoch. Only set for node pool machines,
-   * which are removed when idle.
+   * The time at which the node joined, in milliseconds since the epoch. Set only if the node belongs to a
+   * node pool, whose machines are removed when they are idle.
    */
   joinedMs?: number;
 }

@@ -1,10 +1,10 @@
 /**
- * Defines the order that breaks ties between equally good nodes. With one shared order, concurrent schedulers
- * would all pick the same node and all but one would conflict. Each non-default scheduler therefore has its
- * own stable order, derived from its name.
+ * Defines the order that breaks ties between equally good nodes. If concurrent schedulers shared one order,
+ * they would all pick the same node, and all but one would get a conflict. Each non-default scheduler
+ * therefore has its own stable order, derived from the scheduler's name.
  *
- * Invariant: the order of two node names depends on nothing else, so adding or removing nodes does not
- * reorder the others.
+ * Invariant: for a given scheduler, the order of two nodes depends only on their names. Adding or removing
+ * nodes does not reorder the others.
  */
 import { DecisionHash } from './decision-hash.ts';
 

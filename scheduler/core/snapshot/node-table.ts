@@ -284,10 +284,11 @@ export class NodeTable implements Snapshot {
   }
 
   /**
-   * Marks a task on the node as terminating, or clears the mark. The change is logged because topology
-   * spreading ignores terminating tasks.
-   * This does not increment `reliefs`, which counts changes that free capacity. A terminating task still
-   * holds its resources.
+   * Marks a task on the node as terminating, or clears the mark. The change is added to the table's change
+   * log, because topology spreading ignores terminating tasks.
+   *
+   * A terminating task still holds its resources. This method therefore does not increment `reliefs`, the
+   * counter of changes that free capacity.
    */
   markEnding(name: string, { identity }: Footprint, ending: boolean): void {
     this.#touch(this.#slotFor(name), { identity, count: 0, ending: ending ? 1 : -1 });
@@ -321,9 +322,9 @@ export class NodeTable implements Snapshot {
   }
 
   /**
-   * Processes the jobs whose preemption cost has changed (see `noteJob`). Every node that runs such a job is
-   * recorded as changed, which invalidates its cached results. Each job is processed once, however often it
-   * changed.
+   * Processes the jobs whose preemption cost has changed (see `noteJob`). Marks every node that runs one of
+   * these jobs as changed, which invalidates the node's cached scheduling results. A job is processed only
+   * once, even if its cost changed several times.
    */
   settleJobs(): void {
     for (const job of this.#jobs.changed)
@@ -332,8 +333,8 @@ export class NodeTable implements Snapshot {
   }
 
   /**
-   * Allocates a volume's disk space on the node, or releases it if `bytes` is negative. A volume, like a
-   * task, prevents the node's row in the table from being freed.
+   * Allocates a volume's disk space on the node, or releases the space if `bytes` is negative. The volume is
+   * counted like a task, so the node's row in the table is not freed while the volume exists.
    */
   #chargeDisk(name: string, bytes: number): void {
     const slot = this.#slotFor(name);

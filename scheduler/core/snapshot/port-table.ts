@@ -1,6 +1,7 @@
 /**
- * Tracks the host ports in use on each node. A port bound to one address is still free on other addresses,
- * and a port bound to all addresses is free on none. Part of the node table.
+ * Tracks the host ports in use on each node, as part of the scheduler's node table. A port that is bound to
+ * one address is still free on the node's other addresses. A port that is bound to all addresses is not free
+ * on any address.
  */
 import { withoutAddress } from '../../../api/kinds/tasks/task-request.ts';
 import { HolderTable } from './holder-table.ts';

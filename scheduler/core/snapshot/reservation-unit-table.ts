@@ -1,10 +1,12 @@
 /**
- * Tracks the capacity that Reservations hold on each node, and how much of it tasks use. A Reservation holds
- * capacity through placeholder tasks, which the code calls units. Part of the node table.
+ * Tracks the capacity that Reservations hold on each node, and how much of that capacity is in use. A
+ * Reservation holds capacity through placeholder tasks, which the code calls units. This module is part of
+ * the scheduler's node table.
  *
  * Invariant: a placeholder and the tasks that use its capacity are not counted twice. The node's usage
- * includes the placeholder's size or the tasks' total requests, whichever is larger. A task can be seen
- * before its placeholder, or outlive it. The task's own requests are then counted.
+ * includes the placeholder's size or the tasks' total requests, whichever is larger. The scheduler may see a
+ * task before the task's placeholder, and a task may outlive its placeholder. While the placeholder is
+ * missing, the task's own requests are counted.
  */
 import {
   chooseUnit,
@@ -15,23 +17,23 @@ import {
 import { addAmounts, type ResourceAmounts } from '../../../api/meta/quantity.ts';
 
 /**
- * Identifies a placeholder task, which only holds capacity for a Reservation. This reference is set on the
- * placeholder itself, and on each task that uses the placeholder's capacity.
+ * A reference to a placeholder task. A placeholder runs nothing, and only holds capacity for a Reservation.
+ * The reference is set on the placeholder itself, and on each task that uses the placeholder's capacity.
  */
 export interface UnitUse {
   /** The `namespace/name` of the placeholder task that holds capacity for the Reservation. */
   unit: string;
   /**
-   * The `namespace/name` of the Reservation. Set only on the placeholder task itself, not on the tasks that
-   * use its capacity.
+   * The `namespace/name` of the Reservation. A Reservation holds capacity through placeholder tasks. This
+   * field is set only for a placeholder task, and not for the tasks that use the held capacity.
    */
   reservation?: string;
 }
 
 interface Unit extends UnitCapacity {
   /**
-   * The Reservation for which this placeholder task holds capacity. Undefined if the placeholder does not
-   * exist but other tasks still refer to it.
+   * The Reservation for which the placeholder task holds capacity. Undefined if the placeholder task does not
+   * exist, and this entry exists only because other tasks refer to that placeholder.
    */
   reservation: string | undefined;
 }
@@ -40,8 +42,9 @@ export class UnitTable {
   readonly #bySlot = new Map<number, Map<string, Unit>>();
 
   /**
-   * Adds (1) or removes (-1) a Reservation's placeholder task, or a task that uses its capacity. Returns the
-   * resulting change in the resources charged to the node.
+   * Adds a task to the table if `times` is 1, or removes it if `times` is -1. The task is either a
+   * placeholder that holds capacity for a Reservation, or a task that uses a placeholder's capacity. Returns
+   * the resulting change in the resources charged to the node.
    */
   change(
     slot: number,

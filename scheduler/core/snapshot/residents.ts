@@ -5,7 +5,10 @@
 import type { Gang } from '../../../api/kinds/tasks/gang.ts';
 import type { Footprint } from './scheduling-task.ts';
 
-/** The start time of a task that is not bound yet. It sorts as the most recently started task. */
+/**
+ * The value used as the start time of a task that is not bound yet. With this value, the task sorts as the
+ * most recently started one.
+ */
 export const notStarted = Number.MAX_SAFE_INTEGER;
 
 export interface Resident {
@@ -20,11 +23,14 @@ export interface Resident {
   startedMs: number;
   /** Whether the task is terminating, so that its resources will become free without preemption. */
   ending: boolean;
-  /** Whether this entry is capacity held for a pending task. Releasing it terminates nothing. */
+  /**
+   * Whether this entry represents capacity that is held for a pending task, instead of a running task.
+   * Releasing that capacity does not terminate any task.
+   */
   readonly isReservation: boolean;
   /**
-   * The `namespace/name` of the task's job. `gang` is set if the task cannot run without the job's other
-   * tasks.
+   * `job` is the `namespace/name` of the task's job. `gang` is set if the task cannot run without the job's
+   * other tasks.
    */
   readonly job: string | undefined;
   readonly gang: Gang | undefined;

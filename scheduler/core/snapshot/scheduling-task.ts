@@ -54,7 +54,7 @@ export interface Footprint {
   livesLong: boolean;
   /** The task's `activeDeadlineSeconds`, in milliseconds: how long after its start it is terminated. */
   lastsMs?: number;
-  /** The namespace, labels and affinity terms that matter when other tasks are scheduled. */
+  /** The task's namespace, labels and affinity terms. These affect where other tasks can be scheduled. */
   identity: TaskIdentity;
 }
 
@@ -82,7 +82,10 @@ export interface SchedulingTask extends Footprint {
   isPatient?: boolean;
   /** The names of the task's scheduling gates. */
   gates?: readonly string[];
-  /** A key shared by all attempts of this task index, used to look up earlier failures (crash-record.ts). */
+  /**
+   * A key that identifies the task's owner and index, and so is the same for every attempt to run that index.
+   * The scheduler uses the key to look up earlier failures (crash-record.ts).
+   */
   work?: string;
   /**
    * The key of the task's equivalence class, as in Borg and kube-scheduler. Tasks with the same key get the
@@ -117,8 +120,9 @@ const commonParts = new JsonMemo<CommonPart>(1000);
 function commonPart(task: Task): CommonPart {
   const { metadata, spec } = task;
   if (!isAdmitted(task)) return commonPartOf(task);
-  // Include the labels in the cache key only if the task has affinity or spread rules. Each task of a job has
-  // a unique label, so including labels prevents the job's tasks from sharing a cache entry.
+  // Include the labels in the cache key only if the task has affinity or spread rules. They are left out
+  // otherwise, because each task of a job has a unique label. With labels in the key, the job's tasks cannot
+  // share a cache entry.
   const labels = hasInterTaskRules(spec) ? metadata.labels : undefined;
   const key = [metadata.namespace, labels, commonSpec(spec), reservationFor(task)];
   return commonParts.get(key, () => commonPartOf(task));
@@ -163,8 +167,8 @@ function commonPartOf(task: Task): CommonPart {
 }
 
 /**
- * Reports whether the task has inter-task affinity or spread rules, whose meaning depends on the task's
- * namespace.
+ * Reports whether the task has inter-task affinity or topology spread rules. The meaning of these rules
+ * depends on the task's namespace.
  */
 function isRelated({ near, far, preferred, spread }: TaskRelations): boolean {
   return near.length + far.length + preferred.length + spread.length > 0;

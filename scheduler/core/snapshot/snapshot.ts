@@ -47,7 +47,7 @@ export interface Snapshot {
   readonly ready: Uint8Array;
   /** 1 for each node that is cordoned. */
   readonly unschedulable: Uint8Array;
-  /** 1 for each node that can provision local volumes for PersistentVolumeClaims. */
+  /** For each node, 1 if the node can provision local volumes for PersistentVolumeClaims. */
   readonly givesVolumes: Uint8Array;
   /** The number of service tasks on each node. `shortLived` counts batch tasks. */
   readonly longLived: Int32Array;
@@ -58,11 +58,14 @@ export interface Snapshot {
    */
   readonly taintSet: Int32Array;
   readonly taintSets: readonly (readonly Taint[])[];
-  /** The total number of changes to the table, which is also the sequence number of the latest change. */
+  /** The total number of changes to the node table. This is also the sequence number of the latest change. */
   readonly changes: number;
   /** For each row of the node table, the sequence number of its latest change. */
   readonly generation: Float64Array;
-  /** The sequence number of the latest change to each Node object, ignoring changes to its tasks. */
+  /**
+   * For each node, the sequence number of the latest change to its Node object. Changes to the node's tasks
+   * do not count.
+   */
   readonly factsGeneration: Float64Array;
   /**
    * A version number for the structure of the node table. It is incremented when a column array is added or
@@ -75,18 +78,18 @@ export interface Snapshot {
   /** Each node's position in the scheduler's tie-breaking order. */
   readonly rank: Int32Array;
   /**
-   * Counts the changes that may free capacity, such as node updates and task removals. While it is unchanged,
-   * an unschedulable task stays unschedulable.
+   * The number of changes that may have freed capacity, such as node updates and task removals. As long as
+   * this number stays the same, an unschedulable task stays unschedulable.
    */
   readonly reliefs: number;
   /**
-   * Returns the node table row that the change with this sequence number affected. Requires
-   * `forgottenChanges` < number ≤ `changes`.
+   * Takes the sequence number of a change to the node table, and returns the row that changed. The change
+   * must still be in the change log: `forgottenChanges` < number ≤ `changes`.
    */
   changedSlot(number: number): number;
   /**
-   * Returns the change in a node's task counts that the table change with this sequence number caused.
-   * Returns undefined if no count changed, for example because only the Node object was updated.
+   * Takes the sequence number of a change to the node table, and returns how that change affected the node's
+   * task counts. Returns undefined if no count changed, for example because only the Node object was updated.
    */
   taskChange(number: number): TaskChange | undefined;
   /** The columns of every resource that any node offers or any task uses, by resource name. */
@@ -95,8 +98,8 @@ export interface Snapshot {
   resource(name: string): ResourceColumns | undefined;
   readonly units: Pick<UnitTable, 'choose'>;
   /**
-   * The autoscaled machines and their join times. Adding the first or removing the last increments `layout`,
-   * which invalidates cached plugin state.
+   * The autoscaled machines, and the times at which they joined the cluster. Adding the first such machine or
+   * removing the last one increments the `layout` version number, which invalidates cached plugin state.
    */
   readonly machines: Pick<MachineTimes, 'count' | 'joinedMs'>;
   /** The tasks on each node, with their start times. */
@@ -116,13 +119,13 @@ export interface Snapshot {
   /** Returns the state of the PersistentVolumeClaim with this `namespace/name`. */
   claim(key: string): ClaimState;
   /**
-   * The forecast mix of GPU tasks, which is empty if the cluster runs none. A change to it increments
-   * `layout`, which invalidates cached plugin state.
+   * The expected mix of GPU task requests. Empty if the cluster runs no GPU tasks. When the mix changes, the
+   * snapshot's `layout` counter is incremented, which invalidates cached plugin state.
    */
   readonly gpuDemand: readonly TypicalDemand[];
   /**
-   * Returns the node table rows of the nodes on which a host port (formatted by hostPortKey), or a
-   * conflicting port, is in use.
+   * Finds the nodes on which a host port is unavailable, because that port or a conflicting one is in use.
+   * Returns the rows of those nodes in the node table. `port` must be formatted by hostPortKey.
    */
   portHolders(port: string): Iterable<number>;
   isPortTaken(port: string, slot: number): boolean;
@@ -135,12 +138,15 @@ export interface Snapshot {
   tasksOfJobIn(job: string, topology: Topology): Tally;
   /** Returns all placed tasks, grouped by identity (namespace, labels and affinity terms). */
   tasksAlike(): Iterable<TasksWithIdentity>;
-  /** Returns the distinct affinity terms of placed tasks that select this task, in a stable order. */
+  /**
+   * Finds the affinity terms that select the given task, among the terms of all tasks that are already on
+   * nodes. Returns each distinct term once, in a stable order.
+   */
   termsSelecting(task: TaskIdentity): readonly PlacedTaskTerm[];
   topology(key: string): Topology;
   /**
-   * Incremented when a node joins, leaves or changes a topology domain, which invalidates results computed
-   * per domain.
+   * A counter that is incremented when a node joins a topology domain, leaves one or moves to another. Any
+   * such change invalidates results that were computed per domain.
    */
   readonly topologyChanges: number;
   /** The labels of each known namespace. */

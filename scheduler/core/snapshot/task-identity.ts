@@ -37,11 +37,11 @@ export interface AffinityTerm {
 }
 
 export interface WeightedTerm extends AffinityTerm {
-  /** Positive for affinity and negative for anti-affinity. */
+  /** The term's weight, which is positive for affinity and negative for anti-affinity. */
   weight: number;
 }
 
-/** An affinity term of a placed task, which applies to tasks that are scheduled later. */
+/** An affinity term of a task that is already placed. The term affects where later tasks are scheduled. */
 export interface PlacedTaskTerm extends WeightedTerm {
   readonly key: string;
   /** Whether this is required anti-affinity, which keeps matching tasks out of the topology domain. */
@@ -51,8 +51,8 @@ export interface PlacedTaskTerm extends WeightedTerm {
 /** A task's inter-task affinity, anti-affinity and topology spread rules. */
 export interface TaskRelations {
   /**
-   * The required affinity terms. A node qualifies if, for each term's topology key, the node's domain runs a
-   * task that matches all of the terms.
+   * The required affinity terms. The node belongs to one topology domain for each term's topology key. The
+   * node qualifies if each of those domains runs a task that matches all of the terms.
    */
   near: readonly AffinityTerm[];
   /** Required anti-affinity: the node's domain for each term must contain no task that matches the term. */
@@ -74,8 +74,9 @@ export interface SpreadRule extends AffinityTerm {
 }
 
 /**
- * A placed task's required affinity also raises the node score for pending tasks that match it. This is the
- * weight of that effect (kube-scheduler's hardPodAffinityWeight).
+ * A task that is already on a node may have a required affinity term that matches a pending task. The term
+ * then raises that node's score for the pending task. This constant is the weight of that increase
+ * (kube-scheduler's hardPodAffinityWeight).
  */
 const weightOfRequired = 1;
 

@@ -28,8 +28,8 @@ interface CachedSolution {
 export class CheapestCapacity {
   readonly #kinds: readonly MachineKind[];
   /**
-   * The greatest common divisor of the machine sizes for each resource. Any combined capacity is a multiple
-   * of it.
+   * For each resource, the greatest common divisor of the amounts that the machine types provide. The total
+   * capacity of any set of machines is a multiple of this divisor.
    */
   readonly #steps = new Map<string, number>();
   readonly #solutions: CachedSolution[] = [];
@@ -42,8 +42,9 @@ export class CheapestCapacity {
   }
 
   /**
-   * Returns the minimum cost, never overestimating it. If all machines together are too small, returns their
-   * total cost.
+   * Returns the minimum cost of machines whose combined capacity covers `amounts`. The result may be
+   * approximate, but is never too high. If all available machines together are too small, returns their total
+   * cost.
    */
   costFor(amounts: ResourceAmounts): number {
     const needed = this.#inSteps(amounts);
@@ -66,9 +67,9 @@ export class CheapestCapacity {
   }
 
   /**
-   * Rounds each requested amount up to a multiple of the greatest common divisor of the machine sizes
-   * (`#steps`). The rounded amounts need the same machines, but the search is faster. Drops resources that no
-   * machine has.
+   * Rounds each requested amount up to a multiple of that resource's step (`#steps`). The step is the
+   * greatest common divisor of the machines' capacities for the resource. Rounding does not change which
+   * machines are needed, but it speeds up the search for them. Resources that no machine has are dropped.
    */
   #inSteps(amounts: ResourceAmounts): ResourceAmounts {
     const needed: ResourceAmounts = {};

@@ -1,10 +1,10 @@
 /**
- * Simulates a trace on an autoscaled cluster. The real scheduler places the tasks, and a scaling policy sets
- * each node pool's size. Machines join after a delay, and may fail to join or crash later.
+ * Simulates a workload trace on an autoscaled cluster. The real scheduler places the tasks, and a scaling
+ * policy sets each node pool's size. Machines join after a delay, and may fail to join or crash later.
  *
- *   tasks ──▶ scheduler ──unschedulable──▶ policy ──wanted, leaving──▶ machines ──▶ scheduler
+ *   tasks ──▶ scheduler ──unschedulable──▶ policy ──pool size, nodes to remove──▶ machines ──▶ scheduler
  *
- * Deterministic: the same trace, policy and seed give the same result.
+ * The simulation is deterministic: the same trace, policy and seed give the same result.
  */
 
 import { machinesToRequest, updateJoinTimeEstimate } from '../../../api/kinds/autoscaling/pool-join-time.ts';
@@ -81,7 +81,10 @@ interface ElasticPool extends Pool {
   node: Node;
   /** The machines being provisioned, each with the time at which it was requested. */
   coming: Set<{ since: number }>;
-  /** The observed provisioning time, as in a NodePool's status. */
+  /**
+   * The observed time that the pool takes to provision a machine. A real NodePool reports the same value in
+   * its status.
+   */
   arrivalSeconds?: number;
 }
 

@@ -30,7 +30,10 @@ interface Machine {
  */
 const forEver = 1e12;
 
-/** Returns the machine-seconds for a single machine type, weighted by its cost. */
+/**
+ * Simulates the trace on machines of a single type, with task durations known in advance. Returns the total
+ * machine-seconds used, weighted by the machine type's cost.
+ */
 export function knownEndsMachineSeconds(
   trace: readonly SimTask[],
   { node, cost }: Pick<SimPool, 'node' | 'cost'>,

@@ -48,7 +48,10 @@ function ofDay(seconds: number): number {
   return 0.667 + 0.333 * Math.cos((2 * Math.PI * seconds) / day);
 }
 
-/** Generates services whose replica counts follow the time of day. The newest replica is removed first. */
+/**
+ * Generates services whose replica counts vary with the time of day. When a service scales down, its newest
+ * replica is removed first.
+ */
 function services({ hours, cores, seed }: LoadOptions): SimTask[] {
   const random = seededRandom(seed);
   const until = hours * 3600;

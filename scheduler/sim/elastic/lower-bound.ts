@@ -46,14 +46,14 @@ export function leastMachineSeconds(
   return sum;
 }
 
-/** Tracks the minimum cost of machines for the currently running tasks. */
+/** Tracks the lowest possible cost of machines that could run all currently running tasks. */
 class RunningCosts {
   readonly #kinds: readonly MachineKind[];
   readonly #capacity: CheapestCapacity;
   readonly #used: ResourceAmounts = {};
   /**
-   * A histogram of the running tasks. Each task is counted under the cost of the cheapest machine that could
-   * run it.
+   * Maps a machine cost to a number of running tasks. Each task is counted under the cost of the cheapest
+   * machine that could run it.
    */
   readonly #singles = new Map<number, number>();
 

@@ -80,7 +80,7 @@ abstract class PeerPolicy implements ScalingPolicy {
 
 type ScaleDownContext = Parameters<PeerPolicy['going']>[1];
 
-/** The minimum and maximum number of idle machines that the Fenzo model maintains. */
+/** The minimum and maximum number of idle machines in the policy that simulates the Fenzo autoscaler. */
 const fenzoIdle = { minIdle: 1, maxIdle: 3 };
 
 export class FenzoPolicy extends PeerPolicy {

@@ -1,6 +1,7 @@
 /**
- * Compares all autoscaling policies on the same workload: machine cost against the lower bound, task waiting
- * times, and work lost to evictions. Deterministic for a given seed.
+ * Runs all autoscaling policies on the same workload and compares them. The measures are machine cost
+ * (relative to the theoretical minimum), task waiting times, and work lost to evictions. Deterministic for a
+ * given seed.
  */
 
 import type { Task } from '../../../api/kinds/resources.ts';
@@ -22,7 +23,7 @@ import type { ScalingPolicy } from './scaling-policy.ts';
 export interface PolicyRow {
   policy: string;
   machineHours: number;
-  /** The cost above the lower bound, as a fraction: 0.1 means 10% more. */
+  /** How far the policy's cost exceeds the theoretical minimum, as a fraction: 0.1 means 10% more. */
   above: number;
   waitingSeconds: { p50: number; p95: number };
   /**
@@ -41,7 +42,7 @@ export interface LoadStudy {
   tasks: number;
   /** The number of tasks excluded because they fit no machine and would stay pending under every policy. */
   leftOut: number;
-  /** The lower bound on machine-hours for any policy. */
+  /** A lower bound on the machine-hours that the workload needs. No scaling policy can use fewer. */
   leastMachineHours: number;
   /**
    * The machine-hours of an idealized scheduler that knows every task's duration and moves no tasks. Set only

@@ -28,7 +28,10 @@ export type SideVerdict = { direction: Direction } & (
 
 export interface ConnectionVerdict {
   allowed: boolean;
-  /** The decision for the client's egress, then for the server's ingress. */
+  /**
+   * Two network policy decisions: the first is for the client's egress, and the second is for the server's
+   * ingress.
+   */
   sides: [SideVerdict, SideVerdict];
 }
 

@@ -20,8 +20,9 @@ import type { Task } from '../../tasks/task-schema.ts';
 import type { PolicyPeer, Protocol } from './network-policy.ts';
 
 /**
- * Label on the EndpointSlices that list a peer group's addresses. The value is the group ID. These
- * EndpointSlices are in the system namespace, so that ordinary users cannot write them.
+ * Label on the EndpointSlices that list the addresses of a peer group. A peer group is the set of pods that a
+ * selector in a NetworkPolicy rule matches. The label's value is the group ID. These EndpointSlices are in
+ * the system namespace, so that ordinary users cannot write them.
  */
 export const peersLabel = 'gantry.dev/network-peers';
 
@@ -43,7 +44,10 @@ export interface NamedPort {
   protocol: Protocol;
 }
 
-/** Builds the peer group for a policy peer. `namespace` is the policy's namespace. */
+/**
+ * Builds the peer group for one `from` or `to` entry of a NetworkPolicy rule. A peer group is the set of pods
+ * that the entry selects by label. `namespace` is the policy's namespace.
+ */
 export function peerGroup(
   { podSelector = {}, namespaceSelector }: PolicyPeer,
   namespace: string,

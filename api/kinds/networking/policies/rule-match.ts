@@ -8,12 +8,15 @@ import type { Allowance, Isolation, Peer } from './isolation.ts';
 import type { Protocol } from './network-policy.ts';
 import type { PeerGroup } from './peer-groups.ts';
 
-/** A connection attempt, from the point of view of the isolated task. */
+/** A connection attempt, from the point of view of the task that a network policy applies to. */
 export interface ConnectionAttempt {
   /** The address of the peer. */
   address: string;
   protocol: Protocol;
-  /** The destination port, regardless of which side the isolated task is on. */
+  /**
+   * The destination port of the connection. This is so whether the task that the network policy isolates is
+   * the client or the server.
+   */
   port: number;
   /**
    * Reports whether `element` belongs to a peer group, which is a set of pods that a policy rule selects

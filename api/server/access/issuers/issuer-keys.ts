@@ -24,8 +24,8 @@ import type { IssuerConfig } from './issuer-config.ts';
 
 const timeoutMs = 5000;
 /**
- * The backoff after a failed fetch. During it, requests do not contact the issuer and so do not wait for
- * another timeout.
+ * The backoff after a failed fetch of the issuer's keys. During the backoff, requests do not contact the
+ * issuer, so they do not have to wait for another timeout.
  */
 const backoffMs = 10_000;
 /** How often the keys are refreshed, so that keys that the issuer has withdrawn stop being accepted. */

@@ -114,8 +114,8 @@ export class TokenIssuers {
       return read(payload);
     } catch (error) {
       if (error instanceof ApiError) throw error;
-      // Claims are validated after the signature, so the token is genuine and it is safe to report why it was
-      // rejected.
+      // The claims are validated only after the signature has been verified. A token that fails claim
+      // validation is therefore genuine, and it is safe to report why it was rejected.
       if (error instanceof errors.JWTExpired) throw tokenRejected('it has expired');
       if (error instanceof errors.JWTClaimValidationFailed) throw tokenRejected(error.message);
       throw new ApiError('Unauthorized', 'Unauthorized', {}, error);
@@ -124,9 +124,9 @@ export class TokenIssuers {
 }
 
 /**
- * Verifies the token in the header value `authorization` against the configured OIDC issuers. If the token is
- * valid, returns an authenticator that accepts it and passes all other credentials to `authenticator`.
- * Otherwise returns `authenticator` unchanged.
+ * Verifies the token in `authorization`, the value of the Authorization header, against the configured OIDC
+ * issuers. If the token is valid, returns a wrapper that accepts this token and passes all other credentials
+ * to `authenticator`. If the token is not valid, returns `authenticator` unchanged.
  */
 export async function withIssuerToken(
   authenticator: Authenticator,

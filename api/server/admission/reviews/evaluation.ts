@@ -10,7 +10,10 @@ import { sizeOf } from '../../../kinds/custom/validation-rules.ts';
 /** The variables available to CEL expressions, by name. */
 export type CelVariables = Readonly<Record<string, unknown>>;
 
-/** The CEL cost budget of one evaluation. It corresponds to one or two seconds on a slow machine. */
+/**
+ * The CEL cost budget of one evaluation. Using up the whole budget takes one or two seconds on a slow
+ * machine.
+ */
 const maxCost = 10_000_000;
 const maxMembers = 100_000;
 const maxText = 3 * 1024 * 1024;

@@ -39,8 +39,8 @@ export interface Form {
   kind: GroupVersionKind;
   resource: GroupVersionResource;
   /**
-   * Converts the objects to this representation's API version by calling the CRD's conversion webhook. Runs
-   * before `show`.
+   * Converts the objects to the API version that this `Form` stands for, by calling the CRD's conversion
+   * webhook. Callers must run this conversion before they pass an object to `show`.
    */
   convert?(objects: Objects): Promise<Objects>;
   show(object: AnyObject): AnyObject;
@@ -54,13 +54,16 @@ export interface Form {
 export interface Subject {
   call: Call;
   operation: Operation;
-  /** All representations of the object, starting with the one that the request uses. */
+  /**
+   * The object's representations in each kind and API version in which it is served. The representation that
+   * the request uses comes first.
+   */
   forms: readonly [Form, ...Form[]];
   name: string;
   namespace: string | undefined;
   options: object | null;
   dryRun: boolean;
-  /** Whether the request has no object that mutating webhooks may modify, as in a deletion. */
+  /** True if mutating webhooks cannot modify an object in this request. An example is a delete request. */
   isFixed: boolean;
 }
 
