@@ -7,7 +7,7 @@
 #   cri   containerd, for `gantry up --driver cri`
 #   etcd  the etcd server, for `gantry up --etcd`
 #   test  test dependencies: kubectl (any installed version is accepted), user-mode Linux (for cgroup v2
-#         and systemd), an image registry, curl, a browser, a Java runtime, an ACME server
+#         and systemd), an image registry, curl, a browser, a Java runtime, an ACME server, Redis
 #
 # Used by `gantry up`, `npm test` and CI. Exits immediately and prints nothing if all packages are installed.
 set -eu
@@ -49,6 +49,7 @@ for set in "$@"; do
       need chromium chromium
       need java default-jre-headless
       need pebble pebble
+      need redis-server redis-server
       need modprobe kmod
       need systemctl systemd
       ;;

@@ -1,6 +1,6 @@
 /**
  * Sorts the test files into suites. `npm test` runs `unit` and `smoke`; `npm run test:full` adds `integration` and `e2e`.
- * A file outside test/e2e is an integration test if it starts another program through one of the kits below, or is listed as slow.
+ * A file that is not an end-to-end test is an integration test if it starts another program through one of the kits below, or is listed as slow.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
@@ -46,6 +46,9 @@ const slow = [
 
 const smoke = ['test/e2e/smoke.test.ts'];
 
+/** End-to-end tests outside test/e2e. */
+const endToEnd = ['test/docs/tutorial.test.ts'];
+
 const testFiles = readdirSync(join(root, 'test'), { recursive: true, encoding: 'utf8' })
   .filter((file) => file.endsWith('.test.ts'))
   .map((file) => `test/${file}`);
@@ -71,7 +74,7 @@ function startsPrograms(file: string): boolean {
 
 function suiteOf(file: string): 'unit' | 'smoke' | 'integration' | 'e2e' {
   if (smoke.includes(file)) return 'smoke';
-  if (file.startsWith('test/e2e/')) return 'e2e';
+  if (file.startsWith('test/e2e/') || endToEnd.includes(file)) return 'e2e';
   return slow.includes(file) || startsPrograms(file) ? 'integration' : 'unit';
 }
 
