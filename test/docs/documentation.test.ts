@@ -8,18 +8,19 @@ import { commandTable } from '../../cli/command-table.ts';
 import { globalFlags } from '../../cli/program.ts';
 import { parseManifests } from '../../operations/apply/manifest.ts';
 import { root, textOf } from '../structure/source-tree.ts';
-
-const pages = readdirSync(join(root, 'docs'), { recursive: true, encoding: 'utf8' })
-  .filter((file) => file.endsWith('.md'))
-  .map((file) => `docs/${file}`);
-const documents = ['README.md', 'ARCHITECTURE.md', 'CONTRIBUTING.md', ...pages];
+import { documents, headingsIn, withoutCodeBlocks } from './manual.ts';
 
 describe.each(documents)('%s', (document) => {
   const text = textOf(document);
 
   it('has no broken links', () => {
-    const targets = [...text.matchAll(/\]\(([^)\s]+)\)/g)].map(([, target = '']) => target);
-    expect(targets.filter((target) => !isValidLink(target, document))).toEqual([]);
+    expect(linksIn(text).filter((target) => !isValidLink(target, document))).toEqual([]);
+  });
+
+  it('wraps its prose at about 110 columns', () => {
+    const lines = withoutCodeBlocks(text).split('\n');
+    const prose = lines.filter((line) => !/^\s*\|/.test(line)).map((line) => line.replace(/\]\(\S+\)/g, ']'));
+    expect(prose.filter((line) => line.length > 120)).toEqual([]);
   });
 
   it('mentions only commands and flags that exist', () => {
@@ -46,6 +47,10 @@ it('no two example manifests define the same object', () => {
   expect(objects.filter((name, at) => objects.indexOf(name) !== at)).toEqual([]);
 });
 
+function linksIn(text: string): string[] {
+  return [...withoutCodeBlocks(text).matchAll(/\]\(([^)\s]+)\)/g)].map(([, target = '']) => target);
+}
+
 function isValidLink(target: string, document: string): boolean {
   if (/^https?:/.test(target)) return true;
   const [path = '', anchor] = target.split('#');
@@ -56,7 +61,7 @@ function isValidLink(target: string, document: string): boolean {
 
 /** Returns the anchors that GitHub generates from the headings. */
 function anchorsOf(text: string): string[] {
-  return [...text.matchAll(/^#+ (.+)$/gm)].map(([, title = '']) =>
+  return headingsIn(text).map((title) =>
     title
       .toLowerCase()
       .replace(/[^\w\- ]/g, '')
