@@ -5,6 +5,7 @@
 import { describe, expect, it } from 'vitest';
 import { parseAllDocuments } from 'yaml';
 import { builtinKinds } from '../../api/kinds/registry.ts';
+import type { AnyObject } from '../../api/meta/object-meta.ts';
 import { KindTable } from '../../api/server/objects/kind-table.ts';
 import { type CommandLine, commandLine } from '../cli/command-line.ts';
 import { textOf } from '../structure/source-tree.ts';
@@ -39,16 +40,16 @@ function objectsIn({ code }: CodeBlock) {
 }
 
 /** Returns the unknown fields of an excerpt. Gantry and Kubernetes both have a Job; either may match. */
-function excerptProblems(kind: string, excerpt: object): string[] {
+function excerptProblems(kind: string, excerpt: AnyObject): string[] {
   const results = builtinKinds
     .filter((candidate) => candidate.kind === kind)
-    .map(({ group, version }) => kinds.byKind(group, version, kind).schema.unknownFields(excerpt));
+    .map(({ group, version }) => kinds.byKind(group, version, kind)!.schema.unknownFields(excerpt));
   if (results.length === 0) return [`there is no kind ${kind}`];
   if (results.some((unknown) => unknown.length === 0)) return [];
-  return results[0].map(({ path }) => `unknown field ${path}`);
+  return results[0]!.map(({ path }) => `unknown field ${path}`);
 }
 
-async function dryRunProblems({ gantry }: CommandLine, object): Promise<string[]> {
+async function dryRunProblems({ gantry }: CommandLine, object: AnyObject): Promise<string[]> {
   const { apiVersion, kind, metadata } = object;
   if (configurationFile.test(`${apiVersion} ${kind}`)) return [];
   if (metadata?.namespace) {
@@ -73,7 +74,7 @@ async function problemsOf(cli: CommandLine, example: CodeBlock): Promise<string[
 
 describe.each(documents.filter((document) => examplesIn(document).length > 0))('%s', (document) => {
   it('has valid manifests', async () => {
-    const cli = await commandLine({ controllers: [] });
+    const cli = await commandLine();
     try {
       const problems: string[] = [];
       for (const example of examplesIn(document)) problems.push(...(await problemsOf(cli, example)));
@@ -86,7 +87,7 @@ describe.each(documents.filter((document) => examplesIn(document).length > 0))('
 
 it('finds many examples, and rejects a misspelled field in a manifest and in an excerpt', async () => {
   expect(documents.flatMap(examplesIn).length).toBeGreaterThan(60);
-  const cli = await commandLine({ controllers: [] });
+  const cli = await commandLine();
   try {
     for (const start of [
       'apiVersion: gantry.dev/v1\nkind: Queue\nmetadata: {name: q}',

@@ -6,7 +6,7 @@ import { type CommandLine, commandLine } from '../../cli/command-line.ts';
 
 let cli: CommandLine;
 beforeAll(async () => {
-  cli = await commandLine({ controllers: [] });
+  cli = await commandLine();
 });
 afterAll(() => cli.stop());
 
