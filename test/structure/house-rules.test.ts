@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { root, sourceFiles, textOf } from './source-tree.ts';
+import { folderGuides, root, sourceFiles, textOf } from './source-tree.ts';
 
 const sayNothing = /^(utils?|helpers?|common|misc|shared|manager)\.ts$/;
 
@@ -39,16 +39,17 @@ describe('the coding conventions', () => {
   });
 });
 
-describe('ARCHITECTURE.md', () => {
+describe.each(['ARCHITECTURE.md', ...folderGuides])('%s', (document) => {
   const named = [
-    ...textOf('ARCHITECTURE.md').matchAll(
-      /`((?:lib|api|client|controllers|scheduler|nodeagent|mesos|cluster|operations|cli|dashboard|test)\/[\w/-]+\.ts)`/g,
+    ...textOf(document).matchAll(
+      /`((?:lib|api|client|controllers|scheduler|nodeagent|mesos|cluster|operations|cli|dashboard|test)\/[\w/.-]+)`/g,
     ),
-  ].map(([, file = '']) => file);
+  ].map(([, path = '']) => path);
 
-  it('names files that exist', () => {
-    expect(named.length).toBeGreaterThan(20);
-    expect(named.filter((file) => !existsSync(join(root, file)))).toEqual([]);
+  it('names files and folders that exist', () => {
+    const files = named.filter((path) => path.endsWith('.ts'));
+    expect(files.length).toBeGreaterThan(folderGuides.includes(document) ? 10 : 20);
+    expect(named.filter((path) => !existsSync(join(root, path)))).toEqual([]);
   });
 });
 

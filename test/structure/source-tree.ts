@@ -22,6 +22,11 @@ export const sourceFolders = [
   'dashboard/web',
 ];
 
+/** The guides to the code of single folders, which the folder map in ARCHITECTURE.md links to. */
+export const folderGuides = ['api', 'controllers', 'scheduler', 'nodeagent', 'cluster'].map(
+  (folder) => `${folder}/README.md`,
+);
+
 export const sourceFiles: string[] = sourceFolders
   .flatMap((folder) => filesBelow(join(root, folder)))
   .map((file) => relative(root, file));
