@@ -1,14 +1,14 @@
 /** Lists the Markdown documents of the project, and extracts their code blocks, prose and headings. */
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { root } from '../structure/source-tree.ts';
+import { folderGuides, root } from '../structure/source-tree.ts';
 
 const markdownFilesIn = (folder: string, recursive: boolean): string[] =>
   readdirSync(join(root, folder), { recursive, encoding: 'utf8' })
     .filter((file) => file.endsWith('.md'))
     .map((file) => join(folder, file));
 
-export const documents = [...markdownFilesIn('.', false), ...markdownFilesIn('docs', true)];
+export const documents = [...markdownFilesIn('.', false), ...markdownFilesIn('docs', true), ...folderGuides];
 
 export interface CodeBlock {
   language: string;
