@@ -42,7 +42,7 @@ export const administrationRows: readonly CommandRow[] = [
   {
     name: 'restore',
     arguments: '<file>',
-    summary: 'preview restoring the cluster from a backup, or restore it with --yes',
+    summary: 'preview a restore of the cluster from a backup; add --yes to perform it',
     flags: [
       { flags: '--yes', description: 'perform the restore instead of previewing it' },
       {
@@ -109,7 +109,7 @@ export const administrationRows: readonly CommandRow[] = [
   },
   {
     name: 'certificate renew-admin',
-    summary: 'issue a new administrator certificate with the CA of this server or local cluster',
+    summary: 'issue a new administrator certificate, signed by the CA of this server or local cluster',
     flags: directoryFlags,
     load: async () => (await import('./commands/certificate.ts')).renewAdmin,
   },
@@ -130,7 +130,7 @@ export const administrationRows: readonly CommandRow[] = [
     flags: [
       {
         flags: '--grace <duration>',
-        description: 'how long the old keys stay valid after the tokens are replaced',
+        description: 'how long the old signing keys stay valid after the tokens are replaced',
         default: '2m',
       },
       ...rotationFlags,
@@ -157,7 +157,8 @@ export const administrationRows: readonly CommandRow[] = [
   },
   {
     name: 'login',
-    summary: "log in with the cluster's OpenID Connect provider, for gantry, kubectl and all other clients",
+    summary:
+      "log in with the cluster's OpenID Connect provider; the login applies to gantry, kubectl and all other clients",
     flags: [
       {
         flags: '--device',

@@ -35,7 +35,7 @@ export const recursive: CommandFlag = {
 };
 export const dryRun: CommandFlag = {
   flags: '--dry-run [mode]',
-  description: "make no changes: 'client' sends no request, 'server' has the server validate it",
+  description: "make no changes: 'client' does not send the request; 'server' sends it for validation only",
 };
 export const validate: CommandFlag = {
   flags: '--validate [mode]',

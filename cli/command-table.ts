@@ -130,7 +130,7 @@ const readRows: readonly CommandRow[] = [
         default: '1d',
       },
       { flags: '--to <time>', description: 'end of the time range (default: now)' },
-      { flags: '--month', description: 'start from the first day of this month' },
+      { flags: '--month', description: 'start the time range on the first day of this month' },
       { flags: '-o, --output <format>', description: 'output format: csv' },
       allNamespaces,
     ],
@@ -163,7 +163,7 @@ const readRows: readonly CommandRow[] = [
       {
         flags: '--for <what>',
         description:
-          "condition=NAME[=VALUE], jsonpath='{PATH}'=VALUE, create or delete; if repeated, wait until any one is met",
+          "what to wait for: condition=NAME[=VALUE], jsonpath='{PATH}'=VALUE, create or delete; if repeated, wait until any one is met",
         repeatable: true,
       },
       { flags: '--timeout <duration>', description: 'maximum time to wait', default: '30s' },
@@ -230,7 +230,8 @@ const writeRows: readonly CommandRow[] = [
       { flags: '--now', description: 'same as --grace-period 1' },
       {
         flags: '--force',
-        description: 'kill tasks after one second; their nodes must still confirm that they terminated',
+        description:
+          'kill tasks after one second; their nodes must still confirm that the tasks have terminated',
       },
       {
         flags: '--cascade <how>',
@@ -267,7 +268,7 @@ const writeRows: readonly CommandRow[] = [
       {
         flags: '--type <type>',
         description:
-          'patch type: merge (replaces whole lists), strategic or json; the default is like merge, but merges list items by name',
+          'patch type: merge (replaces whole lists), strategic or json; if omitted, the patch works like a merge patch, except that list items are merged by name',
         choices: ['merge', 'strategic', 'json'],
       },
       { flags: '--subresource <name>', description: 'subresource to patch: status, scale or resize' },
@@ -365,7 +366,8 @@ const mesosRow: CommandRow = {
     },
     {
       flags: '--operators <principals>',
-      description: 'principals that may see all frameworks and change agents (comma-separated)',
+      description:
+        'Mesos principals (users) that may see all frameworks and make changes to agents (comma-separated)',
     },
     {
       flags: '--advertise <host>',
@@ -374,7 +376,7 @@ const mesosRow: CommandRow = {
     {
       flags: '--region <name>',
       description:
-        'region of this master; nodes in other regions are offered only to REGION_AWARE frameworks',
+        'region of this Mesos master; nodes in other regions are offered only to frameworks with the REGION_AWARE capability',
     },
   ],
   examples:

@@ -102,7 +102,10 @@ export const localClusterRows: readonly CommandRow[] = [
     name: 'down',
     summary: 'stop and delete a local cluster, keeping the data of its volumes',
     flags: [
-      { flags: '--keep-data', description: "keep the whole cluster for the next 'gantry up'" },
+      {
+        flags: '--keep-data',
+        description: "stop the cluster but keep all its data for the next 'gantry up'",
+      },
       { flags: '--delete-volumes', description: 'delete the data of its persistent volumes too' },
     ],
     load: async () => (await import('./commands/local-cluster.ts')).down,
@@ -216,7 +219,7 @@ export const machineRows: readonly CommandRow[] = [
       {
         flags: '--token-file <file>',
         description:
-          'file with the join token, or - for standard input; unlike --token, other local users cannot see it in the process list',
+          'file with the join token, or - for standard input; unlike --token, this hides the token from other local users who can see the process list',
       },
       {
         flags: '--server',

@@ -25,7 +25,10 @@ export const schedulingRows: readonly CommandRow[] = [
       filename,
       recursive,
       { flags: '-o, --output <format>', description: 'output format: json' },
-      { flags: '-A, --all-namespaces', description: 'with resize, include jobs in all namespaces' },
+      {
+        flags: '-A, --all-namespaces',
+        description: "with 'gantry plan resize', include jobs in all namespaces",
+      },
       ...moveFlags,
       profile,
     ],
@@ -61,11 +64,11 @@ export const schedulingRows: readonly CommandRow[] = [
       {
         flags: '--compaction [trials]',
         description:
-          'also find the minimum number of nodes that can hold the tasks; the optional value is the number of trials (default 11)',
+          'also find the minimum number of nodes that can hold the tasks; optionally specify how many times to repeat the search (default 11)',
       },
       {
         flags: '--policies',
-        description: 'compare the NodePool autoscaling policy with those of other cluster autoscalers',
+        description: "compare Gantry's node pool autoscaling with the policies of other cluster autoscalers",
       },
       {
         flags: '--load <name>',
@@ -75,7 +78,7 @@ export const schedulingRows: readonly CommandRow[] = [
       {
         flags: '--failures',
         description:
-          'with --trace or --load, simulate machine failures and, for --policies, failed provisioning',
+          'with --trace or --load, simulate machine failures; with --policies, also simulate provisioning failures',
       },
       {
         flags: '--live',
@@ -84,7 +87,8 @@ export const schedulingRows: readonly CommandRow[] = [
       },
       {
         flags: '--speed <n>',
-        description: 'with --live, seconds of the trace to replay per real second (default 1)',
+        description:
+          'with --live, the replay speed, in seconds of the trace per second of real time (default 1)',
       },
       {
         flags: '--hours <n>',

@@ -60,7 +60,7 @@ export async function checkApiServerSettings({
 
 async function checkAuditPolicy(file: string): Promise<void> {
   const content = await readFile(file, 'utf8').catch((error: unknown) => {
-    const advice = "name another file, or pass --audit-policy-file '' for the default policy";
+    const advice = "specify another file, or pass --audit-policy-file '' to use the default policy";
     throw new ApiError('BadRequest', `cannot read the audit policy: ${messageOf(error)}; ${advice}`);
   });
   const { parseAuditPolicy } = await import('../api/server/access/audit-policy.ts');

@@ -71,7 +71,7 @@ async function serverRows(client: Client): Promise<Row[]> {
     // Omit the API server and etcd rows if their health report cannot be read. Only administrators may read
     // that report, and older API servers do not serve it.
     if (hasReason(error, 'Unauthorized', 'Forbidden', 'NotFound')) return [];
-    const message = `status is unavailable: run 'gantry server' on each server; ${recoveryAdvice}`;
+    const message = `cannot get the control plane status; run 'gantry server' on each server; ${recoveryAdvice}`;
     return [{ part: 'etcd', isHealthy: false, message }];
   }
 }
@@ -106,7 +106,7 @@ function quorumRow(members: readonly MemberReport[]): Row {
     return {
       part,
       isHealthy: false,
-      message: `lost, ${count}: start the other etcd members; ${recoveryAdvice}`,
+      message: `quorum lost (${count}): start the other etcd members; ${recoveryAdvice}`,
     };
   const tolerance =
     spare === 0 ? 'cannot tolerate a failure' : `tolerates ${spare} failure${spare > 1 ? 's' : ''}`;

@@ -193,7 +193,7 @@ export class Supervisor {
     if (!running || running.startedAs === digestOf(part)) return;
     this.#logger.info(
       { part: part.name, pid: running.pid },
-      'component configuration changed; terminating it',
+      'terminating a component because its configuration changed',
     );
     await terminate(running, graceMs, this.#clock);
   }

@@ -45,7 +45,7 @@ export function controllersCommand(): Command {
     )
     .option(
       '--cluster-signing-key-file <file>',
-      'private key for --cluster-signing-cert-file; without both flags, the cluster CA signs no requests',
+      'private key for --cluster-signing-cert-file; unless both flags are set, the cluster CA does not sign CertificateSigningRequests',
     )
     .option('--cluster-signing-duration <duration>', 'maximum lifetime of signed certificates', '8760h')
     .option(
@@ -83,6 +83,6 @@ export function controllersCommand(): Command {
     )
     .option(
       '--notify-addresses <ranges>',
-      'loopback, node or link-local address ranges that spec.notify receivers and probes may connect to, such as 127.0.0.0/8,::1 (default: all of these are blocked)',
+      'loopback, node or link-local address ranges that notifications (spec.notify) and Probe checks may be sent to, such as 127.0.0.0/8,::1 (default: all such addresses are blocked)',
     );
 }

@@ -78,7 +78,7 @@ export class AddressGuard {
       return `${plain} is a loopback, link-local, cloud metadata or other reserved address`;
     const isOwn = [...this.#own()].some((own) => plainAddress(own) === plain);
     if (!isOwn || this.#isOffered(plain)) return undefined;
-    return `${plain} is a machine of the cluster, or is blocked by a network policy`;
+    return `${plain} is the address of a machine in the cluster, or is blocked by a network policy`;
   }
 
   /**

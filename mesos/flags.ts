@@ -30,12 +30,12 @@ export function mesosCommand(): Command {
     .option('--acls <file>', 'Mesos ACL file that specifies which principals may use which roles')
     .option(
       '--operators <principals>',
-      'principals that may see all frameworks and change agents (comma-separated)',
+      'principals that may view all frameworks and make changes to Mesos agents (comma-separated)',
     )
     .option('--namespace <name>', 'namespace in which to create frameworks and their tasks', defaultNamespace)
     .option(
       '--region <name>',
-      "the master's region; nodes in other regions are offered only to REGION_AWARE frameworks",
+      'region of this Mesos master; nodes in other regions are offered only to frameworks with the REGION_AWARE capability',
     )
     .option('--identity <id>', 'identity for leader election (default: a generated ID)');
 }

@@ -108,7 +108,10 @@ export function addresses(given: string, name: string): string[] {
   const families = all.map(familyOf);
   if (all.length === 1 || (all.length === 2 && families.every(Boolean) && families[0] !== families[1]))
     return all;
-  throw invalidFlag(name, `must be an address, or one of each IP family, not ${JSON.stringify(given)}`);
+  throw invalidFlag(
+    name,
+    `must be one IP address, or one IPv4 and one IPv6 address, not ${JSON.stringify(given)}`,
+  );
 }
 
 /** Parses one CIDR (`10.1.0.0/16`), one per IP family, or `auto`. Returns CIDRs in canonical form. */

@@ -106,7 +106,7 @@ const rows = {
   preloadDirectory: optional(
     '--preload-dir <dir>',
     read.text,
-    'directory of image archives that are imported at startup and never garbage collected (default: preload under --root-dir)',
+    'directory of image archives that are imported at startup and never garbage collected (default: <root-dir>/preload)',
   ),
   cgroupParent: optional(
     '--cgroup-parent <path>',
@@ -129,12 +129,12 @@ const rows = {
   networkBandwidth: optional(
     '--network-bandwidth <bits per second>',
     read.rate,
-    'network bandwidth that tasks can request, such as 10G (default: the link speed of the interface that has --address, if known)',
+    'total network bandwidth of the node that tasks can request, such as 10G (default: the link speed of the interface with the IP address in --address, if known)',
   ),
   diskBandwidth: optional(
     '--disk-bandwidth <bytes per second>',
     read.rate,
-    'disk bandwidth that tasks can request, such as 500M (default: none)',
+    'total disk bandwidth of the node that tasks can request, such as 500M (default: none)',
   ),
   systemReserved: flag(
     '--system-reserved <name=amount,…>',
@@ -227,7 +227,7 @@ const rows = {
     '--task-routes <how>',
     read.oneOf('auto', 'vxlan', 'none'),
     'auto',
-    'how to route to tasks on other nodes: auto (VXLAN only where a router is in between), vxlan (always VXLAN, for clouds that drop packets with unknown addresses), or none (routes are managed externally)',
+    'how to route traffic to tasks on other nodes: auto (VXLAN only between nodes that are separated by a router), vxlan (always VXLAN, for clouds that drop packets with unknown addresses), or none (routes are managed externally)',
   ),
 
   streamsPerTask: flag(
@@ -265,7 +265,7 @@ const rows = {
     '--eviction-minimum-reclaim <signal=amount,…>',
     read.text,
     '',
-    'amount that must be free beyond an eviction threshold before evictions stop',
+    'extra amount of a resource, above its eviction threshold, that must be free before evictions stop',
   ),
   pressureTransitionSeconds: flag(
     '--eviction-pressure-transition-seconds <n>',
@@ -284,7 +284,7 @@ const rows = {
     '--lending-half-life-seconds <n>',
     read.wholeNumber,
     '300',
-    'how quickly unused resources become available for overcommit: after this time, half of what a task requests but does not use is available to other tasks',
+    'half-life, in seconds, that controls how quickly unused resources become available for overcommit: after this time, half of what a task requests but does not use is available to other tasks',
   ),
   lendingEndsPerDay: flag(
     '--lending-ends-per-day <n>',

@@ -32,7 +32,7 @@ export class KnownCluster {
     if (known !== '' && hasTasks)
       throw new ApiError(
         'Conflict',
-        `the API server belongs to a different cluster than this node's tasks (was it started on another store?). Existing tasks keep running, but no new tasks will start. To join the new cluster, remove ${this.#file}`,
+        `this node's tasks belong to a different cluster than the API server does (was the API server started with a different data store?). Existing tasks keep running, but no new tasks will start. To join the new cluster, remove ${this.#file}`,
       );
     await writeFile(this.#file, `${uid}\n`);
   }

@@ -102,11 +102,13 @@ export async function profileOfScheduler(
 ): Promise<Profile> {
   const { plugins, ...settings } = named === undefined ? await settingsOf(client, schedulerName) : {};
   if (plugins !== undefined)
-    onWarning(`${schedulerName} has custom plugins (${plugins}); to include them, pass its --profile FILE`);
+    onWarning(
+      `scheduler ${schedulerName} has custom plugins (${plugins}) that this command has not loaded; to include them, pass the scheduler's profile with --profile FILE`,
+    );
   const { profile, userPlugins } =
     named === undefined ? await profileOf(settings) : await chooseProfile({ profile: named });
   userPlugins?.onFailure(({ plugin, message }) =>
-    onWarning(`plugin ${plugin} failed and is ignored: ${message}`),
+    onWarning(`scheduler plugin ${plugin} failed and is ignored: ${message}`),
   );
   return profile;
 }

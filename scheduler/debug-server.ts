@@ -61,7 +61,7 @@ export async function serveDebug(source: DebugSource, at: string): Promise<Debug
 const help: Record<keyof DebugSource['metrics'], string> = {
   decisions: 'Number of scheduling decisions made.',
   refused: 'Number of scheduling decisions that found no feasible node.',
-  plans: 'Number of bind and eviction plans submitted to the API server.',
+  plans: 'Number of scheduling plans (batches of task bindings and evictions) submitted to the API server.',
   bound: 'Number of tasks bound to a node.',
   conflicts: 'Number of binds rejected because of a conflicting concurrent change.',
   thrownAway:

@@ -417,7 +417,7 @@ function preempting(
   const how =
     endsByMs === undefined
       ? `waiting for tasks on nominated node ${node} to terminate`
-      : `capacity is held for this task on node ${node}, where running tasks finish by ${timestamp(endsByMs)}`;
+      : `capacity is held for this task on node ${node}, where the running tasks are expected to finish by ${timestamp(endsByMs)}`;
   const message = `${explanation.message}; ${how}`;
   return { ...explanation, reason: 'Preempting', message, nominated: node };
 }

@@ -104,7 +104,7 @@ function explained(
   const within = first?.gang?.topologyKey;
   const most = first ? emptyClusterCapacity(snapshot, first) : 0;
   const never = most < needed ? `; even an empty cluster would fit at most ${most}` : '';
-  const fit = best ? `${best.places.size} fit` : `no single ${within} has capacity for them`;
+  const fit = best ? `${best.places.size} fit` : `no single ${within} domain has capacity for all of them`;
   const message = `the gang needs ${needed} tasks scheduled together, but ${fit}${never}`;
   if (!found) {
     const rejected = togetherRejections(snapshot, within);

@@ -233,7 +233,7 @@ export const objectMetaShape = Type.Unsafe<ObjectMeta>(
           description: 'The number of seconds allowed for graceful termination. Set by the server.',
         }),
       ),
-      labels: optional(stringMap('Key and value pairs to organise and select objects by.')),
+      labels: optional(stringMap('Key-value pairs that are used to organize and select objects.')),
       annotations: optional(
         stringMap(
           'Key-value pairs with arbitrary metadata for tools and people. Unlike labels, they cannot be used in selectors.',
@@ -263,7 +263,7 @@ export const objectMetaShape = Type.Unsafe<ObjectMeta>(
         Type.Unsafe<NonNullable<ObjectMeta['managedFields']>>({
           type: 'array',
           items: { type: 'object', additionalProperties: true },
-          description: 'Which manager set which field. Set by the server.',
+          description: 'Records which field manager set each field of the object. Set by the server.',
         }),
       ),
       selfLink: optional(text('Deprecated; not used.')),
@@ -325,7 +325,10 @@ export const labelSelectorShape = atomic(
         list(
           closedObject({
             key: text('The label key that the requirement applies to.'),
-            operator: oneOf(['In', 'NotIn', 'Exists', 'DoesNotExist'], 'How the key relates to the values.'),
+            operator: oneOf(
+              ['In', 'NotIn', 'Exists', 'DoesNotExist'],
+              "The operator that is applied to the label: In and NotIn compare the label's value with `values`; Exists and DoesNotExist check whether the label is set.",
+            ),
             values: optional(
               Type.Array(Type.String(), { description: 'The label values, for the operators In and NotIn.' }),
             ),

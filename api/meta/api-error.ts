@@ -26,7 +26,11 @@ export const reasons = {
   Forbidden: { status: 403, retryable: false, doc: 'The user does not have permission for this request.' },
   NotFound: { status: 404, retryable: false, doc: 'No such object or path.' },
   MethodNotAllowed: { status: 405, retryable: false, doc: 'The resource does not support this verb.' },
-  NotAcceptable: { status: 406, retryable: false, doc: 'None of the accepted media types can be served.' },
+  NotAcceptable: {
+    status: 406,
+    retryable: false,
+    doc: "The server cannot respond in any of the media types in the request's Accept header.",
+  },
   AlreadyExists: { status: 409, retryable: false, doc: 'An object with this name already exists.' },
   Conflict: {
     status: 409,

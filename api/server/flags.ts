@@ -31,7 +31,7 @@ export function apiServerCommand(): Command {
     .addOption(
       new Option(
         '--etcd-data-dir <dir>',
-        'data directory of the etcd member on this machine: the server then reports a full disk, defragments etcd and clears its NOSPACE alarm',
+        'data directory of the etcd member on this machine; if set, the API server reports when its disk is full, defragments etcd and clears the etcd NOSPACE alarm',
       ).env('GANTRY_ETCD_DATA_DIR'),
     )
     .option('--bind <ip>', 'address to listen on; may be repeated (default: 127.0.0.1)', append)
@@ -56,7 +56,7 @@ export function apiServerCommand(): Command {
     .option('--oidc-groups-prefix <text>', 'prefix for OIDC group names')
     .option(
       '--oidc-required-claim <claim=value>',
-      'claim that OIDC tokens must contain; may be repeated',
+      'claim and value that OIDC tokens must contain; may be repeated',
       append,
     )
     .option('--oidc-signing-algs <names>', 'allowed signing algorithms for OIDC tokens', 'RS256')

@@ -151,7 +151,8 @@ async function runPipeline(pipeline: Pipeline, facts: RequestFacts, rawPath: str
 }
 
 function pathOf(rawPath: string, query: URLSearchParams): Readonly<RequestPath> {
-  if (!rawPath.startsWith('/')) throw new ApiError('BadRequest', 'the request target must be a path');
+  if (!rawPath.startsWith('/'))
+    throw new ApiError('BadRequest', 'the target of the HTTP request must be a path that begins with "/"');
   // Do not parse or validate paths under the dashboard's prefix; the dashboard process does that itself.
   if (isDashboardPath(rawPath)) return { type: 'other', path: rawPath };
   const path = parseRequestPath(rawPath);

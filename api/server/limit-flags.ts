@@ -36,10 +36,14 @@ const rows = {
   ],
   'max-stream-idle': [
     'seconds',
-    'close a stream after it has been idle for this long',
+    'close an exec, attach or port-forward stream after it has been idle for this long',
     defaultStreamLimits.idleMs / 1000,
   ],
-  'max-stream-message': ['KiB', 'maximum size of a client message in a stream (at most 1024)', 1024],
+  'max-stream-message': [
+    'KiB',
+    'maximum size of a client message in an exec, attach or port-forward stream (at most 1024 KiB)',
+    1024,
+  ],
   'namespace-storage-limit': [
     'quantity',
     'maximum total size of the objects in a namespace, unless overridden by its gantry.dev/storage-limit annotation',

@@ -44,7 +44,8 @@ async function main(): Promise<void> {
   let files = await readServerFiles(flags.pkiDir);
   const { etcdDataDir: dataDirectory } = flags;
   const etcd = await connectToEtcd(flags.store, systemClock);
-  if (dataDirectory !== undefined && !etcd) throw new RangeError('--etcd-data-dir needs --store etcd://…');
+  if (dataDirectory !== undefined && !etcd)
+    throw new RangeError('--etcd-data-dir requires an etcd store (--store etcd://…)');
   const parts = { clock: systemClock, logger };
   const store = await openStore(flags.store, {
     ...parts,
@@ -125,7 +126,7 @@ async function main(): Promise<void> {
  */
 function outageAdvice(): string | undefined {
   if (flags.etcdDataDir === undefined || flags.store.startsWith('etcd://127.0.0.1:')) return undefined;
-  return `etcd is unavailable: 'gantry status' shows its members; ${recoveryAdvice}`;
+  return `etcd is unavailable; run 'gantry status' to check its members; ${recoveryAdvice}`;
 }
 
 /**

@@ -138,7 +138,11 @@ export class Metrics {
     const drift =
       'Number of cached objects that the consistency check found to differ from the store. Should always be 0.';
     this.#counter('store_cache_drift_total', drift, () => cache.driftTotal);
-    this.#gauge('store_revision', 'Revision of the watch cache.', () => cache.revision);
+    this.#gauge(
+      'store_revision',
+      "The store revision that the API server's watch cache has reached.",
+      () => cache.revision,
+    );
     const ends = {
       name: 'certificate_not_after_seconds',
       help: 'Expiry time of the certificate, in seconds since the Unix epoch.',

@@ -159,7 +159,7 @@ export class LevelLog implements RevisionLog {
   shortage(): string | undefined {
     if (this.#freeBytes() >= this.#reserveBytes) return undefined;
     const least = `less than ${this.#reserveBytes >> 20} MiB are free`;
-    return `the disk of ${this.#directory} is full: ${least}`;
+    return `the disk that holds ${this.#directory} is full: ${least}`;
   }
 
   close(): Promise<void> {

@@ -129,7 +129,8 @@ function parseEtcd(url: string): StoreAddress {
 function tlsFilesOf(url: string, { ca, cert, key }: Partial<TlsFiles>): { tlsFiles?: TlsFiles } {
   if ((cert === undefined) !== (key === undefined))
     throw invalid(url, 'cert and key must be specified together');
-  if (ca === undefined && cert !== undefined) throw invalid(url, 'cert and key also require ca');
+  if (ca === undefined && cert !== undefined)
+    throw invalid(url, 'the ca parameter is required when cert and key are specified');
   if (ca === undefined) return {};
   return { tlsFiles: { ca, ...(cert && key ? { cert, key } : {}) } };
 }

@@ -99,7 +99,7 @@ function tableOf(list: string, names: readonly string[]): Table {
     notes: [
       `${nodes.length} nodes, ${capacity / 1000} GPUs, ${workload.length} tasks before inflation`,
       "Gantry is the production scheduler with its default profile, compared with FGD's published values. It knows only",
-      'the tasks that it has placed so far. Its profile was tuned on default and gpuspec10 (docs/design/0005-ties-of-fragmentation.md).',
+      'the tasks that it has placed so far. Its profile was tuned on default and gpuspec10 (docs/design/0005-gpu-fragmentation.md).',
       'Ties go to the first node in a random order per seed, as in the published runs.',
     ],
   };

@@ -169,7 +169,10 @@ async function printNoResourcesFound({ context, session, targets, options }: Get
   context.io.err(`No resources found${where}.\n`);
   for (const { resource } of targets) {
     const meant = await batchResourceWithObjects(resource, session, options);
-    if (meant) context.io.err(`Kubernetes ${meant} exist; list them with: gantry get ${meant}\n`);
+    if (meant)
+      context.io.err(
+        `There are Kubernetes objects of the similar type ${meant}; list them with: gantry get ${meant}\n`,
+      );
   }
 }
 

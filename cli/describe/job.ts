@@ -55,7 +55,7 @@ function batchEntries({ spec, status }: Job, nowMs: number): Entry[] {
     ...line('Parallelism', spec.parallelism),
     ...line(
       'Tasks',
-      `${pending} pending, ${running} running, ${failed} failed attempts of ${spec.backoffLimit ?? 6} allowed`,
+      `${pending} pending, ${running} running, ${failed} failed attempts (backoff limit: ${spec.backoffLimit ?? 6})`,
     ),
     ...line(
       'Deadline',

@@ -7,16 +7,16 @@ import { type CommandFlag, profile } from '../command-flags.ts';
 
 /** Flags shared by `gantry rebalance` and `gantry plan rebalance`. */
 export const moveFlags: readonly CommandFlag[] = [
-  { flags: '--moves <count>', description: 'rebalance: maximum number of moves (default 10)' },
+  { flags: '--moves <count>', description: 'for rebalance, the maximum number of task moves (default 10)' },
   {
     flags: '--for <aims>',
     description:
-      'rebalance: objectives, comma-separated: room (free capacity for pending tasks), spread (spread services over nodes and zones), pack (use fewer nodes), even (equalize node utilization); default room,spread',
+      'for rebalance, comma-separated objectives: room (free up capacity for pending tasks), spread (spread services over nodes and zones), pack (use fewer nodes), even (equalize node utilization); default room,spread',
   },
   {
     flags: '--allow-gaps',
     description:
-      'rebalance: also move service tasks that must stop before their replacement can start; disruption budgets are still respected',
+      'for rebalance, also move service tasks that must stop before their replacement can start; disruption budgets are still respected',
   },
 ];
 
@@ -24,7 +24,7 @@ const drainFlags: readonly CommandFlag[] = [
   {
     flags: '--deadline <duration>',
     description:
-      'total time for the drain; each priority band gets a part of this time, and its tasks that are still running after that are deleted',
+      'total time for the drain; the time is divided among the priority bands (ranges of task priority), and tasks that are still running when the time for their band ends are deleted',
   },
   { flags: '--timeout <duration>', description: 'give up after this time; the nodes stay cordoned' },
   { flags: '--force', description: 'also evict tasks that no controller would replace' },
@@ -46,7 +46,7 @@ export const nodeRows: readonly CommandRow[] = [
   {
     name: 'drain',
     arguments: '[node...]',
-    summary: 'cordon nodes and evict their tasks, lowest priority band first, within disruption budgets',
+    summary: 'cordon nodes and evict their tasks, lowest priority band first, respecting disruption budgets',
     flags: drainFlags,
     examples: '  gantry drain n2 --timeout 10m\n  gantry drain n2 --deadline 2m',
     load: async () => (await import('./drain.ts')).drain,
@@ -62,11 +62,18 @@ export const nodeRows: readonly CommandRow[] = [
   {
     name: 'rebalance',
     arguments: '[nothing...]',
-    summary: 'move service tasks to better nodes one at a time, starting each replacement first',
+    summary:
+      'move the tasks of Service jobs to better nodes one at a time, starting each replacement before stopping the old task',
     flags: [
       ...moveFlags,
-      { flags: '--dry-run', description: 'only show the moves, as gantry plan rebalance does' },
-      { flags: '--timeout <duration>', description: 'abandon a move after this time (default 15m)' },
+      {
+        flags: '--dry-run',
+        description: "show which tasks would move without moving them; the same as 'gantry plan rebalance'",
+      },
+      {
+        flags: '--timeout <duration>',
+        description: 'how long to wait for each task to move before giving up on it (default 15m)',
+      },
       { flags: '-o, --output <format>', description: 'output format: json (requires --dry-run)' },
       profile,
     ],

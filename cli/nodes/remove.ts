@@ -45,7 +45,7 @@ export const remove: CommandFunction<DrainOptions> = async (context, args, optio
     context.io.out(`node/${name} removed; run 'gantry leave' on the machine to clean it up\n`);
     if (volumes.length > 0)
       context.io.err(
-        `Warning: the data of ${volumes.map(volumeWithClaim).join(', ')} stays on that machine; the claims are Lost until it joins again as ${name}\n`,
+        `Warning: the data of ${volumes.map(volumeWithClaim).join(', ')} stays on the removed machine; the PersistentVolumeClaims are in phase Lost until the machine rejoins as node ${name}\n`,
       );
   });
   return failed.length > 0 ? exitCodes.failed : code;

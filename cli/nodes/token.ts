@@ -40,7 +40,7 @@ export const createToken: CommandFunction<CreateOptions> = async (context, _args
   const until = lifeMs === 0 ? 'until it is deleted' : `for ${humanDuration(lifeMs)}`;
   const { host } = new URL(server);
   context.io.err(
-    `Valid ${until}. Join with: gantry join ${host} --token TOKEN${options.server ? ' --server' : ''}\n`,
+    `The token is valid ${until}. Join with: gantry join ${host} --token TOKEN${options.server ? ' --server' : ''}\n`,
   );
   return 0;
 };

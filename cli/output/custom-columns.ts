@@ -13,7 +13,8 @@ export interface CustomColumn {
 
 /** Parses a custom-columns spec. Throws UsageError if a column is not of the form HEADER:PATH. */
 export function parseCustomColumns(spec: string): CustomColumn[] {
-  if (spec.trim() === '') throw new UsageError('custom-columns: expected HEADER:PATH,…');
+  if (spec.trim() === '')
+    throw new UsageError('custom-columns: expected a comma-separated list of HEADER:PATH pairs');
   return splitColumns(spec).map((column) => {
     const colon = column.indexOf(':');
     if (colon <= 0 || colon === column.length - 1) {

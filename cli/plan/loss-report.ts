@@ -6,13 +6,13 @@ export function lossPlanText({ nodes, tasks, unowned, held, gaps }: LossPlan): s
   const placed = tasks.filter(({ node }) => node !== undefined).length;
   const removed = nodes.length === 1 ? `node ${nodes[0]}` : `${nodes.length} nodes`;
   const summary = [
-    `without ${removed}: ${placed} of ${tasks.length} tasks would be rescheduled`,
+    `without ${removed}, ${placed} of ${tasks.length} affected tasks would be rescheduled`,
     ...problemCounts(tasks),
   ];
   const notes = [
     ...held,
     ...gaps,
-    ...unowned.map((key) => `task ${key} has no job and would not be recreated`),
+    ...unowned.map((key) => `task ${key} does not belong to a job and would not be recreated`),
   ];
   return `${planTable(tasks)}${summary.join(', ')}\n${notes.map((note) => `${note}\n`).join('')}`;
 }

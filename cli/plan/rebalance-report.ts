@@ -46,7 +46,7 @@ export function rebalanceResultText({ moved, failed, held }: RebalanceResult, go
  */
 function summary(count: number, { objectives, atMost }: Goals, someStay: boolean): string {
   const aims = objectives.join(', ');
-  if (count === 0 && !someStay) return `no beneficial moves found (${aims})`;
+  if (count === 0 && !someStay) return `no task moves would improve placement (objectives: ${aims})`;
   const more = count >= atMost ? '; the --moves limit was reached, so more moves may be possible' : '';
   return `${count} ${count === 1 ? 'move' : 'moves'} (${aims})${more}`;
 }
@@ -56,7 +56,7 @@ function heldText(held: readonly SkippedJob[]): string {
     .slice(0, namedAtMost)
     .map(
       ({ job, why, gain }) =>
-        `job ${job} can only be moved with --allow-gaps, because ${why}; benefit: ${gain}\n`,
+        `the tasks of job ${job} can be moved only with --allow-gaps, because ${why}; benefit of moving them: ${gain}\n`,
     );
   return `${lines.join('')}${held.length > namedAtMost ? `${held.length - namedAtMost} more jobs also require --allow-gaps\n` : ''}`;
 }

@@ -95,6 +95,6 @@ function parseRebalanceFlags({
     return name;
   });
   if (objectives.includes('pack') && objectives.includes('even'))
-    throw new UsageError('--for: pack and even are mutually exclusive');
+    throw new UsageError('--for: the objectives "pack" and "even" are mutually exclusive');
   return { atMost: Number(moves), objectives, allowGaps };
 }

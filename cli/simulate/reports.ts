@@ -16,11 +16,11 @@ export function summaryText(summary: SimSummary): string {
   const rows = [
     ['nodes', `${nodes}`],
     ['tasks', `${tasks}: ${placed} placed, ${neverPlaced} never placed`],
-    ['preemptions', `${preemptions.count}, ${preemptions.lostCpuHours.toFixed(1)} cpu hours of work lost`],
+    ['preemptions', `${preemptions.count} (${preemptions.lostCpuHours.toFixed(1)} CPU hours of work lost)`],
     ...used,
     [
       'fragmentation',
-      `${percent(fragmentation.mean)} of free cpu on average, ${percent(fragmentation.last)} at the end`,
+      `typical tasks could not use ${percent(fragmentation.mean)} of the free cpu on average, and ${percent(fragmentation.last)} at the end`,
     ],
     ['waiting', `p50 ${p50} s, p99 ${p99} s, longest ${max} s`],
     ...(compaction
@@ -38,7 +38,7 @@ function percent(share: number): string {
 const shownDifferences = 20;
 
 export function replayText({ placed, differences, decisionHash }: Replay): string {
-  const summary = `${placed} tasks placed, ${differences.length === 0 ? 'all as recorded' : `${differences.length} differently than recorded`} (decision hash ${decisionHash})\n`;
+  const summary = `${placed} tasks placed, ${differences.length === 0 ? 'all as in the recording' : `${differences.length} of them differently than in the recording`} (hash of the scheduling decisions: ${decisionHash})\n`;
   if (differences.length === 0) return summary;
   const rows = differences
     .slice(0, shownDifferences)
@@ -57,7 +57,10 @@ export function liveSummaryText({
   const { p50, p95, max } = waitingSeconds;
   return formatTable([
     ['tasks', `${tasks}: ${placed} placed, ${tasks - placed} never placed, ${endedEarly} terminated early`],
-    ['waiting', `p50 ${p50} s, p95 ${p95} s, longest ${max} s, in real time`],
+    [
+      'waiting',
+      `p50 ${p50} s, p95 ${p95} s, longest ${max} s, measured in real time rather than simulated time`,
+    ],
     ['nodes', `${nodes.most} at peak; ${nodes.came} added, ${nodes.went} removed`],
     ['machine hours', `${machineHours.toFixed(1)}, measured in simulated time rather than real time`],
   ]);
@@ -87,7 +90,14 @@ export function studyText({
   const foreseen =
     known === undefined
       ? []
-      : [['known end times, no moves', known.toFixed(1), percent(known / least - 1), ...rest]];
+      : [
+          [
+            'if task end times were known (no tasks moved)',
+            known.toFixed(1),
+            percent(known / least - 1),
+            ...rest,
+          ],
+        ];
   const bound = ['lower bound', least.toFixed(1), '', ...rest];
   const others = leftOut === 0 ? '' : `, excluding ${leftOut} that fit on no machine`;
   return `${load}: ${tasks} tasks${others}\n${formatTable([studyColumns, ...rows.map(cellsOf), ...foreseen, bound])}`;

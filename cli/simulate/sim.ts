@@ -121,7 +121,9 @@ function refuseMisplaced({
   if (load !== undefined && trace !== undefined)
     throw new UsageError('--trace and --load are mutually exclusive');
   if (failures && !((policies || live) && (trace ?? load) !== undefined))
-    throw new UsageError('--failures requires --policies or --live, and --trace or --load');
+    throw new UsageError(
+      '--failures requires either --policies or --live, together with either --trace or --load',
+    );
   if (live && (policies || recording || compaction || profile || ends === false))
     throw new UsageError(
       '--live cannot be combined with --policies, --recording, --compaction, --profile or --no-ends',

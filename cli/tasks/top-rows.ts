@@ -10,7 +10,8 @@ const flags: readonly CommandFlag[] = [
 const past: readonly CommandFlag[] = [
   {
     flags: '--from <time>',
-    description: 'show minimum, mean and maximum usage since this time, at most a day ago: 6h, 02:00',
+    description:
+      'show minimum, mean and maximum usage since this time, such as 6h or 02:00 (at most one day ago)',
   },
   { flags: '--to <time>', description: 'end of the time range (default: now)' },
 ];

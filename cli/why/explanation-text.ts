@@ -59,8 +59,10 @@ function reservationText(explanation: ReservationExplanation): string {
   const { reservation, reason, message, placed, units, tasks, earliest } = explanation;
   return [
     `reservation ${reservation} is ${reason}${message ? `: ${message}` : ''}\n`,
-    `  placeholder tasks placed: ${placed} of ${units}; tasks using the reservation: ${tasks}\n`,
-    earliest === undefined ? '' : `  all placeholder tasks could be placed at ${earliest}\n`,
+    `  placeholder tasks (which hold the reserved capacity) placed: ${placed} of ${units}; tasks using the reservation: ${tasks}\n`,
+    earliest === undefined
+      ? ''
+      : `  the earliest time at which all placeholder tasks could be placed is ${earliest}\n`,
   ].join('');
 }
 

@@ -74,7 +74,7 @@ export function pendingTaskText({
     lines.push('', formatTable([['NODES', 'FILTER', 'REASON'], ...rows]).trimEnd());
   }
   if (counterfactuals.length === 0)
-    lines.push('', 'None of the simulated changes, alone or in pairs, would allow it to be placed.');
+    lines.push('', 'None of the simulated changes, alone or in pairs, would allow the task to be scheduled.');
   else {
     const rows = counterfactuals.map(({ text, node }) => [`  ${text}`, `on ${node}`]);
     lines.push(

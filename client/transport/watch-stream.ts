@@ -32,7 +32,10 @@ export async function* linesOf(
     pending.push(chunk.subarray(start));
     pendingBytes += chunk.length - start;
     if (pendingBytes > limitBytes)
-      throw new ApiError('InternalError', `a watch line is over ${limitBytes} bytes`);
+      throw new ApiError(
+        'InternalError',
+        `a line of the watch response exceeds the limit of ${limitBytes} bytes`,
+      );
   }
   if (pending.length > 0) throw new ApiError('ServiceUnavailable', 'the watch ended in the middle of a line');
 }

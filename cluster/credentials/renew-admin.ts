@@ -30,7 +30,7 @@ export async function renewAdmin(places: AdminPlaces, output: Output): Promise<n
   if (!files)
     throw new ApiError(
       'NotFound',
-      "this machine is not a server and has no local cluster; run the command as root where 'gantry server' ran",
+      "this machine is not a server and has no local cluster; run this command as root on a machine that was set up with 'gantry server'",
     );
   for (const file of files) output.out(`${file} has a new administrator certificate\n`);
   output.err("The previous certificate stays valid until you revoke it: 'gantry certificate revoke'.\n");

@@ -63,7 +63,7 @@ export async function rotateCa(context: RotationContext, { restart = false }): P
   if (known?.phase === 'Finish' && !restart)
     throw new ApiError(
       'Conflict',
-      `the previous CA is being removed; complete that with '${command} --finish'`,
+      `removal of the previous CA has started but not finished; complete it with '${command} --finish'`,
     );
   const steps = new Steps(4, output, clock);
   let rotation = await steps.run('new CA', async (note) => {
@@ -72,8 +72,8 @@ export async function rotateCa(context: RotationContext, { restart = false }): P
     return known;
   });
   for (const [phase, title] of [
-    ['Trust', 'machines trust both CAs'],
-    ['ReissueServers', 'servers get new certificates'],
+    ['Trust', 'make machines trust both the previous and the new CA'],
+    ['ReissueServers', 'issue new certificates to servers'],
     ['ReissueNodes', 'nodes get new certificates'],
   ] as const)
     await steps.run(title, async () => {
@@ -109,21 +109,23 @@ export async function finishCaRotation(context: RotationContext, ownCertificate?
   if (ownCertificate !== undefined && !isTrustedBy(ownCertificate, root))
     throw new ApiError(
       'Conflict',
-      'this kubeconfig has a certificate of the previous CA and would be locked out; use admin.kubeconfig of a server',
+      "this kubeconfig's certificate was issued by the previous CA, so finishing the rotation would lock you out; use the admin.kubeconfig file from one of the servers",
     );
   const steps = new Steps(3, output, clock);
-  await steps.run('machines use the new CA', async () => {
+  await steps.run('make sure that machines use the new CA', async () => {
     if (rotation.phase !== 'Finish') await enter(context, rotation);
   });
-  await steps.run('join tokens and token Secrets', async (note) => {
+  await steps.run('update token Secrets and delete join tokens', async (note) => {
     await patchTokenSecrets(context, { 'ca.crt': Buffer.from(root).toString('base64') });
-    note(`deleted ${await deleteJoinTokens(context)} join tokens, which pin the previous CA`);
+    note(`deleted ${await deleteJoinTokens(context)} join tokens that were tied to the previous CA`);
   });
-  await steps.run('machines drop the previous CA', () => enter(context, { ...rotation, phase: 'Finish' }));
+  await steps.run('machines stop trusting the previous CA', () =>
+    enter(context, { ...rotation, phase: 'Finish' }),
+  );
   const data = await readCredentialsRecord(client);
   await writeCredentialsRecord(client, { ...withoutReports(data, names), [names.key]: null });
   output.out(
-    `the CA is rotated after ${steps.elapsedSeconds} s; certificates of the previous CA are refused\n`,
+    `CA rotation finished in ${steps.elapsedSeconds} s; certificates signed by the previous CA are now rejected\n`,
   );
   for (const name of context.skip)
     output.err(
@@ -138,7 +140,7 @@ async function checkCluster(context: RotationContext): Promise<void> {
   if (info?.data?.['cluster'] === undefined)
     throw new ApiError(
       'Conflict',
-      "only a cluster that 'gantry server' set up can rotate its CA; a local cluster gets a new CA with 'gantry down' and 'gantry up'",
+      "only a cluster that was set up with 'gantry server' can rotate its CA; to give a local cluster a new CA, recreate it with 'gantry down' and 'gantry up'",
     );
   await checkMachines(context);
 }

@@ -40,10 +40,10 @@ export async function rotateTokenKeys(context: RotationContext, graceMs: number)
   if (isResumed) output.out('continuing the rotation that was interrupted\n');
   else await writeCredentialsRecord(client, withoutReports(data, names));
   const steps = new Steps(4, output, clock);
-  await steps.run('servers sign with new keys', async () => {
+  await steps.run('switch servers to new signing keys', async () => {
     if (known?.phase !== 'Reissue') await enter('Sign', servers);
   });
-  const secrets = await steps.run('tasks and Secrets get new tokens', async () => {
+  const secrets = await steps.run('issue new tokens to tasks and Secrets', async () => {
     await enter('Reissue', nodes);
     return patchTokenSecrets(context, { token: null });
   });
@@ -52,7 +52,7 @@ export async function rotateTokenKeys(context: RotationContext, graceMs: number)
   await steps.run('wait for programs to reload their tokens', () => sleep(clock, graceMs));
   await steps.run('servers retire the old keys', () => enter('Retire', servers));
   output.out(
-    `the service account keys are rotated after ${steps.elapsedSeconds} s; older tokens are refused\n`,
+    `service account key rotation finished in ${steps.elapsedSeconds} s; tokens signed with the old keys are now rejected\n`,
   );
   return 0;
 }

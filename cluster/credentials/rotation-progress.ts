@@ -148,7 +148,7 @@ export async function awaitReports(
     if (!current || stepOf(current) !== step)
       throw new ApiError(
         'Conflict',
-        'another command is running a rotation and has changed its state; wait for that command to finish',
+        "another command is also running a rotation and has changed the rotation's state; wait for that command to finish",
       );
     const behind = machines.filter(
       (machine) =>
@@ -161,7 +161,7 @@ export async function awaitReports(
     if (nowMs - startMs >= timeoutMs)
       throw new ApiError(
         'Timeout',
-        `${describe(behind)} did not complete the phase ${rotation.phase} within ${timeoutMs / 1000} s. Check that each runs this version of Gantry, and read its logs. Run the command again to continue, with --skip NAME to leave a machine out`,
+        `${describe(behind)} did not complete the rotation phase ${rotation.phase} within ${timeoutMs / 1000} s. Check that each machine runs this version of Gantry, and read its logs. Run the command again to continue; add --skip NAME to skip a machine`,
       );
     if (nowMs - lastProgressMs >= progressIntervalMs) {
       output.err(`waiting for ${describe(behind)}\n`);

@@ -170,7 +170,10 @@ async function replaceFiles(
     await ensureOwnCertificates(home, machine);
   }
   await refreshCopies(kubeconfigIn(home, 'admin'), machine.kubeconfigs).catch((error: unknown) =>
-    follower.logger.warn({ err: error }, "a user's kubeconfig could not be updated; copy admin.kubeconfig"),
+    follower.logger.warn(
+      { err: error },
+      "failed to update a user's kubeconfig; replace it with a copy of admin.kubeconfig",
+    ),
   );
 }
 
@@ -186,7 +189,7 @@ async function switchAuthority(
   if (!issued || !keyPem || !readCertificate(issued).checkPrivateKey(createPrivateKey(keyPem)))
     throw new ApiError(
       'Conflict',
-      "this server has no intermediate CA under the new root; run 'gantry certificate rotate-ca --restart'",
+      "this server has no intermediate CA signed by the new root CA; run 'gantry certificate rotate-ca --restart'",
     );
   // Cross-sign the new root CA with the previous CA. Some programs read ca.crt only at startup, and so trust
   // only the previous CA. The cross-signed certificate lets them verify certificates from the new CA.

@@ -24,7 +24,9 @@ export async function patchTokenSecrets(
       changed.push(keyOf(secret));
     } catch (error) {
       if (!hasReason(error, 'NotFound', 'Invalid', 'Forbidden', 'BadRequest')) throw error;
-      output.err(`Warning: Secret ${keyOf(secret)} was not updated; create it again: ${messageOf(error)}\n`);
+      output.err(
+        `Warning: failed to update Secret ${keyOf(secret)}, so you must recreate it: ${messageOf(error)}\n`,
+      );
     }
   }
   return changed;

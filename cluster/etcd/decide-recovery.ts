@@ -28,7 +28,7 @@ export interface Peer extends Survivor {
 export function recoveryRefusal(own: Survivor, peers: readonly Peer[]): string | undefined {
   const serving = [own, ...peers].find(({ hasQuorum }) => hasQuorum);
   if (serving)
-    return `etcd on ${serving.name} still has a quorum, so there is nothing to recover. Run 'gantry server' to start this server, or 'gantry remove node/NAME' to remove a lost one`;
+    return `etcd on ${serving.name} still has a quorum, so there is nothing to recover. Run 'gantry server' to start this server, or 'gantry remove node/NAME' to remove a lost server`;
   if (own.isLearner)
     return `the etcd member of ${own.name} is a learner (non-voting), so the cluster cannot be recovered from it. Run '${recoverCommand}' on a voting member, or restore a backup onto a new cluster`;
   const voters = peers.filter(({ isLearner }) => !isLearner);
@@ -37,6 +37,7 @@ export function recoveryRefusal(own: Survivor, peers: readonly Peer[]): string |
   if (running.length > 0 && running.length + 1 > (voters.length + 1) / 2)
     return `etcd is running on ${names}, which makes a quorum together with ${own.name}. Run 'gantry server' here instead. If ${names} cannot be repaired, stop etcd there first`;
   const ahead = running.find(({ raftIndex = 0 }) => raftIndex > (own.raftIndex ?? Number.POSITIVE_INFINITY));
-  if (ahead) return `${ahead.name} has newer data than ${own.name}. Run '${recoverCommand}' there`;
+  if (ahead)
+    return `server ${ahead.name} has newer data than ${own.name}. Run '${recoverCommand}' on that server instead`;
   return undefined;
 }

@@ -60,7 +60,7 @@ async function refuseRunning(
     'Conflict',
     running.name === name
       ? `a server named ${name} is running at ${running.endpoint}: choose another --node-name, or run 'gantry leave' there first`
-      : `etcd still has ${address} as the address of server ${running.name}, which is running at ${running.endpoint}: run 'gantry server' there to update it, then join again`,
+      : `etcd still lists ${address} as the address of server ${running.name}, which now runs at ${running.endpoint}; run 'gantry server' on that server to update its address, then join again`,
   );
 }
 

@@ -98,7 +98,7 @@ export async function joinCluster(
     note(`${machine.name} is Ready`);
   });
   output.out(
-    `this machine is node ${machine.name} of cluster ${machine.cluster} after ${steps.elapsedSeconds} s\n`,
+    `this machine joined cluster ${machine.cluster} as node ${machine.name} in ${steps.elapsedSeconds} s\n`,
   );
   return 0;
 }

@@ -95,7 +95,11 @@ export async function leaveCluster(flags: LeaveFlags, context: MachineContext): 
   const steps = new Steps(3, output, clock);
   await steps.run('leave the cluster', async (note) => {
     const ends = machine.server && others.length === 0;
-    note(ends ? 'last server; the cluster is destroyed' : await removeOwnNode(machine, timeoutMs, context));
+    note(
+      ends
+        ? 'this is the last server, so leaving destroys the cluster'
+        : await removeOwnNode(machine, timeoutMs, context),
+    );
     if (others.length > 0) await leaveStore(machine, others, context);
   });
   await steps.run('stop processes and containers', async (note) => {

@@ -178,7 +178,10 @@ function addressesOf(wanted: readonly string[] | undefined, addresses: readonly 
   }
   const families = wanted.map(familyOf);
   if (families.includes(undefined) || new Set(families).size < wanted.length)
-    refuse('--address', `must be an IP address, or one of each family, not ${JSON.stringify(wanted.join())}`);
+    refuse(
+      '--address',
+      `must be one IP address, or one IPv4 and one IPv6 address, not ${JSON.stringify(wanted.join())}`,
+    );
   const foreign = wanted.find((address) => !addresses.includes(address));
   if (foreign !== undefined)
     refuse('--address', `${foreign} is not an address of this machine, which has ${own}`);

@@ -187,7 +187,7 @@ async function copyData(context: OnMachine): Promise<string> {
     return copy;
   } catch (error) {
     await rm(draft, { recursive: true, force: true });
-    const message = `cannot copy ${store}: ${messageOf(error)}. The data is unchanged; fix this and run the command again`;
+    const message = `cannot copy ${store}: ${messageOf(error)}. The data is unchanged; fix the error and run the command again`;
     throw new ApiError('InsufficientStorage', message, {}, error);
   }
 }
@@ -225,7 +225,7 @@ async function forceNewCluster(
       if (hasEnded || clock.monotonicMs() > deadlineMs)
         throw new ApiError(
           'ServiceUnavailable',
-          `etcd did not start as the only member; see ${logFile}. A copy of its previous data is in ${copy}`,
+          `etcd failed to start as a single-member cluster; see ${logFile}. A copy of its previous data is in ${copy}`,
         );
       await sleep(clock, pollMs);
     }

@@ -92,6 +92,6 @@ async function hasRemoved(
 export function removedError({ name, cluster }: MachineRecord): ApiError {
   return new ApiError(
     'Conflict',
-    `server ${name} was removed from the etcd of cluster ${cluster}, and its data is out of date. To make it a server again, run 'gantry token create --server' on a current server and the printed command here`,
+    `server ${name} was removed from the etcd of cluster ${cluster}, and its data is out of date. To make it a server again, run 'gantry token create --server' on a current server, then run the command that it prints on this machine`,
   );
 }

@@ -95,7 +95,9 @@ export async function startServer(options: ServerFlags, context: MachineContext)
   client.close();
   const contextName = await mergeIntoUserKubeconfig(context, machine);
   output.out(`cluster ${machine.cluster} is up after ${steps.elapsedSeconds} s\n`);
-  output.out(`gantry and kubectl now use context ${contextName}, in ${context.kubeconfigFile}\n`);
+  output.out(
+    `gantry and kubectl now use context ${contextName} from the kubeconfig file ${context.kubeconfigFile}\n`,
+  );
   output.out(`Dashboard: ${url}/ui/\n`);
   const place = port === defaultServerPort ? address : hostAndPort(address, port);
   output.out(
@@ -142,10 +144,16 @@ async function prepareMember(
 
 async function reportRecovery({ copy, lost }: Recovery, { home, output }: MachineContext): Promise<void> {
   await finishRecovery(home);
-  output.out('\nThe quorum is recovered. This is now the only server: add two more to tolerate a failure.\n');
+  output.out(
+    '\netcd quorum is restored. This machine is now the only server; add two more so that the cluster can tolerate a server failure.\n',
+  );
   if (lost.length > 0)
-    output.out(`Removed from etcd: ${lost.join(', ')}. 'gantry remove node/NAME' removes their nodes.\n`);
-  output.out(`etcd's earlier data is in ${copy}; delete it when you no longer need it.\n`);
+    output.out(
+      `These members were removed from etcd: ${lost.join(', ')}. To remove their nodes too, run 'gantry remove node/NAME'.\n`,
+    );
+  output.out(
+    `A copy of the etcd data from before the recovery is in ${copy}; delete it when you no longer need it.\n`,
+  );
 }
 
 /** Computes and validates this server's configuration, then saves it to machine.json. */

@@ -66,7 +66,7 @@ export function superviseMachine(home: MachineHome, supervision: Supervision): S
       await refuseServiceAddresses(range).catch((error: unknown) =>
         logger.warn(
           { err: error },
-          'cannot block the Service CIDR; traffic to Service IPs will leave through the default route',
+          'failed to block traffic to the Service CIDR on this machine, which runs no node agent; traffic to Service IPs will leave through the default route',
         ),
       );
   };

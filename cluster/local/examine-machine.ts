@@ -48,7 +48,9 @@ export async function examineMachine({
     );
   }
   if (hasNodes && options.driver !== 'unconfined' && !wantsContainers) {
-    remarks.push('tasks run as plain processes without limits: real containers need root on Linux');
+    remarks.push(
+      'tasks will run as plain processes without resource limits, because containers require root on Linux',
+    );
   }
   const problem = hasNodes ? await networkNamespacesProblem() : 'no nodes';
   if (problem && hasNodes) remarks.push(`nodes share this machine's network: ${problem}`);

@@ -30,7 +30,7 @@ const namespaceDirectory = '/var/run/netns';
  * can.
  */
 export async function networkNamespacesProblem(): Promise<string | undefined> {
-  if (process.platform !== 'linux') return 'this is not Linux';
+  if (process.platform !== 'linux') return 'this machine does not run Linux';
   if (process.getuid?.() !== 0) return 'not root';
   const probe = `gantry-probe-${process.pid}`;
   try {

@@ -150,7 +150,7 @@ function refuseChange(
     wantsDriver && driver !== known.driver && `uses the driver ${known.driver}, which cannot be changed`,
     members > 0 &&
       memberCount(options, members) !== members &&
-      `has ${members} etcd members, which cannot be changed`,
+      `has ${members} etcd members, and that number cannot be changed`,
   ].find(Boolean);
   if (fixed) throw new ApiError('Conflict', `cluster ${home.name} ${fixed}; ${recreateAdvice(home)}`);
 }
@@ -168,7 +168,7 @@ function planStore(
   if (known && wanted !== undefined && wanted !== known.store) {
     throw new ApiError(
       'Conflict',
-      `cluster ${home.name} keeps its data in ${known.store}; ${recreateAdvice(home)}`,
+      `cluster ${home.name} already keeps its data in ${known.store}, and this command cannot change its store; ${recreateAdvice(home)}`,
     );
   }
   return known?.store ?? wanted ?? `embedded:${home.path('store')}`;

@@ -242,7 +242,7 @@ async function applyFiles(files: string[], { home, root }: UpContext): Promise<s
   if (exitCode !== 0)
     throw new ApiError(
       'BadRequest',
-      `the cluster is up, but not everything in ${files.join(', ')} was applied: correct it, then run 'gantry apply ${sources.join(' ')}'`,
+      `the cluster is up, but not everything in ${files.join(', ')} was applied; fix the errors above, then run 'gantry apply ${sources.join(' ')}'`,
     );
   return stdout.split('\n').filter((line) => line !== '');
 }

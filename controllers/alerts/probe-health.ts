@@ -36,6 +36,6 @@ function errorBudgetAlerts({ spec, status }: Probe, nowMs: number): ActiveAlert[
   const rate = spec.objective === undefined ? undefined : burnRate(history, spec.objective, nowMs);
   if (rate === undefined) return [];
   const left = Math.max(0, budgetLeft(history, spec, nowMs) ?? 0);
-  const message = `the error rate is ${rate.toFixed(1)} times what the objective of ${spec.objective} allows; ${percent(left)} of the 30-day error budget remains`;
+  const message = `checks are failing at ${rate.toFixed(1)} times the rate that the availability objective of ${spec.objective} allows; ${percent(left)} of the 30-day error budget remains`;
   return [{ on: 'AtRisk', reason: 'BudgetBurns', message, since: timestamp(nowMs) }];
 }

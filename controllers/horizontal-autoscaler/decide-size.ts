@@ -114,7 +114,7 @@ function scaledToZero(question: SizeInput, reason?: string): Size {
 }
 
 function scaledFromZero(question: SizeInput): Size {
-  const message = 'a connection has just scaled the job up from zero';
+  const message = 'the job was just scaled up from zero because a client connected to its Service';
   return {
     ...sized(question, { replicas: 1, reason: 'a client connected to its Service' }),
     recommended: 1,
@@ -201,7 +201,7 @@ function conditionsOf(
       ? condition(
           'True',
           'NothingToMeasure',
-          'no metrics are configured; the job scales only between zero tasks and one',
+          'no metrics are configured, so the job scales only between 0 and 1 tasks',
         )
       : condition('True', 'ValidMetricFound', `the replica count is calculated from ${followed}`);
   return {

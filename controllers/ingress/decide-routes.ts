@@ -117,7 +117,7 @@ const fitsMap = (path: string): boolean => path.length <= maxPathLength;
 function takenMessage(site: string, { ingress, host }: Pick<HostClaim, 'ingress' | 'host'>): string {
   const what = site === anySite ? 'the catch-all host (rules without a host)' : `host ${site}`;
   return host === site
-    ? `${what}: Ingress ${keyOf(ingress)} claimed it first, so only Ingresses in the same namespace can use it`
+    ? `${what}: Ingress ${keyOf(ingress)} claimed it first, so it can be used only in the namespace of that Ingress`
     : `${what}: Ingress ${keyOf(ingress)} claimed ${host} first; to allow this namespace, the owner of that Ingress can set the annotation ${shareWildcardAnnotation}`;
 }
 
@@ -194,7 +194,7 @@ class IngressRoutesBuilder implements IngressDecision {
             this.#report(
               other,
               'Conflict',
-              `requests for ${place} get 403: Ingress ${keyOf(ingress)} protects this path with access control that Gantry does not enforce`,
+              `requests for ${place} are rejected with 403, because Ingress ${keyOf(ingress)} requires access control on this path that Gantry cannot enforce`,
             );
           map.set(place, forbidden);
           this.routes.rules.set(claim, ruleName('Ingress', ingress, `${index}.${at}`));

@@ -136,7 +136,7 @@ function withoutTally(status: NodePool['status']): NodePool['status'] {
 function keptFor(volumes: readonly PersistentVolume[]): string {
   const named = volumes.map(volumeWithClaim).sort().slice(0, namedAtMost).join(', ');
   const more = volumes.length > namedAtMost ? ` and ${volumes.length - namedAtMost} more` : '';
-  return `is kept because it holds the data of volume ${named}${more}; to release it, delete the claims and any retained volumes`;
+  return `is not deprovisioned because it holds the data of volume ${named}${more}; to allow deprovisioning, delete the PersistentVolumeClaims and any retained volumes`;
 }
 
 function unreachableMessage({ machine, node }: Match, { lostAfter }: MachineTimeouts): string | undefined {

@@ -96,7 +96,7 @@ export function duplicateNodeError(
   const isOld =
     Date.parse(seen.nodeNamed(name)?.metadata.creationTimestamp ?? '') < Date.parse(machine.since) - skewMs;
   return isOld
-    ? `was not provisioned: the provider returned node ${name}, which existed before the request`
+    ? `was not provisioned: the provider returned node ${name}, which already existed before the machine was requested`
     : undefined;
 }
 

@@ -10,7 +10,7 @@ import { isProvisioning, type ProviderResult, pauseMs, provisioningSeconds } fro
 import { idPrefix, lacksMachineId, type Match } from './matching.ts';
 
 const unlabelledNodeMessage =
-  'is no longer tracked, because it may be the node that joined without a machine id label';
+  'is no longer tracked, because a node joined without the gantry.dev/machine label and may be this machine';
 
 export class ProvisioningTracker {
   readonly poolEvents: Happening[] = [];

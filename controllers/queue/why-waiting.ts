@@ -46,7 +46,7 @@ export function whyWaiting(view: QueueView, job: Job): WhyWaiting {
   const requests = taskRequests(job.spec.template.spec);
   return {
     message: [
-      `queue ${name} admits ${now} of the job's tasks`,
+      `queue ${name} currently admits ${now} of the job's tasks`,
       ...fullOf(view, { queue, used, requests }, usedByAll),
     ].join(', '),
     ideas: [

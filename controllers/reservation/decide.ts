@@ -123,7 +123,7 @@ function withQueue(acceptance: Acceptance, units: readonly Task[]): Acceptance {
   const waiting = units.filter(waitsForQueue);
   const queue = waiting[0]?.metadata.labels?.[queueLabel];
   if (queue === undefined) return acceptance;
-  const message = `queue ${JSON.stringify(queue)} has not admitted ${waiting.length} of the reservation's placeholder tasks; 'gantry get queues' shows the limit and the usage`;
+  const message = `queue ${JSON.stringify(queue)} has not admitted ${waiting.length} of the placeholder tasks that hold this reservation's capacity; 'gantry get queues' shows the queue's limit and usage`;
   return { ...acceptance, isAccepted: false, reason: 'Waiting', message, earliestMs: undefined };
 }
 
@@ -137,7 +137,7 @@ export function withRefusal(
   { reservation, nowMs }: Pick<ReservationView, 'reservation' | 'nowMs'>,
   refusal: string,
 ): ReservationDecision {
-  const message = `cannot create a placeholder task: ${refusal}`;
+  const message = `cannot create a placeholder task to hold the reserved capacity: ${refusal}`;
   const condition = { type: acceptedCondition, status: 'False', reason: 'NotAllowed', message } as const;
   return {
     ...decision,
@@ -178,13 +178,13 @@ function evaluate(
   const atMs = Math.max(window.fromMs, nowMs);
   const { count: fitting, standing, most, lack, earliestMs, pools } = forecastAt(atMs);
   if (most < count) {
-    const message = `even an empty cluster${pools.length > 0 ? ' with all node pools at maximum size' : ''} has capacity for only ${most} of ${count} placeholder tasks${lack === undefined ? '' : `: ${lack}`}`;
+    const message = `even an empty cluster${pools.length > 0 ? ' with all node pools at maximum size' : ''} could reserve capacity for only ${most} of ${count} tasks${lack === undefined ? '' : `: ${lack}`}`;
     return { isAccepted: false, reason: 'TooLarge', message };
   }
   const when =
     earliestMs === undefined
-      ? 'there is no known time at which all placeholder tasks fit'
-      : `the earliest time at which all placeholder tasks fit is ${timestamp(earliestMs)}`;
+      ? 'the cluster is not expected to have capacity for the whole reservation at any known time'
+      : `the earliest time at which all requested capacity can be reserved is ${timestamp(earliestMs)}`;
   if (from !== undefined) {
     if (isNew && fitting < count) {
       const message = `there will be capacity for only ${fitting} of ${count} placeholder tasks at ${from}; ${when}`;
@@ -193,14 +193,14 @@ function evaluate(
     const arrivalMs = Math.max(0, ...pools.map((pool) => durationMs(pool.spec.arrivesWithin) ?? 0));
     const untilMs = window.fromMs - leadMs - arrivalMs;
     if (standing < count && pools.length > 0 && untilMs > nowMs) {
-      const message = `${placed} of ${count} placeholder tasks are placed; machines for the others will be provisioned at ${timestamp(untilMs)}`;
+      const message = `capacity is reserved for ${placed} of ${count} tasks; machines for the others will be provisioned at ${timestamp(untilMs)}`;
       return { isAccepted: true, reason: 'Planned', message, deferred: { meanwhile: standing, untilMs } };
     }
-    const message = `${placed} of ${count} placeholder tasks are placed; the others will be placed by ${from}`;
+    const message = `capacity is reserved for ${placed} of ${count} tasks; capacity for the others will be reserved by ${from}`;
     return { isAccepted: true, reason: 'Planned', message };
   }
   const why = units.find(({ spec: { nodeName } }) => nodeName === undefined)?.status.pending?.message;
-  const message = `${placed} of ${count} placeholder tasks are placed${why === undefined ? '' : `; the next one is pending: ${why}`}`;
+  const message = `${placed} of ${count} placeholder tasks (which hold the reserved capacity) are scheduled${why === undefined ? '' : `; the next one is pending: ${why}`}`;
   if (fitting >= count) return { isAccepted: false, reason: 'Waiting', message };
   return { isAccepted: false, reason: 'Waiting', message: `${message}; ${when}`, earliestMs };
 }

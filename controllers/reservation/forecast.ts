@@ -165,7 +165,7 @@ function lackOf(
     const largest = rooms.reduce((most, { amounts }) => Math.max(most, amounts[name] ?? 0), 0);
     if (largest === 0) return `no node has any ${name}`;
     if (largest < amount)
-      return `each placeholder task must fit on one node, and the largest node has ${name} ${formatAmount(name, largest)}`;
+      return `the amount in spec.resources must fit on one node, but the largest node has only ${formatAmount(name, largest)} of ${name}`;
   }
   return undefined;
 }

@@ -65,7 +65,7 @@ function recommendedCondition({ status: { recommendation } }: Job): NewCondition
         type,
         status: 'True',
         reason: 'EnoughEvidence',
-        message: 'Task usage has been observed for long enough.',
+        message: 'Task resource usage has been observed for long enough to make a reliable recommendation.',
       };
 }
 
@@ -94,5 +94,10 @@ function sizedCondition(job: Job, { waiting }: SizingPlan, refusal: string | und
     const message = `Tasks keep the template's ${scaledBy.join(' and ')} ${scaledBy.length > 1 ? 'requests' : 'request'} because horizontal autoscaling is based on ${scaledBy.length > 1 ? 'them' : 'it'}; other requests follow measured usage.`;
     return { type, status: 'True', reason: scaledReason, message };
   }
-  return { type, status: 'True', reason: 'FollowsUse', message: 'Task requests follow measured usage.' };
+  return {
+    type,
+    status: 'True',
+    reason: 'FollowsUse',
+    message: "The tasks' resource requests are adjusted to match their measured usage.",
+  };
 }

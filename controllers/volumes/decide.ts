@@ -82,7 +82,8 @@ function noProvisionerEvent({ spec }: PersistentVolumeClaim): ClaimAction {
 function lossOf(volume: PersistentVolume, isNodeGone: boolean): string | undefined {
   const { metadata, spec } = volume;
   const place = `the data of volume ${metadata.name} was in ${spec.local?.path} on node ${nodeOfVolume(volume)}`;
-  if (isNodeGone) return `${place}, which no longer exists; rejoin the machine under the same node name`;
+  if (isNodeGone)
+    return `${place}, and that node no longer exists; rejoin the machine under the same node name`;
   return isDataMissing(volume) ? `${place}, and that directory is missing; restore it` : undefined;
 }
 

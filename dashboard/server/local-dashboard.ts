@@ -58,7 +58,7 @@ function keyAuthenticator(viewer: Viewer, secret: string): Authenticator {
       if (!isSameSecret(key, secret))
         throw new ApiError(
           'Unauthorized',
-          'invalid or missing key; open the URL that "gantry dashboard" printed',
+          'the dashboard access key is invalid or missing; open the URL that "gantry dashboard" printed',
         );
     },
     viewerOf: async () => ({ ...viewer, id: 'caller' }),

@@ -40,7 +40,7 @@ export function serveLogin(
       // Contact only identity providers that the cluster trusts. Never contact an arbitrary URL taken from
       // the request.
       const provider = (await providers()).find(({ url }) => url === text('provider'));
-      if (!provider) throw invalid('provider', 'must be a provider that the cluster trusts');
+      if (!provider) throw invalid('provider', 'must be an identity provider that the cluster trusts');
       return answer({ provider, text, page: `${authenticator.originOf(raw)}/ui/` });
     });
   server.get('/login', async () => (await providers()).map(({ url }) => url));

@@ -142,7 +142,7 @@ function admit(request: IncomingMessage, { authenticator, open = [] }: Dashboard
     );
   if (!pages.has(path) && !isOpen) authenticator.requireKey(keyOf(request));
   if (isAction && request.headers.origin !== origin)
-    throw new ApiError('Forbidden', `actions are accepted only from pages of ${origin}`);
+    throw new ApiError('Forbidden', `actions are accepted only from the dashboard at ${origin}`);
 }
 
 function servePages(server: HttpServer, files: string, cache: ResponseCache): void {

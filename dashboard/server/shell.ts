@@ -50,7 +50,7 @@ function keyOf(request: IncomingMessage, authenticator: Authenticator): string {
   const { headers } = request;
   const origin = authenticator.originOf(request);
   if (headers.origin !== origin)
-    throw new ApiError('Forbidden', `shells can be opened only from pages of ${origin}`);
+    throw new ApiError('Forbidden', `shells can be opened only from the dashboard at ${origin}`);
   const [asked, key = ''] = (headers['sec-websocket-protocol'] ?? '').split(/, */);
   const given = asked === protocol ? key : '';
   authenticator.requireKey(given);

@@ -93,12 +93,14 @@ function checkHeader({ name, linkname, type, size }: Header, offset: number, par
   // Reject a non-zero size on an entry type that has no body. tar-stream would skip that many bytes, whereas
   // other tar readers parse them as the next header.
   if (size > 0 && typesWithoutBody.includes(type))
-    throw broken(`${JSON.stringify(name)} is of type ${type}, but has a size`);
+    throw broken(
+      `${JSON.stringify(name)} has a non-zero size, but an entry of type ${type} cannot have content`,
+    );
   // Reject global PAX headers that set a path or size, because tar-stream applies them and other tar readers
   // ignore them. Only a private field of tar-stream exposes them.
   const global = (parser as { _paxGlobal?: object | null })._paxGlobal ?? {};
   if (['path', 'linkpath', 'size'].some((key) => key in global))
-    throw broken('a global header sets a path or a size');
+    throw broken('a global PAX header sets a path or a size, which is not allowed');
 }
 
 function typeOf({ type, pax }: Header): ArchiveEntry['type'] {

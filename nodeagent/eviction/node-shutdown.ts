@@ -77,7 +77,7 @@ export class NodeShutdown {
       const shareMs = Math.max(0, deadlineMs - clock.monotonicMs()) * next.share;
       logger.info(
         { band: next.band, tasks: next.tasks.length, shareMs },
-        'node shutdown: terminating the tasks of a priority band',
+        'node shutdown: terminating the next group of tasks, in priority order',
       );
       for (const { uid } of next.tasks) {
         tried.add(uid);

@@ -16,7 +16,7 @@ export const sharedDirectoriesHook: StartHook = async ({ node, root, spec }) => 
     if (!isThere)
       return {
         reason: 'FailedMount',
-        message: `${path}, given with 'gantry up --mount', does not exist on the node`,
+        message: `the path ${path}, specified with 'gantry up --mount', does not exist on the node`,
       };
     mounts.push({ source: path, destination: path, readOnly: !writable });
   }

@@ -26,7 +26,7 @@ export const usersHook: StartHook = async ({ node, record, container, root, spec
     return undefined;
   }
   return record.task.spec.hostUsers === false
-    ? refused(problem ?? 'the driver does not support user namespaces')
+    ? refused(problem ?? "the node agent's --driver does not support user namespaces")
     : undefined;
 };
 

@@ -208,13 +208,13 @@ export class NodeNetwork {
     const type = taskNetworksCondition;
     if (this.notReady) return { type, status: 'False', reason: awaitsRange, message: awaitingRange };
     if (this.#routes.length === 0) {
-      const message = 'the node has no task network; tasks share its IP address and ports';
+      const message = 'the node has no separate network for tasks, so tasks share its IP address and ports';
       return { type, status: 'False', reason: 'NetworkOfTheNode', message };
     }
     const problem = this.#routeProblem;
     const forgery = this.sources?.problem;
     const where = this.taskRanges.join(' and ');
-    const message = `tasks can get their own IP address from ${where}${forgery ? `; source address spoofing is not prevented (${forgery})` : ''}`;
+    const message = `tasks can get their own IP address from the range ${where}${forgery ? `; source address spoofing is not prevented (${forgery})` : ''}`;
     return problem === undefined
       ? { type, status: 'True', reason: 'OwnNetworks', message }
       : {

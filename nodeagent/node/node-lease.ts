@@ -196,6 +196,6 @@ export class NodeLease {
 export function takenError(node: string, agent: string): ApiError {
   return new ApiError(
     'Conflict',
-    `node ${node} already has an agent at ${agent}; give this machine its own node name and certificate`,
+    `another agent, at ${agent}, is already running as node ${node}; give this machine its own node name and certificate`,
   );
 }

@@ -68,7 +68,7 @@ async function plainProcesses(why: string, { rootDirectory }: PreflightOptions):
   const imageProblem = await rootlessProblem(rootDirectory);
   const images =
     imageProblem === undefined
-      ? 'images run in user namespaces'
+      ? 'image-based containers run in user namespaces'
       : `images are not supported: ${imageProblem}`;
   return {
     driver: 'unconfined',

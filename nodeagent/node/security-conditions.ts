@@ -47,7 +47,7 @@ function runtimeCondition(runtimeVersion: string, hasUsers: boolean): NewConditi
   if (isNewer || (fixed && Number(patch) >= fixed[2]))
     return { type, status: 'False', reason: 'NoKnownHoles', message: `runtime ${runtimeVersion}` };
   const relief = hasUsers
-    ? 'containers that have an image run in user namespaces, so they cannot exploit these vulnerabilities'
+    ? 'image-based containers run in user namespaces, so they cannot exploit these vulnerabilities'
     : 'run only trusted images';
   const message = `runtime ${runtimeVersion} is affected by CVE-2025-31133, CVE-2025-52565 and CVE-2025-52881 (fixed in 1.2.8 and 1.3.3) unless your distribution has patched it; ${relief}`;
   return { type, status: 'True', reason: 'KnownHoles', message };

@@ -66,7 +66,7 @@ export function evictionForMemory(
   return {
     uid: first.uid,
     graceSeconds: now.leftBytes < reserveBytes / 2 ? 0 : endingSeconds,
-    message: `the task ran on reclaimed memory, which the tasks that reserved it now need: ${left} was left on the node, and the task used ${formatMebibytes(first.memoryBytes)}`,
+    message: `the task ran on memory that other tasks had reserved but were not using, and they now need it; ${left} was left on the node, and the task used ${formatMebibytes(first.memoryBytes)}`,
   };
 }
 
@@ -128,6 +128,6 @@ export function evictionForCpu(
   const [first] = ranked(guests, 0);
   if (!first) return undefined;
   const left = formatMilliCpu(Math.max(0, Math.round(now.leftMilli)));
-  const message = `the task ran on reclaimed CPU, which the tasks that reserved it are now using: almost none was available for ${starvingMs / 60_000} minutes (${left} now)`;
+  const message = `the task ran on CPU that other tasks had reserved but were not using, and they are now using it; almost no spare CPU was available for ${starvingMs / 60_000} minutes (currently ${left})`;
   return { uid: first.uid, graceSeconds: 30, message };
 }

@@ -124,7 +124,8 @@ export async function pidIn(file: string): Promise<number> {
  * undefined.
  */
 export async function rootlessProblem(directory: string): Promise<string | undefined> {
-  if (process.platform !== 'linux') return `containers need Linux, this is ${process.platform}`;
+  if (process.platform !== 'linux')
+    return `containers require Linux, but this machine runs ${process.platform}`;
   for (const tool of ['runc', 'umoci', 'skopeo']) {
     const { exitCode } = await tryCommand(tool, ['--version']);
     if (exitCode !== 0) return `not installed: ${tool}`;

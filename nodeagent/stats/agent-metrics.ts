@@ -31,7 +31,7 @@ export function agentMetrics(nodeName: string, records: readonly TaskRecord[]): 
       'kubelet_node_name',
       'gauge',
       [[{ node: nodeName }, 1]],
-      'The name of the node. The value is always 1.',
+      'Reports the name of the node in the "node" label. The value is always 1.',
     ),
     metric(
       'kubelet_running_pods',

@@ -100,7 +100,7 @@ export class Resizer {
     if (decision.do === 'wait') life.resizeProblem = decision.message;
     if (decision.do === 'restart') {
       const { terminationGracePeriodSeconds: graceSeconds } = this.#record.task.spec;
-      const message = 'restarted with new resources';
+      const message = 'restarted to apply new resource requests or limits';
       life.stop = { sinceMs: nowMs(), graceSeconds, message, isInterruption: true };
     }
     if (decision.do === 'apply') {

@@ -57,7 +57,7 @@ function adopted({ isLost, ...record }: TaskRecord & { isLost?: boolean }): Task
   if (isLost)
     record.lost ??= {
       reason: 'SandboxChanged',
-      message: 'the task lost its network or its machine was restarted',
+      message: 'the task lost its network, or its node was restarted',
     };
   return record;
 }

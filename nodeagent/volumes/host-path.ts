@@ -115,11 +115,11 @@ export async function allowedRealPath(
   const entry = isThere ? await findEntry(real, allowed) : undefined;
   if (!entry)
     throw new Error(
-      `hostPath ${path} does not exist or is not allowed on this node: allow it with 'gantry up --mount ${path}', or the agent's flag --allow-host-path`,
+      `hostPath ${path} does not exist or is not allowed on this node; allow it with 'gantry up --mount ${path}' or with the node agent's --allow-host-path flag`,
     );
   if (!readOnly && !entry.writable)
     throw new Error(
-      `hostPath ${path} is allowed only read-only on this node: set readOnly on the mount, or allow it as ${entry.path}:rw`,
+      `hostPath ${path} may only be mounted read-only on this node; set readOnly on the mount, or add ${entry.path}:rw to the node's allowed host paths`,
     );
   return real;
 }

@@ -139,7 +139,7 @@ function checkTree(document: Document.Parsed, source: SourceText): boolean {
     },
     Pair: (_key, { key }) => {
       if (isNode(key) && !isScalar(key) && !isAlias(key))
-        throw errorAt(placeOf(key, source), 'a key must be a string');
+        throw errorAt(placeOf(key, source), 'a YAML mapping key must be a string');
     },
     Alias: (_key, node) => {
       if (!node.resolve(document))
@@ -172,7 +172,7 @@ export function plainValue({ document, source }: Pick<SourceDocument, 'document'
     const place = document.contents ? placeOf(document.contents, source) : source.placeAt(0);
     const message =
       error instanceof ReferenceError
-        ? `aliases are expanded too often (more than ${maxAliasCount} times)`
+        ? `YAML aliases are expanded too many times (more than ${maxAliasCount})`
         : 'a YAML alias refers to itself, or the document is nested too deeply';
     throw errorAt(place, message);
   }

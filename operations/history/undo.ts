@@ -94,7 +94,7 @@ function refuseReclaim(
     return;
   throw new ApiError(
     'Conflict',
-    `undo would set the reclaim policy of ${nameOf(located)} to Delete, which deletes its data once it has no claim; set spec.persistentVolumeReclaimPolicy yourself if you want that`,
+    `undo would set the reclaim policy of ${nameOf(located)} to Delete, so its data would be deleted once no claim is bound to it; if you want that, set spec.persistentVolumeReclaimPolicy yourself`,
   );
 }
 
@@ -140,7 +140,7 @@ async function chosenVersion(client: Client, located: Located, text: string): Pr
       : edit && edit.revision <= Number(text);
     if (object && isIt) return object;
   }
-  throw new ApiError('NotFound', `version ${text} of ${nameOf(located)} is not recorded`);
+  throw new ApiError('NotFound', `version ${text} of ${nameOf(located)} was not found in its history`);
 }
 
 const nameOf = ({ resource, key }: Located): string => shownName(resource, key.name);

@@ -48,7 +48,7 @@ export function autoscalerLines(autoscaler: HorizontalPodAutoscaler, nowMs: numb
   const since =
     status.lastScaleTime === undefined ? '' : `, last scaled ${age(status.lastScaleTime, nowMs)} ago`;
   return [
-    `${subject} wants ${status.desiredReplicas} tasks (min ${spec.minReplicas}, max ${spec.maxReplicas})${since}`,
+    `${subject} has a desired size of ${status.desiredReplicas} tasks (min ${spec.minReplicas}, max ${spec.maxReplicas})${since}`,
     `${metricsCell(spec.metrics, status.currentMetrics)} (current/target)`,
     ...(able.reason?.endsWith('Stabilized') ? [able.message ?? ''] : []),
     ...(limited?.status === 'True' ? [limited.message ?? ''] : []),

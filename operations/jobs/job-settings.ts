@@ -131,7 +131,7 @@ async function restoreWrite(
   if (!then)
     throw new ApiError(
       'NotFound',
-      `the earlier content of ${name} is no longer recorded; nothing was changed`,
+      `the earlier content of ${name} is no longer in the history; nothing was changed`,
     );
   const now = await client.get(resource, key).catch(undefinedIfNotFound);
   const { metadata, ...content } = then;

@@ -18,9 +18,11 @@ export function drainEventMessages(event: DrainEvent): DrainMessages {
     case 'evicted':
       return { lines: [`${event.task} evicted (${event.band})`] };
     case 'deleted':
-      return { lines: [`${event.task} deleted to meet the deadline (${event.band})`] };
+      return { lines: [`${event.task} deleted to meet the drain deadline (priority: ${event.band})`] };
     case 'replacing':
-      return { lines: [`${event.task} will terminate when its replacement is ready (${event.band})`] };
+      return {
+        lines: [`${event.task} will terminate when its replacement is ready (priority band: ${event.band})`],
+      };
     case 'blocked':
       return { lines: [`${event.task} cannot be evicted yet: ${event.reason}`], isWarning: true };
     case 'forecast':
@@ -34,7 +36,7 @@ function forecastLines({ unplaceable, gaps }: DrainForecast): string[] {
   const [moreTasks, moreJobs] = [unplaceable.length - namedAtMost, gaps.length - namedAtMost];
   return [
     ...unplaceable.slice(0, namedAtMost).map(({ task, why }) => `${task} fits on no other node: ${why}`),
-    ...(moreTasks > 0 ? [`${moreTasks} more tasks fit on no other node`] : []),
+    ...(moreTasks > 0 ? [`${moreTasks} more tasks do not fit on any other node`] : []),
     ...gaps.slice(0, namedAtMost),
     ...(moreJobs > 0 ? [`${moreJobs} more jobs are affected in the same way`] : []),
   ];

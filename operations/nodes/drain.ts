@@ -275,7 +275,7 @@ class Drain {
     const what = signal.aborted ? 'interrupted' : 'timed out';
     return new ApiError(
       'Timeout',
-      `${what}; node ${this.#node.name} stays cordoned and still has ${left.join(', ')}`,
+      `${what}; node ${this.#node.name} stays cordoned, and these tasks remain on it: ${left.join(', ')}`,
     );
   }
 }

@@ -88,7 +88,7 @@ export async function namedObjects(
 ): Promise<Located[]> {
   const targets = await parseTargets(args, discovery);
   return targets.flatMap(({ resource, names }) => {
-    if (names.length === 0) throw new UsageError(`a name is missing: specify which ${resource.plural}`);
+    if (names.length === 0) throw new UsageError(`specify the names of one or more ${resource.plural}`);
     const scope = resource.namespaced ? { namespace } : {};
     return names.map((name) => ({ resource, key: { ...scope, name } }));
   });
@@ -127,7 +127,8 @@ async function selectedOf(
       throw new UsageError('a name cannot be combined with --all-namespaces; specify the namespace with -n');
     return names.map((name) => ({ resource, key: { ...scope, name } }));
   }
-  if (!selects) throw new UsageError(`specify which ${resource.plural}: names, -l SELECTOR or --all`);
+  if (!selects)
+    throw new UsageError(`specify the ${resource.plural} by name, with -l SELECTOR or with --all`);
   const found = await fetchObjects(session, {
     resource,
     ...scope,

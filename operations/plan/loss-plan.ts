@@ -117,7 +117,7 @@ function downtimeWarnings(
     const why = whyCannotSurge(job);
     return why === undefined
       ? []
-      : [`job ${key} runs on no other node, and will be unavailable while it moves: ${why}`];
+      : [`job ${key} runs on no other node, and will be unavailable while its tasks are moved: ${why}`];
   });
 }
 

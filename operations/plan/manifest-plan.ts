@@ -149,7 +149,7 @@ export async function planManifest(options: PlanOptions): Promise<ManifestPlan> 
   if (!whole) {
     const ofJobs = await changesWithoutCluster(dryRuns, { jobs, tasks: live.tasks });
     onWarning(
-      'placement, queue limits and PerNode jobs were not planned: that needs permission to list nodes and the tasks of all namespaces',
+      'the plan omits task placement, queue limits and PerNode jobs, because planning them requires permission to list nodes and the tasks of all namespaces',
     );
     return withoutPlacement([...manifest.singleTasks(), ...ofJobs]);
   }

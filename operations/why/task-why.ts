@@ -130,7 +130,7 @@ async function nextStep(
   { answer, together }: { answer: PendingAnalysis; together: PlannedTask | undefined },
 ): Promise<string | undefined> {
   if (schedulingGates.length === 1 && schedulingGates[0]?.name === queueGate)
-    return `it waits for capacity in queue ${metadata.labels?.[queueLabel]}; 'gantry get queues' shows the limit and the usage`;
+    return `it is waiting for capacity in queue ${metadata.labels?.[queueLabel]}; 'gantry get queues' shows the queue's limit and usage`;
   if (schedulingGates.length > 0)
     return `it is held back by its scheduling gates: ${schedulingGates.map(({ name }) => name).join(', ')}`;
   if (together?.node !== undefined && together.displaces.length > 0)

@@ -46,7 +46,7 @@ export class PendingMachines {
     // pauses between provisioning attempts, so no further delay is needed.
     const hasFailed = outage !== undefined && sinceMs.length > 0 && nowMs >= expected.backoffUntilMs;
     if (!isLate && !hasFailed) return;
-    expected.late = `${sinceMs.length} ${sinceMs.length === 1 ? 'machine' : 'machines'} did not join (${outage ?? 'timed out'}); backing off, and using this pool only for tasks that no other pool can run`;
+    expected.late = `${sinceMs.length} ${sinceMs.length === 1 ? 'machine' : 'machines'} did not join the cluster (${outage ?? 'timed out'}); the autoscaler is backing off, and uses this pool only for tasks that no other pool can run`;
     sinceMs.length = 0;
     expected.backoffUntilMs = nowMs + Math.min(maxBackoffMs, initialBackoffMs * 2 ** expected.failures++);
   }

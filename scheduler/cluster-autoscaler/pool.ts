@@ -109,5 +109,5 @@ export function poolOf(pool: NodePool, { nodes, withData, told, nowMs, monotonic
 export function outageOf({ status }: Pick<NodePool, 'status'>, nowMs: number): string | undefined {
   if (status.retryTime === undefined || Date.parse(status.retryTime) <= nowMs) return undefined;
   const wrong = status.conditions?.find((condition) => condition.status === 'False');
-  return wrong?.message ?? 'its machines cannot be provisioned';
+  return wrong?.message ?? "the node pool's machines cannot be provisioned";
 }

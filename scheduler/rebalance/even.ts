@@ -42,8 +42,8 @@ function bestFrom(cell: MoveSimulation, from: string): ReturnType<Objective['nex
     // source node or the destination node, whichever is higher.
     const gain = before - Math.max(...after);
     const text =
-      `${from} is ${percent(before)} full, ${to} ${percent(cell.fullness(to))}; ` +
-      `after the move, ${percent(after[0])} and ${percent(after[1])}`;
+      `${from} is ${percent(before)} full and ${to} is ${percent(cell.fullness(to))} full; ` +
+      `after the move, they are ${percent(after[0])} and ${percent(after[1])} full`;
     if (gain >= leastGain && gain > (best?.gain ?? 0)) best = { relocation, gain, text };
   }
   const made = best && cell.move(best.relocation.movable);

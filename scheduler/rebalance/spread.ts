@@ -35,7 +35,7 @@ function spreadOut(cell: MoveSimulation, members: readonly Movable[]): Rebalance
       const made = moveOneOut(cell, members, { key, value });
       if (!made) continue;
       const job = `job/${members[0]?.job.metadata.name}`;
-      const gain = `${job} has ${count} of its ${members.length} tasks ${where(value)}; after the move, ${count - 1}`;
+      const gain = `${job} has ${count} of its ${members.length} tasks ${where(value)}; the move reduces this to ${count - 1}`;
       return { relocations: [made], gain };
     }
   }

@@ -33,7 +33,7 @@ export function overcommitIdeas(cell: WhatIfCluster, { spec }: Task): Idea[] {
 
 const borrowing: Idea = {
   kind: 'borrow',
-  text: 'if it accepted reclaimed resources (lentRoom: Allowed)',
+  text: 'if the task were allowed to use resources that other tasks request but do not use (lentRoom: Allowed)',
   assumption: { lent: true, task: (task) => ({ ...task, spec: { ...task.spec, lentRoom: 'Allowed' } }) },
 };
 
@@ -54,7 +54,7 @@ function lendingAll(node: Node, reserved: ResourceAmounts): Idea {
   const now = `cpu ${formatAmount('cpu', cpu)}, memory ${formatAmount('memory', memory)}`;
   return {
     kind: 'nodeLends',
-    text: `if node ${node.metadata.name} reclaimed more unused resources from production tasks (now ${now})`,
+    text: `if node ${node.metadata.name} reclaimed more unused resources from production tasks (currently reclaimable: ${now})`,
     assumption: {
       lent: true,
       nodes: [{ ...node, status: { ...node.status, reclaimable: resourceList(reserved) } }],

@@ -71,7 +71,7 @@ function wouldHelp(cell: WhatIfCluster, task: Task, pool: NodePool): boolean {
 function lackOf(task: Task, pool: NodePool): string {
   const decision = new WhatIfCluster([sampleOf(pool)], []).decide(task);
   if (decision.node !== undefined)
-    return "the task's affinity or spread constraints relative to other tasks exclude a new machine";
+    return "the task's pod affinity, anti-affinity or topology spread constraints prevent it from running on a new machine";
   return decision.explanation.rejected.map(({ reason }) => reason).join(', ');
 }
 

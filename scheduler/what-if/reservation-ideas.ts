@@ -59,16 +59,16 @@ export function whyNoUnit({ tasks }: WhatIfCluster, task: Task): string | undefi
   const units = [...unitCapacities(own).values()];
   const [first] = units;
   if (!first)
-    return `the task's label refers to reservation ${reservation}, which does not exist or holds no capacity`;
+    return `the task's label refers to Reservation ${reservation}, which does not exist or has not reserved any capacity`;
   const requests = taskRequests(task.spec);
   if (units.some((unit) => fitsInUnit(unit, requests))) return undefined;
   const beyond = Object.entries(requests)
     .filter(([name, amount]) => name !== 'pods' && amount > (first.size[name] ?? 0))
     .map(
       ([name, amount]) =>
-        `${name} ${formatAmount(name, amount)} requested, ${formatAmount(name, first.size[name] ?? 0)} reserved per placeholder task`,
+        `the task requests ${formatAmount(name, amount)} of ${name}, but each placeholder reserves only ${formatAmount(name, first.size[name] ?? 0)}`,
     );
   return beyond.length > 0
-    ? `the task is larger than a single placeholder task of reservation ${reservation}: ${beyond.join('; ')}`
-    : `no placeholder task of reservation ${reservation} has enough unused capacity for the task`;
+    ? `the task requests more than Reservation ${reservation} sets aside for a single task: ${beyond.join('; ')}`
+    : `reservation ${reservation} holds its capacity in placeholder tasks, and none of them has enough unused capacity for this task`;
 }

@@ -18,7 +18,8 @@ test('get cronjobs mentions batch/v1 CronJobs if any exist', async () => {
     metadata: { namespace: 'default', name: 'report' },
     spec: { schedule: '0 0 * * *', jobTemplate: { spec: { template } } },
   });
-  const hint = 'Kubernetes cronjobs.batch exist; list them with: gantry get cronjobs.batch\n';
+  const hint =
+    'There are Kubernetes objects of the similar type cronjobs.batch; list them with: gantry get cronjobs.batch\n';
   expect((await line.gantry('get cronjobs')).err).toBe(`${nothing}${hint}`);
   expect((await line.gantry('get cronjobs -n other')).err).not.toContain('batch');
 });

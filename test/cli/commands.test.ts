@@ -273,7 +273,7 @@ describe('get', () => {
     ['get jobs,tasks -w', 2, /only one resource type/],
     ['gett jobs', 2, /did you mean get/i],
     ['get jobs --wach', 2, /did you mean --watch/i],
-    ['delete jobs', 2, /names, -l SELECTOR or --all/],
+    ['delete jobs', 2, /by name, with -l SELECTOR or with --all/],
     ['scale job web', 2, /--replicas/],
     ['apply', 2, /-f FILE/],
     ['apply -f /nowhere.yaml', 1, /no such file/],

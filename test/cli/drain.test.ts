@@ -72,7 +72,7 @@ function drain(flags: string, stuck: readonly string[] = []): Promise<CommandRes
 }
 
 const downtimeWarning = (job: string): string =>
-  `job default/${job} runs on no other node, and will be unavailable while it moves: spec.update.maxSurge is 0\n`;
+  `job default/${job} runs on no other node, and will be unavailable while its tasks are moved: spec.update.maxSurge is 0\n`;
 
 describe('drain', () => {
   it('cordons the node and evicts tasks by priority band, lowest first', async () => {
@@ -112,7 +112,9 @@ describe('drain', () => {
     expect(code).toBe(1);
     expect(out).toBe('node/n1 cordoned\ndefault/sums-0-0 evicted (batch)\n');
     expect(err).toMatch(/^default\/web-0-0 cannot be evicted yet: Cannot evict web-0-0 as it would violate/m);
-    expect(err).toMatch(/error: timed out; node n1 stays cordoned and still has default\/web-0-0 \(Cannot/);
+    expect(err).toMatch(
+      /error: timed out; node n1 stays cordoned, and these tasks remain on it: default\/web-0-0 \(Cannot/,
+    );
     expect((await line.gantry('get tasks -o name')).out).toBe('task.gantry.dev/web-0-0\n');
   });
 
@@ -123,7 +125,7 @@ describe('drain', () => {
     const startMs = line.cluster.clock.monotonicMs();
     const { code, out } = await drain('--deadline 30s', ['sums-0-0']);
     expect(out).toMatch(
-      /^node\/n1 cordoned\ndefault\/sums-0-0 deleted to meet the deadline \(batch\)\ndefault\/web-0-0 deleted to meet the deadline \(production\)\n/,
+      /^node\/n1 cordoned\ndefault\/sums-0-0 deleted to meet the drain deadline \(priority: batch\)\ndefault\/web-0-0 deleted to meet the drain deadline \(priority: production\)\n/,
     );
     // A stuck task does not delay later bands, but the drain still fails.
     expect(code).toBe(1);
@@ -200,7 +202,7 @@ describe('drain', () => {
     await addNode('n2');
     await createRunningJob('web', 'production', 0, { type: 'Service', replicas: 1, update: { maxSurge: 1 } });
     expect((await drain('--deadline 30s')).out).toBe(
-      'node/n1 cordoned\ndefault/web-0-0 will terminate when its replacement is ready (production)\ndefault/web-0-0 deleted to meet the deadline (production)\nnode/n1 drained\n',
+      'node/n1 cordoned\ndefault/web-0-0 will terminate when its replacement is ready (production)\ndefault/web-0-0 deleted to meet the drain deadline (priority: production)\nnode/n1 drained\n',
     );
   });
 

@@ -144,8 +144,8 @@ test('history and undo use recorded versions and rollout outcomes after compacti
   await store.compact((await store.status()).revision);
   expect(await changesOf('job/kept')).toEqual([
     'deleted',
-    'spec.replicas: 2 → 5, which ended up not ready',
-    'created, which ended up not ready',
+    'spec.replicas: 2 → 5, which did not end in a ready state',
+    'created, which did not end in a ready state',
   ]);
   expect((await line.gantry('undo job/kept --to v1')).code).toBe(0);
   expect((await client.get(Job, metadata)).spec.replicas).toBe(2);
@@ -175,7 +175,7 @@ test.each(['history', 'undo', 'tree', 'trigger'])(
   async (command) => {
     expect(await line.gantry(`${command} jobs`)).toMatchObject({
       code: 2,
-      err: expect.stringContaining('a name is missing: specify which jobs'),
+      err: expect.stringContaining('specify the names of one or more jobs'),
     });
   },
 );

@@ -60,8 +60,8 @@ it('why shows the state of a reservation and when it would fit', async () => {
   await client.updateStatus(Reservation, { ...made, status });
   expect((await line.gantry('why reservation/night')).out.split('\n')).toEqual([
     'reservation default/night is NoRoom: it is taken',
-    '  placeholder tasks placed: 1 of 4; tasks using the reservation: 0',
-    `  all placeholder tasks could be placed at ${retryTime}`,
+    '  placeholder tasks (which hold the reserved capacity) placed: 1 of 4; tasks using the reservation: 0',
+    `  the earliest time at which all placeholder tasks could be placed is ${retryTime}`,
     '',
   ]);
 });

@@ -15,7 +15,7 @@ it.each([
     'rebalance --for luck',
     '--for: unknown objective "luck"; expected one or more of room, spread, pack, even',
   ],
-  ['rebalance --for pack,even', '--for: pack and even are mutually exclusive'],
+  ['rebalance --for pack,even', '--for: the objectives "pack" and "even" are mutually exclusive'],
   ['rebalance n1', 'gantry rebalance considers all nodes'],
   ['plan rebalance n1', 'plan rebalance considers all nodes'],
   ['rebalance -o json', '-o: only json is supported, and it requires --dry-run'],
@@ -26,7 +26,7 @@ it.each([
 });
 
 it('an empty cluster has no beneficial moves', async () => {
-  const nothing = 'no beneficial moves found (room, spread)\n';
+  const nothing = 'no task moves would improve placement (objectives: room, spread)\n';
   expect(await line.gantry('plan rebalance')).toEqual({ code: 0, out: nothing, err: '' });
   expect(await line.gantry('rebalance')).toEqual({ code: 0, out: nothing, err: '' });
   expect(JSON.parse((await line.gantry('rebalance --dry-run -o json')).out)).toEqual({ moves: [], held: [] });

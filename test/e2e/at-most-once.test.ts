@@ -158,7 +158,7 @@ describe('a task that may run at most once', () => {
     await removeSourceTable();
     expect(second.exitCode).toBe(1);
     expect(second.stderr).toMatch(
-      /^node n\d already has an agent at [\d.]+:\d+; give this machine its own node name/,
+      /^another agent, at [\d.]+:\d+, is already running as node n\d; give this machine its own node name/,
     );
     expect(copies('once')).toEqual(before);
   });

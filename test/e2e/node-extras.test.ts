@@ -85,7 +85,9 @@ describe('a node', () => {
     await cluster.gantry(['apply', '-f', '-'], { input: JSON.stringify(task('third', milli('600'))) });
     await eventually('the third waits', async () => {
       const { status } = await cluster.json<Task>('get', 'task/third');
-      return status.pending?.message.includes('without a single GPU that has 600 thousandths free');
+      return status.pending?.message.includes(
+        'without any GPU that has 600 milli-GPUs (thousandths of a GPU) free',
+      );
     });
     expect((await run('fourth', milli('400'))).spec.devices).toBeDefined();
   });

@@ -39,7 +39,7 @@ it('a task on reclaimed resources is evicted when the service needs them, and co
   });
   expect(ended.status.reason).toBe('RoomReclaimed');
   expect((await cluster.gantry(['why', metadata.name])).stdout).toContain(
-    'the tasks that reserved it now need',
+    'had reserved but were not using, and they now need it',
   );
   expect((await taskOf('busy-shop-0-0')).status.containerStatuses?.[0]?.restartCount).toBe(0);
   // Resources that a new service has used for 20 seconds are not reclaimed again for 15 minutes, so delete

@@ -76,7 +76,7 @@ it('the survivor of three recovers the quorum with every write, and the cluster 
     /^API server +NOT WORKING .* 'gantry server --recover-quorum'/m,
   );
 
-  const [, copy = ''] = /earlier data is in (\S+);/.exec((await recover()).stdout) ?? [];
+  const [, copy = ''] = /before the recovery is in (\S+);/.exec((await recover()).stdout) ?? [];
   expect(existsSync(`${copy}/member/snap/db`)).toBe(true);
   rmSync(copy, { recursive: true });
   const { stdout } = await first.gantry('get', 'configmap', 'one', 'two', 'last', '-o', 'name');

@@ -21,7 +21,7 @@ const namespaceShape = objectShape(
         phase: optional(
           oneOf(
             ['Active', 'Terminating'],
-            'Terminating from the deletion request until the namespace is empty; otherwise Active.',
+            'The phase of the namespace: Terminating from the time its deletion is requested until it is empty; otherwise Active.',
           ),
         ),
         conditions: optional(conditionsShape),

@@ -8,7 +8,7 @@ import { closedObject, list, optional, text } from '../shapes.ts';
 
 export const policyRuleShape = closedObject({
   verbs: list(
-    text('get, list, watch, create, update, patch, delete, deletecollection, or * for all.'),
+    text('An API verb: get, list, watch, create, update, patch, delete, deletecollection, or * for all.'),
     'The verbs that the rule allows.',
     {
       minItems: 1,
@@ -28,7 +28,7 @@ export const policyRuleShape = closedObject({
   ),
   resourceNames: optional(
     list(
-      text('Name of an object.'),
+      text('The name of an object that the rule applies to.'),
       'Restricts the rule to objects with these names. If empty, the rule applies to all objects.',
     ),
   ),

@@ -27,7 +27,10 @@ const members = {
   roleRef: closedObject(
     {
       apiGroup: withDefault(oneOf(['', group], 'API group of the role.'), group),
-      kind: oneOf(['Role', 'ClusterRole'], 'A Role of the same namespace, or a ClusterRole.'),
+      kind: oneOf(
+        ['Role', 'ClusterRole'],
+        'The kind of role to grant: a Role in the same namespace, or a ClusterRole.',
+      ),
       name: text('Name of the role.', { minLength: 1 }),
     },
     { description: 'The role to grant. Immutable; create a new binding to change it.' },

@@ -50,7 +50,9 @@ const alertmanagerShape = closedObject(
       minLength: 1,
       maxLength: 2048,
     }),
-    secret: secretName('Each key of the Secret is sent to the Alertmanager as an HTTP header of that name.'),
+    secret: secretName(
+      'The name of a Secret. Each of its keys is sent to the Alertmanager as an HTTP header of that name.',
+    ),
   },
   { description: 'Sends alerts to a Prometheus Alertmanager, and resolves them when the problem clears.' },
 );
@@ -69,7 +71,7 @@ const ruleShape = closedObject({
   ),
   lateAfterSeconds: optional(
     count(
-      'The number of seconds, counted from the scheduled time of a job, within which the job must finish. After that, a Late alert is raised. If unset, a job created by a CronJob is late when the next run is due, and other jobs are never late.',
+      'The number of seconds after its scheduled time within which a job must finish. If it does not, a Late alert is raised. If unset, a job created by a CronJob is late when the next run is due, and other jobs are never late.',
       { minimum: 1 },
     ),
   ),
@@ -100,8 +102,8 @@ const notificationShape = closedObject({
   reason: text('A machine-readable CamelCase reason for the alert.'),
   message: text('A human-readable description of the alert.'),
   job: optional(text('For a CronJob, the name of the job that the alert is about.')),
-  since: time('The time at which the reported state began.'),
-  time: time('The time at which the state was detected.'),
+  since: time('The time at which the problem or recovery that this notification reports began.'),
+  time: time('The time at which the problem or recovery that this notification reports was detected.'),
   endTime: optional(time('The time at which the alert was resolved.')),
   state: oneOf(
     ['Pending', 'Sent', 'GivenUp'],

@@ -58,7 +58,7 @@ const containerRecommendation = closedObject({
   name: text('The name of the container.'),
   target: quantities('The recommended requests for the container.'),
   lowerBound: quantities(
-    'The lowest reasonable requests. A container that requests less is under-provisioned.',
+    'The lower bound of the recommended resource requests. A container that requests less is under-provisioned.',
   ),
   upperBound: quantities(
     'The highest reasonable requests. Anything above them is likely to be wasted. This upper bound moves closer to the recommended requests as more usage is observed.',
@@ -88,7 +88,9 @@ export const recommendationShape = closedObject(
         'The resources, such as cpu, whose utilization drives horizontal autoscaling of the job. The vertical autoscaler does not change the requests for these resources.',
       ),
     ),
-    runs: optional(count('For a Batch job, the number of measured tasks that ran to completion.')),
+    runs: optional(
+      count('For a Batch job, the number of completed tasks whose resource usage was measured.'),
+    ),
     history: optional(text('The encoded usage history of the tasks. Internal to the vertical autoscaler.')),
   },
   {

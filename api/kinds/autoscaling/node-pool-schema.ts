@@ -102,10 +102,10 @@ const nodePoolSpecShape = closedObject(
     ),
     template: templateShape,
     provision: callShape(
-      'The call that provisions a machine. It must be idempotent: a repeated call with the same machine ID must not create a second machine.',
+      'The program or webhook that is called to provision a machine. It must be idempotent: a repeated call with the same machine ID must not create a second machine.',
     ),
     release: callShape(
-      'The call that deprovisions a machine. It must also succeed if the machine was already deleted or never existed.',
+      'The command or webhook that deprovisions a machine. It must succeed even if the machine was already deleted or never existed.',
     ),
     idleAfter: withDefault(
       text('How long a machine must be idle before it is deprovisioned, such as 10m.'),
@@ -113,7 +113,7 @@ const nodePoolSpecShape = closedObject(
     ),
     balancedBy: optional(
       text(
-        'A node label, such as the zone label, across whose values the machines should stay evenly spread. Scale-down first removes idle machines that have the most common value of the label. If unset, the oldest idle machines are removed first.',
+        'A node label, such as the zone label, used to keep the machines evenly spread. Scale-down first removes idle machines that have the most common value of the label. If unset, the oldest idle machines are removed first.',
       ),
     ),
     arrivesWithin: withDefault(
@@ -137,7 +137,9 @@ const machinePhases = ['Asked', 'Arriving', 'Joined', 'Leaving', 'Returning'] as
 
 const machineShape = closedObject(
   {
-    id: text('The machine ID that is passed to the provision and release calls.'),
+    id: text(
+      "The machine ID that is passed to the pool's spec.provision and spec.release commands or webhooks.",
+    ),
     phase: oneOf(
       machinePhases,
       'The lifecycle phase of the machine. Asked: waiting to be provisioned. Arriving: provisioned, but has not joined the cluster yet. Joined: registered as a node. Leaving: being drained. Returning: waiting to be deprovisioned.',
@@ -145,7 +147,9 @@ const machineShape = closedObject(
     since: time('The time at which the machine entered its current phase.'),
     node: optional(text('The name of the node that the machine registered as.')),
     failures: optional(count('The number of failed provider calls for the machine in its current phase.')),
-    retryTime: optional(time('The time at which the failed provider call will be retried.')),
+    retryTime: optional(
+      time('The time at which the failed call to provision or deprovision the machine will be retried.'),
+    ),
     message: optional(text('A human-readable explanation of why the machine is in its current phase.')),
   },
   { description: 'A machine that exists, or that may exist because it was requested from the provider.' },

@@ -10,10 +10,12 @@ import type { ScalingBehavior, ScalingRules } from './scaling-defaults.ts';
 const policyShape = closedObject({
   type: oneOf(
     ['Pods', 'Percent'],
-    'The unit of value. Pods: an absolute number of tasks. Percent: a percentage of the current number of tasks.',
+    'The unit of the `value` field. Pods: an absolute number of tasks. Percent: a percentage of the current number of tasks.',
   ),
   value: count('The maximum change in the number of tasks within one period.'),
-  periodSeconds: count('The length of the period in seconds, from 1 to 1800.'),
+  periodSeconds: count(
+    'The length in seconds of the period over which this policy limits scaling, from 1 to 1800.',
+  ),
 });
 
 const rulesShape = (direction: string) =>
@@ -22,7 +24,7 @@ const rulesShape = (direction: string) =>
       {
         stabilizationWindowSeconds: optional(
           count(
-            'The number of seconds for which earlier recommendations are still considered, to prevent flapping. At most 3600.',
+            'The number of seconds for which the autoscaler still considers its earlier replica count recommendations, to prevent flapping. At most 3600.',
           ),
         ),
         selectPolicy: optional(

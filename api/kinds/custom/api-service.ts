@@ -24,7 +24,10 @@ const apiServiceShape = objectShape(
             {
               namespace: withDefault(text('The namespace of the Service.'), ''),
               name: withDefault(text('The name of the Service.'), ''),
-              port: withDefault(Type.Integer({ description: 'Port of the service.' }), servicePort),
+              port: withDefault(
+                Type.Integer({ description: 'The port of the Service that requests are sent to.' }),
+                servicePort,
+              ),
             },
             {
               description:

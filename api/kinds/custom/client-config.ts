@@ -18,7 +18,10 @@ export const clientConfigShape = closedObject(
         namespace: withDefault(text('The namespace of the Service.'), ''),
         name: withDefault(text('The name of the Service.'), ''),
         path: optional(text('The URL path that requests are sent to.')),
-        port: withDefault(Type.Integer({ description: 'Port of the service.' }), servicePort),
+        port: withDefault(
+          Type.Integer({ description: 'The port of the Service that requests are sent to.' }),
+          servicePort,
+        ),
       }),
     ),
     caBundle: optional(

@@ -23,14 +23,17 @@ const namesShape = closedObject({
   plural: text('The plural name, used in API paths.'),
   kind: text('Name of the kind, in CamelCase.'),
   singular: optional(text('The singular name. Defaults to the kind in lower case.')),
-  shortNames: optional(texts('Short names for command lines.')),
+  shortNames: optional(texts('Short aliases for the resource, for use in commands such as kubectl get.')),
   categories: optional(texts('The categories that the resource belongs to, such as all.')),
   listKind: optional(text('The kind of a list of these objects. Defaults to <kind>List.')),
 });
 
 const columnShape = closedObject({
   name: text('Heading.'),
-  type: oneOf(['string', 'integer', 'number', 'boolean', 'date'], 'Type of the values.'),
+  type: oneOf(
+    ['string', 'integer', 'number', 'boolean', 'date'],
+    'The data type of the values in the column.',
+  ),
   jsonPath: text('The JSON path of the column value, such as .spec.replicas.'),
   description: optional(text('A description of the column.')),
   format: optional(text('An OpenAPI format.')),
@@ -100,7 +103,10 @@ export const definitionShape = objectShape(
         group: text('API group, such as example.com.'),
         names: namesShape,
         scope: oneOf(['Namespaced', 'Cluster'], 'Whether objects are namespaced or cluster-scoped.'),
-        versions: list(versionShape, 'The versions, each with its schema.', { minItems: 1, maxItems: 50 }),
+        versions: list(versionShape, 'The API versions of the custom resource, each with its schema.', {
+          minItems: 1,
+          maxItems: 50,
+        }),
         conversion: withDefault(
           closedObject({
             strategy: oneOf(

@@ -366,14 +366,18 @@ function checkCondition(condition: CustomSchema, structure: CustomSchema, place:
     const outer = Object.hasOwn(properties, name) ? properties[name] : structureOfOthers(structure);
     const at = `${path}.properties[${name}]`;
     if (!outer)
-      report(at, 'must be specified in the structural part of the schema too', 'FieldValueRequired');
+      report(
+        at,
+        'must also be specified in the schema outside of allOf, anyOf, oneOf and not',
+        'FieldValueRequired',
+      );
     else checkCondition(member, outer, { ...place, path: at, depth: depth + 1 });
   }
   if (condition.items !== undefined) {
     if (!structure.items)
       report(
         `${path}.items`,
-        'must be specified in the structural part of the schema too',
+        'must also be specified in the schema outside of allOf, anyOf, oneOf and not',
         'FieldValueRequired',
       );
     else

@@ -57,7 +57,11 @@ const listenerShape = closedObject(
             'Terminate',
           ),
           certificateRefs: optional(
-            list(secretReference, 'Secrets of type kubernetes.io/tls.', { maxItems: 64 }),
+            list(
+              secretReference,
+              'References to the Secrets, of type kubernetes.io/tls, that hold the TLS certificates and keys for this listener.',
+              { maxItems: 64 },
+            ),
           ),
           options: optional(stringMap('Controller-specific TLS options.')),
         },

@@ -22,7 +22,7 @@ const referenceGrantShape = objectShape(
             kind: kind(),
             namespace: { ...namespace, description: 'The namespace of the referencing objects.' },
           }),
-          'The kinds and namespaces of the objects that may make references.',
+          'The kinds and namespaces of the objects that may reference objects in this namespace.',
           { minItems: 1, maxItems: 16 },
         ),
         to: list(

@@ -44,7 +44,7 @@ export const group = (description = 'API group of the object; "" is the core gro
   text(description, { maxLength: 253, pattern: `^$|^${subdomain}$` });
 export const kind = (description = 'Kind of the object.') =>
   text(description, { minLength: 1, maxLength: 63, pattern: '^[a-zA-Z]([-a-zA-Z0-9]*[a-zA-Z0-9])?$' });
-export const objectName = text('Name of the object.', { minLength: 1, maxLength: 253 });
+export const objectName = text('The name of the referenced object.', { minLength: 1, maxLength: 253 });
 export const namespace = text(
   'The namespace of the referenced object. Defaults to the namespace of the referencing object.',
   {
@@ -148,7 +148,7 @@ const parentStatus = closedObject({
   controllerName: domainPath('The controller that wrote this status.'),
   conditions: optional(
     gatewayConditions(
-      'Accepted reports whether the Gateway serves the route, and ResolvedRefs whether all its references resolve.',
+      "The conditions of the route. Accepted reports whether the Gateway serves the route. ResolvedRefs reports whether all of the route's references are valid.",
     ),
   ),
 });
@@ -174,7 +174,7 @@ export const fromNamespaces = <const W extends readonly string[]>(words: W, usua
         from: withDefault(
           oneOf(
             words,
-            "Same allows routes in the Gateway's namespace, Selector in namespaces that match the selector, and All in any.",
+            "Which routes may attach. Same: routes in the Gateway's namespace. Selector: routes in namespaces that match the selector. All: routes in any namespace.",
           ),
           usual,
         ),

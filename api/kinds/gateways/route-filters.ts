@@ -165,7 +165,9 @@ export const httpFilters = list(
           ),
           allowMethods: texts('The allowed HTTP methods, or * for all.', 9),
           allowHeaders: texts('The allowed request headers, or * for all.'),
-          exposeHeaders: texts('The response headers exposed to scripts.'),
+          exposeHeaders: texts(
+            'The response headers that browser scripts may read in cross-origin requests.',
+          ),
           maxAge: withDefault(
             count('The number of seconds that browsers may cache a preflight response.', { minimum: 1 }),
             5,

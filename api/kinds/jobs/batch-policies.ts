@@ -71,7 +71,7 @@ export const policyFields = {
   completionMode: optional(
     oneOf(
       ['Indexed', 'NonIndexed'],
-      'How completions are tracked. Indexed: each task gets its index in the JOB_COMPLETION_INDEX environment variable and in its hostname, NAME-INDEX. NonIndexed without completions: `parallelism` tasks share a work queue; no new task starts after the first success, and the job is complete when all tasks have exited.',
+      'How completions are tracked. Indexed: each task gets its index in the JOB_COMPLETION_INDEX environment variable and in its hostname, NAME-INDEX. NonIndexed: if `completions` is unset, the tasks (as many as `parallelism`) share a work queue; no new task starts after the first success, and the job is complete when all tasks have exited.',
     ),
   ),
   backoffLimitPerIndex: optional(

@@ -87,7 +87,7 @@ export const scaleStatusShape = closedObject(
     reason: optional(text('A human-readable explanation of the desired number of tasks.')),
     lastScaleTime: optional(time('The time at which the desired number of tasks last changed.')),
     lastDemandTime: optional(
-      time("With `min: 0`, the time at which traffic to the job's Services was last reported."),
+      time("The time at which a node last reported traffic to the job's Services. Used only if `min` is 0."),
     ),
     metrics: optional(
       list(

@@ -156,12 +156,15 @@ const admissionShape = closedObject(
     ),
     reserved: optional(
       count(
-        "The number of this job's tasks that are waiting for quota that other tasks are releasing. The waiting tasks are admitted as soon as those other tasks have terminated.",
+        "The number of this job's tasks that are waiting for terminating tasks to release their quota. They are admitted as soon as those tasks have terminated.",
       ),
     ),
     requests: quantities('The resources that each admitted task may request.'),
   },
-  { description: 'The number and size of the tasks that the queue has admitted for this job.' },
+  {
+    description:
+      'The number of tasks that the queue has admitted for this job, and the resources that each may request.',
+  },
 );
 
 const jobStatusShape = closedObject(

@@ -48,7 +48,10 @@ export const identityShape = closedObject(
               labels: optional(stringMap('The labels to set on each claim.')),
               annotations: optional(stringMap('The annotations to set on each claim.')),
             },
-            { description: 'The name, labels and annotations of the claims.' },
+            {
+              description:
+                'The name, labels and annotations of the PersistentVolumeClaims created from this template.',
+            },
           ),
           spec: claimSpecShape,
         }),
@@ -58,7 +61,8 @@ export const identityShape = closedObject(
     ),
     claimRetention: withDefault(
       closedObject(claimRetentionFields, {
-        description: 'When the claims created from volumeClaimTemplates are deleted.',
+        description:
+          'Controls when the PersistentVolumeClaims created from volumeClaimTemplates are deleted.',
       }),
       {},
     ),

@@ -51,7 +51,7 @@ const workflowSpecShape = closedObject(
     suspend: optional(flag('If true, no new steps are started. Steps that are already running continue.')),
     ttlSecondsAfterFinished: optional(
       count(
-        'The number of seconds after it finishes at which the workflow and its jobs are automatically deleted.',
+        'The number of seconds after the workflow finishes before it and its jobs are automatically deleted.',
       ),
     ),
   },

@@ -130,7 +130,7 @@ export const ingressClassKind = messageKind<IngressClass>(names.IngressClass, {
     ['Controller', 'The controller that implements this class.', ({ spec }) => spec?.controller],
     [
       'Parameters',
-      'The object with controller-specific configuration.',
+      'The object that holds controller-specific configuration for this class.',
       ({ spec: { parameters } = {} }) =>
         parameters
           ? `${parameters.kind}${parameters.apiGroup ? `.${parameters.apiGroup}` : ''}/${parameters.name}`

@@ -77,7 +77,7 @@ const nodeStatusShape = closedObject(
     allocatable: optional(quantities('The resources of the node that are available to tasks.')),
     reclaimable: optional(
       quantities(
-        'The CPU and memory that tasks in the production priority band request but are not expected to use. Lower-priority tasks can run on these resources (overcommit).',
+        'The CPU and memory that production-priority tasks request but are not expected to use. Lower-priority tasks can run on these resources (overcommit).',
       ),
     ),
     phase: optional(Type.String()),
@@ -104,7 +104,9 @@ const nodeStatusShape = closedObject(
       list(
         closedObject({
           name: text('The name of the device, unique on the node.', { minLength: 1, maxLength: 63 }),
-          model: optional(text('The device model. Add it as a node label so that tasks can select it.')),
+          model: optional(
+            text('The model of the GPU. To let tasks select nodes by model, also add it as a node label.'),
+          ),
         }),
         'The GPUs of the node. Each GPU provides 1000 of the resource gantry.dev/gpu-milli, which measures thousandths of a GPU.',
         { mapKeys: ['name'], maxItems: 64 },
@@ -213,7 +215,8 @@ export const nodeKind = defineKind<Node>({
       name: 'Certificate',
       type: 'string',
       priority: 1,
-      description: 'When the node certificate expires, or the problem with it.',
+      description:
+        "The expiry time of the node's certificate, or a description of a problem with the certificate.",
       cell: ({ status }) => conditionOf(status.conditions, 'Certificate')?.message ?? '<unknown>',
     },
     {

@@ -115,7 +115,7 @@ const container = closed('A container in the pod.', {
   ),
   env: listOf(
     named('An environment variable.', {
-      valueFrom: closed('The source of the value.', {
+      valueFrom: closed("The source of the environment variable's value.", {
         fileKeyRef: open('Selects a key of an environment file. Not supported.'),
       }),
     }),
@@ -195,13 +195,15 @@ const spec = closed('The containers to run, and the constraints on where to run 
   securityContext: closed('The security settings for all containers of the pod.', {
     ...securityFields,
     fsGroup: count('The GID that owns the volumes of the pod.'),
-    fsGroupChangePolicy: text('When the group ownership of a volume is changed to fsGroup.'),
+    fsGroupChangePolicy: text('Controls when the group ownership of a volume is changed to fsGroup.'),
     supplementalGroups: {
       type: 'array',
       items: count('A group ID.'),
       description: 'Additional GIDs for all container processes.',
     },
-    supplementalGroupsPolicy: text('Whether the group memberships defined in the image also apply.'),
+    supplementalGroupsPolicy: text(
+      "Whether processes also get the groups that their user belongs to in the image's /etc/group.",
+    ),
     seLinuxChangePolicy: text('How SELinux labels are applied to volumes.'),
     sysctls: listOf(
       named('A kernel parameter for the pod. Has no effect.', { value: text('The value of the parameter.') }),
@@ -223,14 +225,14 @@ const spec = closed('The containers to run, and the constraints on where to run 
     'Whether the pod may preempt pods of lower priority. Has no effect; the PriorityClass determines the policy.',
   ),
   runtimeClassName: text(
-    'The RuntimeClass of the pod. Not supported: a pod that sets it waits behind a scheduling gate.',
+    'The RuntimeClass of the pod. Not supported: a scheduling gate keeps a pod that sets it Pending.',
   ),
   overhead: open('The resources that the container runtime itself needs for the pod. Has no effect.'),
   os: named('The operating system that the pod requires. Only linux is supported.'),
   resources: open('Pod-level resource requests and limits. Has no effect; set resources on the containers.'),
   resourceClaims: listOf(
     open(
-      'A ResourceClaim for dynamic resource allocation. Not supported: a pod that has one waits behind a scheduling gate.',
+      'A ResourceClaim for dynamic resource allocation. Not supported: a pod that has one stays pending, blocked by a scheduling gate.',
     ),
     'name',
   ),
@@ -256,7 +258,7 @@ const status = closed('The most recently observed state of the pod, as reported 
   podIP: text('The IP address of the pod.'),
   podIPs: listOf(address, 'ip'),
   nominatedNodeName: text('The node on which preemption is freeing capacity for the pod.'),
-  resize: text('The status of an in-place resize.'),
+  resize: text("The status of an in-place resize of the pod's container resources."),
   resourceClaimStatuses: listOf(open('The status of a ResourceClaim.'), 'name'),
 });
 

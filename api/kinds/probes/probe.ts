@@ -147,7 +147,7 @@ const bucketsShape = (size: string) =>
   optional(
     list(
       closedObject({
-        from: time('The start of the time bucket.'),
+        from: time('The start of the period in which these checks were counted.'),
         good: count('The number of successful checks.'),
         bad: count('The number of failed checks.'),
       }),
@@ -173,11 +173,14 @@ const statusShape = closedObject(
     history: optional(
       closedObject(
         {
-          minutes: bucketsShape('Check results in five-minute buckets.'),
-          hours: bucketsShape('Check results in one-hour buckets.'),
-          days: bucketsShape('Check results in one-day buckets.'),
+          minutes: bucketsShape('The number of successful and failed checks in each five-minute period.'),
+          hours: bucketsShape('The number of successful and failed checks in each one-hour period.'),
+          days: bucketsShape('The results of the checks, aggregated per day.'),
         },
-        { description: 'The history of check results. Periods without any checks have no buckets.' },
+        {
+          description:
+            'The history of check results, counted per period. Periods without any checks are omitted.',
+        },
       ),
     ),
     observedGeneration: optional(count('The generation of the spec that the last check used.')),
@@ -215,13 +218,13 @@ export const probeKind = defineKind<Probe>({
     {
       name: 'State',
       type: 'string',
-      description: 'Up, Down, or Unknown if no check has run recently.',
+      description: 'The state of the probed target: Up or Down, or Unknown if no check has run recently.',
       cell: currentProbeState,
     },
     {
       name: 'Since',
       type: 'string',
-      description: 'The time since the state last changed.',
+      description: 'The time since the probe last changed state.',
       cell: ({ status: { since } }, nowMs) =>
         since === undefined ? '' : humanDuration(nowMs - Date.parse(since)),
     },
@@ -237,7 +240,8 @@ export const probeKind = defineKind<Probe>({
     {
       name: 'Budget',
       type: 'string',
-      description: 'The remaining percentage of the error budget.',
+      description:
+        'The percentage of the error budget (the failed checks that spec.objective allows) that remains.',
       cell: ({ spec, status }, nowMs) => {
         const left = budgetLeft(status.history ?? {}, spec, nowMs);
         return left === undefined ? '' : `${Math.floor(left * 100)}%`;

@@ -40,7 +40,7 @@ export const resourceQuotaKind = defineKind<ResourceQuota>({
     nameColumn,
     usedColumn(
       'Request',
-      'Usage and quota for all resources other than limits.*.',
+      'The current usage and the quota of each resource whose name does not start with "limits.".',
       (name) => !name.startsWith('limits.'),
     ),
     usedColumn('Limit', 'Usage and quota for the limits.* resources.', (name) => name.startsWith('limits.')),

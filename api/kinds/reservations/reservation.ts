@@ -38,7 +38,7 @@ const reservationSpecShape = closedObject(
   {
     count: withDefault(
       count(
-        'The number of placeholder tasks to create. Each placeholder task reserves the amount in spec.resources on one node.',
+        'The number of placeholder tasks to create. A placeholder task only holds capacity: each one reserves the amount in spec.resources on one node.',
         {
           minimum: 1,
           maximum: maxUnits,
@@ -47,7 +47,7 @@ const reservationSpecShape = closedObject(
       1,
     ),
     resources: quantities(
-      'The resources that each placeholder task of the Reservation holds, such as {cpu: 4, memory: 16Gi}. This amount must fit on one node.',
+      'The resources to reserve, such as {cpu: 4, memory: 16Gi}. The Reservation creates spec.count placeholder tasks, each of which holds this amount. The amount must fit on one node.',
     ),
     from: optional(
       text(
@@ -64,7 +64,7 @@ const reservationSpecShape = closedObject(
     ),
     priorityClassName: withDefault(
       text(
-        "The PriorityClass of the Reservation's placeholder tasks. When the Reservation starts, the placeholders preempt tasks of lower priority if necessary.",
+        'The PriorityClass of the placeholder tasks that hold the reserved capacity. When the Reservation starts, the placeholders preempt tasks of lower priority if necessary.',
       ),
       'production',
     ),
@@ -79,7 +79,9 @@ const reservationSpecShape = closedObject(
 const reservationStatusShape = closedObject(
   {
     placed: withDefault(
-      count("The number of the Reservation's placeholder tasks that are bound to a node."),
+      count(
+        'The number of placeholder tasks that are bound to a node. A placeholder task runs nothing; it only holds capacity for the Reservation.',
+      ),
       0,
     ),
     tasks: withDefault(count('The number of tasks that use the reserved capacity.'), 0),
@@ -87,7 +89,7 @@ const reservationStatusShape = closedObject(
     until: optional(time('The end of the current or next time window.')),
     earliest: optional(
       time(
-        'If the cluster does not have enough free capacity for the reservation yet, the earliest time at which it is expected to.',
+        'The earliest time at which the cluster is expected to have enough free capacity for the reservation, if it does not have enough yet.',
       ),
     ),
     conditions: optional(conditionsShape),
@@ -118,20 +120,21 @@ export const reservationKind = defineKind<Reservation>({
     {
       name: 'Status',
       type: 'string',
-      description: 'The state of the reservation: the reason of its Accepted condition.',
+      description: 'The state of the reservation, taken from the reason field of its Accepted condition.',
       cell: statusCell,
     },
     {
       name: 'Units',
       type: 'string',
       description:
-        "The number of the Reservation's placeholder tasks that are bound to a node, out of the total.",
+        'The number of placeholder tasks that are bound to a node, out of spec.count. A placeholder task runs nothing; it only holds capacity for the Reservation.',
       cell: ({ spec, status }) => `${status.placed}/${spec.count}`,
     },
     {
       name: 'Each',
       type: 'string',
-      description: 'The resources that each placeholder task of the Reservation holds.',
+      description:
+        'The resources reserved by each placeholder task (a task that only holds capacity for the Reservation).',
       cell: ({ spec }) =>
         Object.entries(spec.resources)
           .map(([name, amount]) => `${name} ${amount}`)
@@ -160,7 +163,7 @@ export const reservationKind = defineKind<Reservation>({
       name: 'Why',
       type: 'string',
       priority: 1,
-      description: 'An explanation of the status.',
+      description: 'A human-readable explanation of the status of the reservation.',
       cell: ({ status }) => conditionOf(status.conditions, acceptedCondition)?.message ?? '',
     },
   ],

@@ -32,7 +32,7 @@ const queueSpecShape = closedObject(
     ),
     weight: withDefault(
       count(
-        'The weight of this queue when several queues borrow guaranteed resources that are idle. A queue with a higher weight receives a larger share.',
+        "The weight of this queue when several queues compete to borrow other queues' unused guaranteed resources. A queue with a higher weight receives a larger share.",
         { minimum: 1, maximum: 1000 },
       ),
       1,
@@ -108,7 +108,7 @@ export const queueKind = defineKind<Queue>({
       name: 'Weight',
       type: 'integer',
       priority: 1,
-      description: 'The weight of the queue when borrowing idle resources.',
+      description: "The weight that determines the queue's share when several queues borrow idle resources.",
       cell: ({ spec }) => spec.weight,
     },
   ],

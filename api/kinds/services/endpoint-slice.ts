@@ -53,10 +53,10 @@ const endpointPortShape = closedObject(
   {
     name: withDefault(text('The name of the Service port, or empty if the port is unnamed.'), ''),
     protocol: protocolField,
-    port: optional(count('Port of the endpoints.', { maximum: 65535 })),
+    port: optional(count('The port number on which the endpoints receive traffic.', { maximum: 65535 })),
     appProtocol: optional(Type.String()),
   },
-  { description: 'A port of all endpoints of the slice.' },
+  { description: 'A port that every endpoint in the slice exposes.' },
 );
 
 const endpointSliceShape = objectShape(

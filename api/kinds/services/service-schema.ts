@@ -21,10 +21,12 @@ import {
 
 const servicePortShape = closedObject(
   {
-    name: optional(text('Name of the port, a DNS label; required when there are several.')),
+    name: optional(
+      text('The name of the port. Must be a DNS label. Required if the Service has more than one port.'),
+    ),
     protocol: protocolField,
     appProtocol: optional(Type.String()),
-    port: count('Port of the service.', { minimum: 1, maximum: 65535 }),
+    port: count('The port that the Service exposes.', { minimum: 1, maximum: 65535 }),
     targetPort: optional(
       Type.Unsafe<number | string>({
         anyOf: [
@@ -79,7 +81,7 @@ const serviceSpecShape = closedObject(
     ipFamilies: optional(
       Type.Array(oneOf(['IPv4', 'IPv6'], 'IP family.'), {
         maxItems: 2,
-        description: 'The IP families of the Service. The first is immutable.',
+        description: 'The IP families (IPv4, IPv6) of the Service. The first entry is immutable.',
       }),
     ),
     ipFamilyPolicy: optional(
@@ -175,7 +177,10 @@ const serviceStatusShape = closedObject({
               ),
             ),
             ports: optional(
-              list(opaqueObject('The status of one port.'), 'The status of each port of the load balancer.'),
+              list(
+                opaqueObject('The status of one port of the load balancer.'),
+                'The status of each port of the load balancer.',
+              ),
             ),
           }),
           'The addresses at which the load balancer accepts connections.',

@@ -135,7 +135,7 @@ export const persistentVolumeKind = defineKind<PersistentVolume>({
     {
       name: 'Reason',
       type: 'string',
-      description: 'The reason for the phase.',
+      description: 'The reason why the volume is in its current phase.',
       cell: ({ status }) => status.reason ?? '',
     },
     ageColumn,

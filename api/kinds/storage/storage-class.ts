@@ -28,7 +28,10 @@ const storageClassShape = objectShape(
     parameters: optional(stringMap('Provisioner-specific parameters.')),
     reclaimPolicy: withDefault(reclaimPolicyShape, 'Delete'),
     volumeBindingMode: withDefault(
-      oneOf(['Immediate', 'WaitForFirstConsumer'], 'When a claim is bound to a volume.'),
+      oneOf(
+        ['Immediate', 'WaitForFirstConsumer'],
+        'Controls when a claim is bound to a volume: as soon as the claim is created (Immediate), or when a task first uses it (WaitForFirstConsumer).',
+      ),
       'Immediate',
     ),
     mountOptions: optional(
@@ -72,7 +75,7 @@ export const storageClassKind = defineKind<StorageClass>({
     {
       name: 'VolumeBindingMode',
       type: 'string',
-      description: 'When a claim is bound to a volume.',
+      description: 'Controls when a PersistentVolumeClaim of this class is bound to a volume.',
       cell: ({ volumeBindingMode }) => volumeBindingMode,
     },
     {

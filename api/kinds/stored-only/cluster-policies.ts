@@ -31,7 +31,7 @@ export const flowSchemaKind = messageKind<FlowSchema>(names.FlowSchema, {
     ],
     [
       'DistinguisherMethod',
-      'How requests are divided into flows.',
+      'How matching requests are grouped into flows for fair queuing.',
       ({ spec }) => cellOrNone(spec?.distinguisherMethod?.type),
     ],
     [
@@ -57,16 +57,24 @@ const queuing = ({ spec }: PriorityLevel) => spec?.limited?.limitResponse?.queui
 export const priorityLevelKind = messageKind<PriorityLevel>(names.PriorityLevelConfiguration, {
   description: 'Limits the concurrent API requests of a priority level. It has no effect in Gantry.',
   columns: [
-    ['Type', 'Whether the level is Limited or Exempt.', ({ spec }) => spec?.type],
+    [
+      'Type',
+      'Whether requests at this priority level are subject to concurrency limits (Limited) or not (Exempt).',
+      ({ spec }) => spec?.type,
+    ],
     [
       'NominalConcurrencyShares',
       "The level's share of the API server's concurrency.",
       ({ spec }) => cellOrNone(spec?.limited?.nominalConcurrencyShares),
     ],
-    ['Queues', 'The number of queues.', (level) => cellOrNone(queuing(level)?.queues)],
+    [
+      'Queues',
+      'The number of request queues of the priority level.',
+      (level) => cellOrNone(queuing(level)?.queues),
+    ],
     [
       'HandSize',
-      'The number of queues that each flow can choose from.',
+      'The number of queues to which the requests of one flow can be assigned.',
       (level) => cellOrNone(queuing(level)?.handSize),
     ],
     [

@@ -37,7 +37,7 @@ export const resourceSliceKind = messageKind<ResourceSlice>(names.ResourceSlice,
   columns: [
     ['Node', 'The node that has the devices.', ({ spec }) => spec.nodeName],
     ['Driver', 'The driver that provides the devices.', ({ spec }) => spec.driver],
-    ['Pool', 'The pool that the devices belong to.', ({ spec }) => spec.pool.name],
+    ['Pool', 'The resource pool that the devices belong to.', ({ spec }) => spec.pool.name],
   ],
 });
 

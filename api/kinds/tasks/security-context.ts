@@ -25,7 +25,7 @@ const seccompShape = closedObject(
 const userFields = {
   runAsUser: optional(
     count(
-      'The UID to run the container process as. Defaults to the user of the image, or to root inside the container.',
+      "The UID to run the container process as. Defaults to the image's user or, if there is none, to root inside the container.",
     ),
   ),
   runAsGroup: optional(count('The GID to run the container process as.')),

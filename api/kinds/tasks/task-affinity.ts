@@ -41,14 +41,17 @@ const nodeSelectorTermShape = closedObject(
       list(
         closedObject({
           key: oneOf(['metadata.name'], 'The node field that the requirement applies to.'),
-          operator: oneOf(['In', 'NotIn'], "How the field's value is compared with values."),
+          operator: oneOf(
+            ['In', 'NotIn'],
+            'Whether the value of the node field must be one of `values` (In) or none of them (NotIn).',
+          ),
           values: Type.Array(Type.String(), { description: 'The values to compare the field with.' }),
         }),
         'Requirements on the fields of the node. All of them must match.',
       ),
     ),
   },
-  { description: 'A set of requirements that a node must all satisfy.' },
+  { description: 'A set of requirements. A node must satisfy all of them.' },
 );
 
 export const nodeSelectorTermsShape = list(
@@ -62,7 +65,10 @@ const nodeAffinityShape = closedObject(
     requiredDuringSchedulingIgnoredDuringExecution: optional(
       closedObject(
         { nodeSelectorTerms: nodeSelectorTermsShape },
-        { description: 'Hard requirements. The task is scheduled only on a node that matches.' },
+        {
+          description:
+            'Required node affinity. The task is scheduled only on a node that matches these requirements.',
+        },
       ),
     ),
     preferredDuringSchedulingIgnoredDuringExecution: optional(
@@ -126,7 +132,10 @@ const taskAffinityShape = closedObject(
     preferredDuringSchedulingIgnoredDuringExecution: optional(
       list(
         closedObject({
-          weight: count('The weight of this term, from 1 to 100.', { minimum: 1, maximum: 100 }),
+          weight: count("How much this term changes a node's score when it matches, from 1 to 100.", {
+            minimum: 1,
+            maximum: 100,
+          }),
           podAffinityTerm: affinityTermShape,
         }),
         "Scheduling preferences. Each matching term raises (affinity) or lowers (anti-affinity) a node's score by its weight.",

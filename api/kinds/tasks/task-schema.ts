@@ -27,7 +27,7 @@ import { templateSpecFields } from './task-spec.ts';
 const executorShape = closedObject(
   {
     task: text(
-      'The name of the task that runs the executor. It must be on the same node and in the same namespace.',
+      'The name of the task that runs the Mesos executor. That task must be on the same node and in the same namespace as this one.',
       { minLength: 1 },
     ),
     info: text('The Mesos TaskInfo, as JSON, that is passed to the executor.'),
@@ -81,7 +81,7 @@ export const taskSpecShape = closedObject(
         type: 'object',
         additionalProperties: { type: 'integer', minimum: 1, maximum: 1000 },
         description:
-          "The milli-GPUs allocated to the task on each of the node's GPUs, keyed by device name. Set when the task is bound.",
+          "The milli-GPUs (thousandths of a GPU) allocated to the task on each of the node's GPUs, keyed by device name. Set when the task is bound to a node.",
       }),
     ),
     claimPaths: optional(
@@ -117,13 +117,15 @@ export const taskSpecShape = closedObject(
       ),
     ),
     offline: optional(
-      flag("If true, the task's network is not connected to any other network. Requires hostNetwork: false."),
+      flag(
+        'If true, the task is isolated from all networks outside its own network namespace. Requires hostNetwork: false.',
+      ),
     ),
     executor: optional(executorShape),
     executorOf: optional(executorOfShape),
     attempt: optional(
       count(
-        'The number of earlier attempts for this index, starting at 0. It increases each time the task is replaced.',
+        "The number of earlier attempts to run this task's index in the job. It starts at 0 and increases each time the task is replaced.",
       ),
     ),
   },
@@ -219,7 +221,7 @@ const pendingShape = closedObject(
           rejected: list(
             closedObject({
               filter: text('The scheduler filter plugin that rejected the nodes.'),
-              reason: text('The reason that the plugin gave.'),
+              reason: text('The reason why the filter plugin rejected the nodes.'),
               count: count('The number of nodes rejected for this reason.'),
             }),
             'The rejections, grouped by plugin and reason, with the most frequent first.',
@@ -232,9 +234,14 @@ const pendingShape = closedObject(
       closedObject(
         {
           node: text('The node that comes closest to fitting the task.'),
-          short: stringMap('The amount of each resource that the node is short of.'),
+          short: stringMap(
+            'The additional amount of each resource that the node would need to fit the task.',
+          ),
         },
-        { description: 'The node that comes closest to fitting the task, and what it lacks.' },
+        {
+          description:
+            'The node that comes closest to having enough resources for the task, and the resources that it lacks.',
+        },
       ),
     ),
   },
@@ -243,19 +250,31 @@ const pendingShape = closedObject(
 
 const usageShape = closedObject(
   {
-    time: time('The time at which the summary was computed. It is not updated while the usage stays steady.'),
-    windowSeconds: count('The length of the measurement window in seconds, at most five minutes.'),
-    p50: quantities('The median usage of cpu and memory. Memory is measured as the working set.'),
-    p95: quantities('The 95th percentile of usage.'),
-    p99: quantities('The 99th percentile of usage.'),
-    peak: quantities('The highest measured usage.'),
+    time: time(
+      'The time at which this usage summary was computed. It is not updated while the usage stays steady.',
+    ),
+    windowSeconds: count(
+      'The length in seconds of the window over which resource usage was measured, at most five minutes.',
+    ),
+    p50: quantities(
+      'The median cpu and memory usage during the measurement window (windowSeconds). Memory is measured as the working set.',
+    ),
+    p95: quantities("The 95th percentile of the task's CPU and memory usage over the last windowSeconds."),
+    p99: quantities("The 99th percentile of the task's CPU and memory usage over the last windowSeconds."),
+    peak: quantities(
+      "The task's highest cpu and memory usage during the measurement window (windowSeconds).",
+    ),
     containers: optional(
       list(
         closedObject({
           name: text('The name of the container.'),
-          p50: quantities('The median usage of the container.'),
-          p95: quantities("The 95th percentile of the container's usage."),
-          peak: quantities('The highest measured usage of the container.'),
+          p50: quantities("The container's median CPU and memory usage over the last windowSeconds."),
+          p95: quantities(
+            "The 95th percentile of the container's cpu and memory usage during the measurement window (windowSeconds).",
+          ),
+          peak: quantities(
+            "The container's highest measured CPU and memory usage over the last windowSeconds.",
+          ),
         }),
         'The usage of each running container. Set only if the task has more than one.',
         { mapKeys: ['name'] },

@@ -183,7 +183,10 @@ export const templateSpecFields = {
   readinessGates: optional(
     list(
       closedObject({
-        conditionType: text("The type of a condition in the task's status.", { minLength: 1 }),
+        conditionType: text(
+          "The type of the condition in the task's status that must be True for the task to be ready.",
+          { minLength: 1 },
+        ),
       }),
       'Additional conditions, set by external controllers, that must be True for the task to be ready.',
       { maxItems: 100 },

@@ -28,7 +28,7 @@ const itemsField = {
   items: optional(
     list(
       closedObject({
-        key: text('The key to project.'),
+        key: text('The key whose value is written to the file.'),
         path: text('The path of the file for this key, relative to the mount point.'),
         mode: optional(fileMode('The permission bits of the file. Defaults to defaultMode.')),
       }),
@@ -89,7 +89,7 @@ export const volumeShape = closedObject({
         ),
         sizeLimit: optional(
           quantity(
-            'The maximum size of the volume. A task that exceeds it in a disk-backed volume is evicted. 0 means no limit.',
+            'The maximum size of the volume. If a disk-backed volume grows beyond this size, the task is evicted. 0 means no limit.',
           ),
         ),
       },
@@ -195,7 +195,7 @@ const keyRefShape = (description: string) =>
   closedObject(
     {
       name: text('The name of the ConfigMap or Secret.'),
-      key: text('The key to select.'),
+      key: text('The key of the ConfigMap or Secret whose value is used.'),
       optional: optional(flag('If true, the task starts even if the object or the key does not exist.')),
     },
     { description },
@@ -205,7 +205,7 @@ const objectRefShape = (description: string) =>
   closedObject(
     {
       name: text('The name of the ConfigMap or Secret.'),
-      optional: optional(flag('If true, the task starts even if the object does not exist.')),
+      optional: optional(flag('If true, the task starts even if the ConfigMap or Secret does not exist.')),
     },
     { description },
   );

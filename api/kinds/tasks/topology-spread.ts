@@ -37,7 +37,7 @@ const spreadConstraintShape = closedObject(
     matchLabelKeys: optional(
       list(
         Type.String(),
-        'Label keys for which another task must have the same value as this task in order to be counted.',
+        'A list of label keys. Only tasks that have the same values for these labels as this task are counted when the skew is computed.',
         {
           maxItems: 32,
         },

@@ -44,9 +44,13 @@ export const batchJobSpecShape = closedObject(
         'The number of pods that must succeed. Defaults to 1, unless parallelism is set; see completionMode.',
       ),
     ),
-    activeDeadlineSeconds: optional(count('Seconds the job may run before it is stopped and fails.')),
+    activeDeadlineSeconds: optional(
+      count('The number of seconds that the Job may run before it is stopped and marked as failed.'),
+    ),
     backoffLimit: optional(count('The number of pod failures allowed before the Job fails. Defaults to 6.')),
-    ttlSecondsAfterFinished: optional(count('Seconds after which a finished job is deleted.')),
+    ttlSecondsAfterFinished: optional(
+      count('The number of seconds after the job finishes at which it is deleted.'),
+    ),
     ...policyFields,
     suspend: optional(flag('If true, running pods are terminated and no new ones are started.')),
     selector: optional(selectorShape),

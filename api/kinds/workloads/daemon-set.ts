@@ -68,7 +68,10 @@ const updateStrategyShape = closedObject({
 const statusShape = closedObject({
   observedGeneration: availabilityFields.observedGeneration,
   desiredNumberScheduled: withDefault(count('The number of nodes that should run a pod.'), 0),
-  currentNumberScheduled: withDefault(count('The number of nodes that should run a pod and do.'), 0),
+  currentNumberScheduled: withDefault(
+    count('The number of nodes that are running a daemon pod and are supposed to run one.'),
+    0,
+  ),
   numberMisscheduled: withDefault(count('The number of nodes that run a pod but should not.'), 0),
   numberReady: withDefault(count('The number of nodes with a ready pod.'), 0),
   updatedNumberScheduled: optional(count('The number of nodes whose pod matches the current template.')),
@@ -76,7 +79,9 @@ const statusShape = closedObject({
     count('The number of nodes whose pod has been ready for at least minReadySeconds.'),
   ),
   numberUnavailable: optional(count('The number of nodes that should run a pod but have no available one.')),
-  collisionCount: optional(count('The number of name collisions between revisions.')),
+  collisionCount: optional(
+    count('The number of hash collisions that occurred when naming ControllerRevisions.'),
+  ),
   conditions: optional(conditionsOfWorkload),
 });
 
@@ -113,7 +118,7 @@ export const daemonSetKind = defineKind<DaemonSet>({
     ),
     counted(
       'Current',
-      'The number of nodes that should run a pod and do.',
+      'The number of nodes that are running a daemon pod and are supposed to run one.',
       (status) => status.currentNumberScheduled,
     ),
     counted('Ready', 'The number of nodes with a ready pod.', (status) => status.numberReady),

@@ -103,7 +103,7 @@ export const statefulSetKind = defineKind<StatefulSet>({
         volumeClaimTemplates: optional(
           list(
             claimShape,
-            'Templates for per-pod claims, named <name>-<pod>, which are retained when a pod is replaced.',
+            'Templates for the PersistentVolumeClaims of each pod. The claims are named <template name>-<pod name> and are retained when the pod is replaced.',
           ),
         ),
         persistentVolumeClaimRetentionPolicy: withDefault(closedObject(claimRetentionFields), {}),

@@ -151,18 +151,20 @@ const schema = compileSchema(
         level: oneOf([...levels], 'The level of detail at which matching requests are recorded.'),
         users: texts('Name of an authenticated user.'),
         userGroups: texts('A group of the authenticated user.'),
-        verbs: texts('A verb, or for a non-resource URL the HTTP method in lower case.'),
+        verbs: texts('An API verb to match. For a non-resource URL, this is the HTTP method in lower case.'),
         resources: optional(
           Type.Array(
             closedObject({
               group: optional(text('API group; empty for the core group, * for all.')),
               resources: texts('A resource, such as pods, pods/log, pods/* or */scale.'),
-              resourceNames: texts('Name of an object.'),
+              resourceNames: texts('The name of an object that the rule applies to.'),
             }),
           ),
         ),
-        namespaces: texts('A namespace; empty for cluster-scoped requests.'),
-        nonResourceURLs: texts('A path, which may end in *.'),
+        namespaces: texts(
+          'A namespace that the rule applies to. An empty string matches cluster-scoped requests.',
+        ),
+        nonResourceURLs: texts('A non-resource URL path to match. It may end in the wildcard *.'),
         ...omissions,
       }),
       { minItems: 1 },

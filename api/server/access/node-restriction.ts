@@ -63,7 +63,7 @@ export function nodeDenialReason(user: User, kind: AnyKind, change: Change): str
     case 'gantry.dev/jobs':
       return change.verb === 'create' && change.subresource === 'demand'
         ? undefined
-        : 'the only access that a node has to jobs is to report incoming traffic for them (verb "create" on jobs/demand)';
+        : 'a node may access jobs only to report incoming traffic for them (verb "create" on jobs/demand)';
     case '/persistentvolumes':
       return volumeDenialReason(node, change);
     case '/nodes':

@@ -270,7 +270,7 @@ function accountOf({ 'kubernetes.io': claim }: Record<string, unknown>): Account
 function headerOf(key: KeyObject): string {
   const { asymmetricKeyType, asymmetricKeyDetails } = key;
   if (asymmetricKeyType !== 'ec' || asymmetricKeyDetails?.namedCurve !== 'prime256v1')
-    throw new TypeError('keys of service account tokens must be ECDSA P-256');
+    throw new TypeError('the keys that sign service account tokens must be ECDSA P-256 keys');
   const kid = createHash('sha256')
     .update(key.export({ type: 'spki', format: 'der' }))
     .digest('base64url');

@@ -172,7 +172,7 @@ function admitTask(call: Call, task: AnyObject): void {
   admitAccount(call, task);
   if (spec['priority'] !== undefined && spec['priority'] !== priorityClass.value)
     call.warnings.push(
-      `spec.priority: ${spec['priority']} is replaced by ${priorityClass.value}, the value of PriorityClass ${JSON.stringify(className)}; set spec.priorityClassName instead`,
+      `spec.priority: ${spec['priority']} is overridden by ${priorityClass.value}, the value of PriorityClass ${JSON.stringify(className)}; to choose a priority, set spec.priorityClassName instead`,
     );
   spec['priorityClassName'] = className;
   spec['priority'] = priorityClass.value;

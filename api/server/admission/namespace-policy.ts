@@ -110,6 +110,6 @@ export function admitPolicyLabels(call: Call, { metadata }: AnyObject, old?: Any
   if (!authorize(attributes, { of: (who: User) => backend.grants.of(who) }).allowed)
     throw forbidden(
       attributes,
-      `changing the label ${changed} requires this permission to be granted by a ClusterRoleBinding`,
+      `to change the label ${changed}, this permission must be granted by a ClusterRoleBinding`,
     );
 }

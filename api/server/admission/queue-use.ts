@@ -143,7 +143,7 @@ export function admitResizeInQueue({ backend, served }: Call, next: Task, before
   const causes = Object.entries(taskRequests(next.spec)).flatMap(([resource, amount]): Cause[] => {
     const most = counted[resource] ?? 0;
     if (amount <= Math.max(had[resource] ?? 0, most)) return [];
-    const message = `Forbidden: queue ${labels[queueLabel]} has admitted only ${resource} ${formatAmount(resource, most)} ${advice}`;
+    const message = `Forbidden: queue ${labels[queueLabel]} has admitted a ${resource} request of only ${formatAmount(resource, most)} ${advice}`;
     return [{ field: 'spec', message, reason: 'FieldValueForbidden' }];
   });
   if (causes.length > 0) throw invalidError(served.kind, name, causes);

@@ -50,6 +50,6 @@ function missingKeys(undecryptable: readonly BackupEntry[]): ApiError {
   return new ApiError(
     'Conflict',
     `nothing was changed: the backup's Secrets (${first}${more}) are encrypted with the key ${ids}, which this cluster does not have. ` +
-      "Add it with 'gantry key add <file>', or leave them out with --without-secrets",
+      "Add the key with 'gantry key add <file>', or skip the Secrets with --without-secrets",
   );
 }

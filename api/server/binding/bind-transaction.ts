@@ -346,7 +346,7 @@ function taskBindError(
     return conflict(
       names.Task,
       name,
-      'it may not use reclaimed resources (requested by other tasks but unused): its priority band or spec.lentRoom forbids this, or it belongs to no job',
+      'it may not use reclaimed resources (requested by other tasks but unused), because its priority band or spec.lentRoom forbids this, or because it does not belong to a job',
     );
   if (Object.hasOwn(tasks, `${metadata.namespace}/${name}`))
     return conflict(

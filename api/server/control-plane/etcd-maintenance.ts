@@ -138,7 +138,10 @@ export class EtcdMaintenance {
         client.maintenance.alarm({ action: 'Deactivate', alarm: 'Nospace', memberID }, options),
       );
     this.#shrunkAtRevision = revision;
-    logger.warn({ revision }, 'etcd reached its quota: compacted and defragmented it, and cleared the alarm');
+    logger.warn(
+      { revision },
+      'etcd reached its storage quota; compacted and defragmented it, and cleared the NOSPACE alarm',
+    );
   }
 
   async #compactFully(): Promise<void> {

@@ -123,7 +123,8 @@ export class SecretKeys {
     if (!this.#parts.store.isEncrypting)
       throw new ApiError(
         'Conflict',
-        this.problem ?? 'Secrets are not encrypted yet; try again in a few minutes',
+        this.problem ??
+          'cannot rotate the encryption key, because Secrets are not encrypted yet; try again in a few minutes',
       );
     const made = await this.#parts.keys.make();
     this.#loop.wake();

@@ -80,7 +80,7 @@ function parseMeasurementsQuery(query: URLSearchParams): MeasurementsQuery {
   if (!of) throw badParameter('of', text, `must be one of ${measurementScopes.join(', ')}`);
   const [namespace, name, job] = ['namespace', 'name', 'job'].map((each) => query.get(each) || undefined);
   if (namespace !== undefined && of !== 'job' && of !== 'task')
-    throw badParameter('namespace', namespace, 'applies only to of=job and of=task');
+    throw badParameter('namespace', namespace, 'applies only when the "of" parameter is job or task');
   if (job !== undefined && of !== 'task') throw badParameter('job', job, 'applies only to of=task');
   const one = name ?? job;
   if (one !== undefined && namespace === undefined && (of === 'job' || of === 'task'))

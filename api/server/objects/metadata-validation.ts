@@ -68,7 +68,7 @@ function sizeCauses(field: string, map: Record<string, string>): Cause[] {
   for (const [key, value] of Object.entries(map)) bytes += Buffer.byteLength(key) + Buffer.byteLength(value);
   return causeIf(
     field,
-    bytes > maxMapBytes ? `Too long: may not be more than ${maxMapBytes} bytes in all` : undefined,
+    bytes > maxMapBytes ? `Too long: may not be more than ${maxMapBytes} bytes in total` : undefined,
   );
 }
 

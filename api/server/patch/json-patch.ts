@@ -203,7 +203,7 @@ class Patching {
     if (this.#shiftedItems > maxShiftedItems)
       throw new ApiError(
         'RequestEntityTooLarge',
-        'the JSON patch shifts too many list items; split it into smaller patches',
+        'the JSON patch inserts or removes list items in a way that shifts too many other items; split it into smaller patches',
       );
   }
 

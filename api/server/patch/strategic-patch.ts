@@ -158,7 +158,10 @@ function requireOrder(
   for (const item of items) {
     if (isJsonObject(item) && item[directive] !== undefined) continue;
     next = order.indexOf(idOf(item), next) + 1;
-    if (next === 0) throw badPatch(`the order of the list does not match ${name}`);
+    if (next === 0)
+      throw badPatch(
+        `the order of the list items in the patch does not match the $setElementOrder directive for ${name}`,
+      );
   }
 }
 

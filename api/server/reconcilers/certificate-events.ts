@@ -26,7 +26,7 @@ export function certificateExpiryWarnings(backend: Backend): Loop {
     logger,
     step: async () => {
       for (const { name, message } of certificates.ending()) {
-        logger.warn({ certificate: name }, `renew it: the certificate ${message}`);
+        logger.warn({ certificate: name }, `the certificate ${message}; renew it`);
         await record(backend, name, `the certificate ${message}: renew it`);
       }
     },

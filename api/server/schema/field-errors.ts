@@ -99,7 +99,7 @@ function ruleOf({ keyword, params, parentSchema = {}, message = 'is not valid' }
 function alternatives(schema: Record<string, unknown>): string {
   const branches = (schema['anyOf'] ?? []) as { type?: string; pattern?: string }[];
   if (!branches.some(({ type }) => type !== undefined))
-    return 'must match one of the alternatives of its schema';
+    return 'must match at least one of the schemas listed in anyOf';
   const words = branches.map(({ type = 'value', pattern }) => {
     if (pattern !== undefined)
       return pattern.includes('%') ? 'a percentage such as 25%' : `a string matching ${pattern}`;

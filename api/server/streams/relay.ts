@@ -31,7 +31,7 @@ export async function relay(
   const end = (): void => {
     const word = {
       code: closeCode.goingAway,
-      reason: 'idle for too long',
+      reason: 'the stream was idle for too long',
       clock,
       timeoutMs: closeTimeoutMs,
     };
@@ -80,7 +80,8 @@ function passClose(
   to: MessageStream,
   { code, reason, clock, timeoutMs }: { code: number; reason: string; clock: Clock; timeoutMs: number },
 ): void {
-  if (code === closeCode.broken) to.close(closeCode.internalError, 'the other side of the stream was lost');
+  if (code === closeCode.broken)
+    to.close(closeCode.internalError, 'the connection to the other end of the stream was lost');
   else if (code === closeCode.none) to.close();
   else to.close(code, reason);
   // Resume reading, so that unread messages do not block the close handshake.

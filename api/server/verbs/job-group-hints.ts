@@ -23,7 +23,7 @@ export async function withJobGroupHints<T>(call: Call, handle: (call: Call) => P
     if (!gantryKind) throw error;
     const { message, details } = error as ApiError;
     const [shortName] = gantryKind.shortNames;
-    const hint = `an object with this name exists in ${gantryKind.group}: kubectl get ${shortName} ${call.path.name}`;
+    const hint = `an object with this name exists in API group ${gantryKind.group}; to see it, run: kubectl get ${shortName} ${call.path.name}`;
     throw new ApiError('NotFound', `${message}; ${hint}`, details);
   }
 }

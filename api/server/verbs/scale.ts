@@ -72,7 +72,7 @@ export function readScale(
   scale: unknown,
 ): { replicas: number; preconditions: { uid?: string; resourceVersion?: string } } {
   if (!isJsonObject(scale) || !isJsonObject(scale['spec'] ?? {}) || !isJsonObject(scale['metadata'] ?? {}))
-    throw new ApiError('BadRequest', 'the body of the request must be a Scale of autoscaling/v1');
+    throw new ApiError('BadRequest', 'the body of the request must be an autoscaling/v1 Scale object');
   const replicas = (scale['spec'] as Record<string, unknown> | undefined)?.['replicas'] ?? 0;
   if (!Number.isSafeInteger(replicas) || (replicas as number) < 0) {
     const message = `Invalid value: ${JSON.stringify(replicas)}: must be a whole number, 0 or more`;

@@ -72,7 +72,10 @@ function failureOf({ status, body }: ApiResponse, index: number): ApiError {
 function operationsOf(body: unknown): Operation[] {
   const operations = isJsonObject(body) ? body['operations'] : undefined;
   if (!Array.isArray(operations) || operations.length === 0)
-    throw new ApiError('BadRequest', 'operations: Required value: a list of writes');
+    throw new ApiError(
+      'BadRequest',
+      'operations: Required value: must be a non-empty list of write operations',
+    );
   if (operations.length > maxOperations)
     throw new ApiError('BadRequest', `operations: Too many: at most ${maxOperations} at once`);
   return operations.map((operation, index) => operationOf(operation, `operations[${index}]`));

@@ -72,7 +72,7 @@ function podRefusal(
   return tooMany(
     counts
       ? `${what} needs ${desiredHealthy} healthy pods and has ${currentHealthy} currently`
-      : `${what} depends on the expected number of pods, which is unknown because some of its pods belong to no job or workload`,
+      : `${what} depends on the expected number of pods, which is unknown because some of the pods that it selects do not belong to a job or workload`,
   );
 }
 

@@ -152,7 +152,7 @@ function backendsText(backends: Routes['backends'], retries: Routes['retries'], 
     // added at runtime can use only files that HAProxy has already loaded.
     `backend trust\n  server none 127.0.0.1:1 disabled ssl verify required ca-file ${paths.serviceAuthority}\n`,
     `backend ${refused}\n  mode tcp\n`,
-    `backend ${broken}\n  http-request return status 500 content-type text/plain string "the rule for this path names no service that there is\\n"\n`,
+    `backend ${broken}\n  http-request return status 500 content-type text/plain string "the rule for this path refers to a Service that does not exist\\n"\n`,
     `backend ${forbidden}\n  http-request return status 403 content-type text/plain string "this path requires access control that the proxy does not support\\n"\n`,
   ].join('');
 }

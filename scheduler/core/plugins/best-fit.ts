@@ -56,7 +56,7 @@ export function describeUtilization(
     const share = (columns.used[slot]! + amount) * columns.inverse[slot]!;
     return `${resource} ${Math.round(100 * share)} %`;
   });
-  return `${used.join(', ')} of the node would be allocated with this task`;
+  return `with this task, the node's resource allocation would be ${used.join(', ')}`;
 }
 
 function addUtilisation(

@@ -24,7 +24,7 @@ export const nodeDevices = {
     {
       reason:
         milli < wholeDevice
-          ? `without a single GPU that has ${milli} thousandths free`
+          ? `without any GPU that has ${milli} milli-GPUs (thousandths of a GPU) free`
           : `without ${milli / wholeDevice} completely free ${milli === wholeDevice ? 'GPU' : 'GPUs'}`,
     },
   ],

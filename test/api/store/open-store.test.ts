@@ -42,7 +42,7 @@ describe('a store address', () => {
     ['etcd://a:1/path', 'is not host:port'],
     ['etcd://a:1?prefx=/x', 'unknown parameter "prefx"'],
     ['etcd://a:1?ca=x&cert=y', 'cert and key must be specified together'],
-    ['etcd://a:1?cert=y&key=z', 'also require ca'],
+    ['etcd://a:1?cert=y&key=z', 'the ca parameter is required'],
   ])('%j is rejected: %s', (url, message) => {
     expect(reasonOf(() => parseStoreAddress(url))).toMatchObject({
       reason: 'BadRequest',

@@ -19,7 +19,7 @@ it('remove keeps the volumes of a node, and names their claims', async () => {
   const { code, err } = await line.gantry('remove node/old');
   expect([code, err]).toEqual([
     0,
-    expect.stringMatching(/pvc-1 \(.*claim shop\/data\) stays on that machine/),
+    expect.stringMatching(/pvc-1 \(.*claim shop\/data\) stays on the removed machine/),
   ]);
   expect((await client.get(PersistentVolume, { name: 'pvc-1' })).metadata.deletionTimestamp).toBeUndefined();
 });

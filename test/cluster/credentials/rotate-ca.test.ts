@@ -206,7 +206,7 @@ it('replaces every certificate and then the CA, wherever the command is killed',
   expect(await killedRepeatedly((own) => rotateCa(own, {}))).toBeGreaterThan(1);
   await expectMutualTrust();
   expect((await bundles()).map((bundle) => certificatesIn(bundle).length)).toEqual([2, 2, 2]);
-  await expect(finishCaRotation(context(), before[4])).rejects.toThrow('would be locked out');
+  await expect(finishCaRotation(context(), before[4])).rejects.toThrow('would lock you out');
   const { clientCertificate } = await userOf(servers[0]!);
   expect(await killedRepeatedly((own) => finishCaRotation(own, clientCertificate))).toBeGreaterThan(0);
 
@@ -233,7 +233,7 @@ it('reports a node that does not complete a phase, and resumes once it does', as
   let isLate = false;
   const late = { ...clock, monotonicMs: () => clock.monotonicMs() + (isLate ? 100_000 : 0) };
   const failed = expect(rotateCa(context({ clock: late }), {})).rejects.toThrow(
-    'node n3 (not ready) did not complete the phase Trust',
+    'node n3 (not ready) did not complete the rotation phase Trust',
   );
   await eventually('the servers trust both CAs', hasReported);
   isLate = true;

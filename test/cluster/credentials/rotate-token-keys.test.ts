@@ -141,7 +141,7 @@ it('accepts old tokens until tasks and Secrets have new ones and the grace perio
 it('reports a node that does not complete a phase, and resumes after a server restart', async () => {
   const [old, ofSecond] = [await tokenOfTask(), await tokenFrom('10.0.0.2')];
   await expect(onClock(clock, rotate())).rejects.toThrow(
-    'node n1 (not ready) did not complete the phase Reissue',
+    'node n1 (not ready) did not complete the rotation phase Reissue',
   );
   const between = await tokenFrom('10.0.0.2');
   await end('10.0.0.2');

@@ -115,7 +115,7 @@ test('etcd grows to three members, replaces one that lost its disk, changes the 
     (await probeMembers(access)).some(({ status }) => status?.endpoint === clientEndpoint(moved)),
   );
   await expect(addMember(access, { ...third, name: 'm4' }, systemClock)).rejects.toThrow(
-    /address of server m3, which is running/,
+    /address of server m3, which now runs/,
   );
   await updatePeerUrl(access, moved, systemClock);
   expect((await membersOf(access)).map(({ peerUrl }) => peerUrl)).toContain(peerUrl(moved));

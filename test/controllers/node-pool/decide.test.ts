@@ -190,7 +190,7 @@ describe('a machine', () => {
     world.settle();
     expect(world.pool.status).toMatchObject({
       nodes: 0,
-      failure: expect.stringContaining('existed before the request'),
+      failure: expect.stringContaining('existed before the machine was requested'),
     });
     expect(world.calls).toHaveLength(1);
   });

@@ -143,7 +143,7 @@ test("a Reservation above its queue's limit preempts nothing and reports what it
   expect([await placed('a'), await placed('b')]).toEqual([[], ['web-0-0', 'web-1-0', 'web-2-0']]);
   expect(await accepted()).toMatchObject({
     reason: 'Waiting',
-    message: expect.stringContaining(`queue "a" has not admitted 2 of the reservation's placeholder tasks`),
+    message: expect.stringContaining(`queue "a" has not admitted 2 of the placeholder tasks`),
   });
 });
 

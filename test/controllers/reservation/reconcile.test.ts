@@ -186,7 +186,7 @@ describe('a reservation with a future start', () => {
     const from = inMs(600_000);
     await reserve({ count: 1, from });
     expect(messageOf(await untilReason('NoRoom'))).toBe(
-      `there will be capacity for only 0 of 1 placeholder tasks at ${from}; there is no known time at which all placeholder tasks fit`,
+      `there will be capacity for only 0 of 1 placeholder tasks at ${from}; the cluster is not expected to have capacity for the whole reservation at any known time`,
     );
   });
 });
@@ -210,7 +210,10 @@ test("the earliest start takes the deadline of a task's job into account", async
 
 test.each([
   [{ resources: { cpu: '1', memroy: '1Gi' } }, 'no node has any memroy'],
-  [{ resources: { cpu: '5' } }, 'each placeholder task must fit on one node, and the largest node has cpu 4'],
+  [
+    { resources: { cpu: '5' } },
+    'the amount in spec.resources must fit on one node, but the largest node has only 4 of cpu',
+  ],
   [
     { nodeSelector: { disk: 'ssd' } },
     "no node matches the reservation's nodeSelector, affinity and tolerations",
@@ -274,7 +277,7 @@ describe('a reservation in a cluster with a node pool', () => {
   test("is TooLarge if it exceeds the pool's maximum size", async () => {
     await reserve({ count: 5 });
     expect(messageOf(await untilReason('TooLarge'))).toBe(
-      'even an empty cluster with all node pools at maximum size has capacity for only 4 of 5 placeholder tasks',
+      'even an empty cluster with all node pools at maximum size could reserve capacity for only 4 of 5 tasks',
     );
   });
 
@@ -286,7 +289,7 @@ describe('a reservation in a cluster with a node pool', () => {
     const planned = await untilReason('Planned');
     const fetchMs = Date.parse(planned.status.from ?? '') - 360_000;
     expect(messageOf(planned)).toBe(
-      `2 of 3 placeholder tasks are placed; machines for the others will be provisioned at ${timestamp(fetchMs)}`,
+      `2 of 3 placeholder tasks (which hold the reserved capacity) are scheduled; machines for the others will be provisioned at ${timestamp(fetchMs)}`,
     );
     await clock.advance(fetchMs - clock.now() - 5000);
     expect(await units()).toHaveLength(2);

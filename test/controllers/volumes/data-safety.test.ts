@@ -90,7 +90,7 @@ it('a claim is Lost while its node does not exist, and its data stays', async ()
   const { file } = await writtenVolume('Delete');
   await plane.client.delete(Node, { name: 'n1' });
   await claimIs('Lost');
-  await untilClaimLostEvent('on node n1, which no longer exists');
+  await untilClaimLostEvent('on node n1, and that node no longer exists');
   await plane.stopControllers();
   await plane.client.create(Node, { metadata: { name: 'n1' } });
   plane.startControllers();

@@ -190,7 +190,7 @@ test('a shell is opened with the permissions of the requesting user', async () =
 test('a login can start only with a provider that the cluster trusts', async () => {
   expect(await ask('/login/begin', undefined, { body: { provider: origin } })).toMatchObject({
     status: 400,
-    body: expect.stringContaining('provider: must be a provider that the cluster trusts'),
+    body: expect.stringContaining('provider: must be an identity provider that the cluster trusts'),
   });
 });
 

@@ -191,7 +191,7 @@ describe('volumes', () => {
 
   it.each([
     ['elsewhere', '', true, /not allowed/],
-    ['to be written', 'shared', false, /allowed only read-only/],
+    ['to be written', 'shared', false, /may only be mounted read-only/],
     ['behind a link', 'shared/link', true, /not allowed/],
   ])('of type hostPath %s are rejected', async (_what, path, readOnly, message) => {
     const { name: _name, ...main } = container('main', 'true', [mount('h', '/h', { readOnly })]);

@@ -72,11 +72,11 @@ describe('a layer', () => {
 
   const device = entry({ path: 'disk', type: '4' });
   it.each([
-    ['the size of a link', [entry({ type: '1', linkPath: 'a', size: 512 }), device], /has a size/],
+    ['the size of a link', [entry({ type: '1', linkPath: 'a', size: 512 }), device], /has a non-zero size/],
     [
       'a global size',
       [entry({ type: 'g' }, '12 size=512\n'), entry({ type: 'x' }, '11 mtime=1\n'), entry({}), device],
-      /global header/,
+      /global PAX header/,
     ],
     [
       'an empty extended header',

@@ -80,7 +80,7 @@ test('an overcommitted task is evicted for CPU only after minutes of starvation'
   expect(starvingSince(cpu(9000, 100), since)).toBe(1000);
   expect(evictionForCpu(cpu(200_000, 100), { since, guests })).toBeUndefined();
   expect(evictionForCpu(cpu(301_000, 100), { since, guests })?.message).toContain(
-    'almost none was available for 5 minutes (100m now)',
+    'almost no spare CPU was available for 5 minutes (currently 100m)',
   );
   expect(evictionForCpu(cpu(301_000, 100), { since, guests: [] })).toBeUndefined();
 });

@@ -32,7 +32,7 @@ describe('a container that has exited', () => {
   it.each([
     ['with the cluster', { lost: { reason: 'StoppedWithCluster', message: 'stopped' } }, {}],
     [
-      'to be restarted with new resources',
+      'to be restarted to apply new resource requests or limits',
       {},
       { stop: { ...stop, message: 'stopped', isInterruption: true } },
     ],

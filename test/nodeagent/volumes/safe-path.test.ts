@@ -123,12 +123,12 @@ describe('the allow-list of host paths', () => {
   it('allows paths under an entry, read-only unless the entry is writable', async () => {
     expect(await allow('volume/inner', true, ['volume', false])).toBe(join(root, 'volume/inner'));
     expect(await allow('volume', false, ['volume', true])).toBe(join(root, 'volume'));
-    await expect(allow('volume', false, ['volume', false])).rejects.toThrow(/allowed only read-only/);
+    await expect(allow('volume', false, ['volume', false])).rejects.toThrow(/may only be mounted read-only/);
   });
 
   it('uses the most specific entry', async () => {
     await expect(allow('volume/inner', false, ['', true], ['volume/inner', false])).rejects.toThrow(
-      /allowed only read-only/,
+      /may only be mounted read-only/,
     );
   });
 

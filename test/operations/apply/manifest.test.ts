@@ -212,7 +212,7 @@ describe('manifests', () => {
       const before = 'abcdefghi'[at];
       return `${name}: &${name} [${Array.from({ length: 9 }, () => `*${before}`).join(',')}]\n`;
     });
-    expect(failureOf(`${job}a: &a [x]\n${levels.join('')}`)).toContain('aliases are expanded too often');
+    expect(failureOf(`${job}a: &a [x]\n${levels.join('')}`)).toContain('aliases are expanded too many times');
   });
 
   it('invalid UTF-8 is rejected with its line number', () => {

@@ -104,7 +104,10 @@ it('spreads a service while keeping all its replicas ready, and finds no moves o
     /^default\/web-0-0 moved from n1 to n2 in \d+ s: job\/web has 2 of its 2 tasks on n1; after the move, 1\n1 move \(room, spread\)\n$/,
   );
   expect({ code, fewest }).toEqual({ code: 0, fewest: 2 });
-  expect(await run()).toMatchObject({ code: 0, out: 'no beneficial moves found (room, spread)\n' });
+  expect(await run()).toMatchObject({
+    code: 0,
+    out: 'no task moves would improve placement (objectives: room, spread)\n',
+  });
 });
 
 it('abandons and reports a move whose replacement never becomes ready', async () => {
@@ -118,7 +121,10 @@ it('abandons and reports a move whose replacement never becomes ready', async ()
 it('finds no moves if the only other node has been deleted', async () => {
   await serveTogether();
   await cell.cluster.client.delete(Node, { name: 'n2' });
-  expect(await run()).toMatchObject({ code: 0, out: 'no beneficial moves found (room, spread)\n' });
+  expect(await run()).toMatchObject({
+    code: 0,
+    out: 'no task moves would improve placement (objectives: room, spread)\n',
+  });
 });
 
 it('reports a service that would benefit from a move but has maxSurge 0', async () => {
@@ -127,6 +133,6 @@ it('reports a service that would benefit from a move but has maxSurge 0', async 
     code: 0,
     out:
       '0 moves (room, spread)\n' +
-      'job default/web can only be moved with --allow-gaps, because spec.update.maxSurge is 0; benefit: job/web has 2 of its 2 tasks on n1; after the move, 1\n',
+      'the tasks of job default/web can be moved only with --allow-gaps, because spec.update.maxSurge is 0; benefit of moving them: job/web has 2 of its 2 tasks on n1; the move reduces this to 1\n',
   });
 });

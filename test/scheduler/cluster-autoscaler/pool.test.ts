@@ -47,7 +47,7 @@ it('the latest decision overrides the status, and a failed provider is not used 
   expect(poolOf(failing, { nodes: [], told, nowMs, monotonicMs: 0 })).toMatchObject({
     wanted: 7,
     leaving: [],
-    outage: 'its machines cannot be provisioned',
+    outage: "the node pool's machines cannot be provisioned",
   });
   expect(poolOf(failing, { nodes: [], told, nowMs: nowMs + 61_000, monotonicMs: 0 }).outage).toBeUndefined();
 });

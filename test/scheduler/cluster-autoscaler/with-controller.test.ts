@@ -185,7 +185,7 @@ describe('a machine that holds a volume', () => {
         expect.objectContaining({
           reason: 'HoldsVolumes',
           message: expect.stringContaining(
-            `${name} is kept because it holds the data of volume pvc-1 (claim shop/data)`,
+            `${name} is not deprovisioned because it holds the data of volume pvc-1 (claim shop/data)`,
           ),
         }),
       );

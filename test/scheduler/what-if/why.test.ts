@@ -58,11 +58,11 @@ describe('why', () => {
     const [little, much] = [lending({ cpu: '1200m', memory: '0' }), lending({ cpu: '1', memory: '2Gi' })];
     const added = 'if one more node like n1 were added: n1-more';
     expect(texts(ask(little, batch))).toEqual([
-      'if node n1 reclaimed more unused resources from production tasks (now cpu 1200m, memory 0): n1',
+      'if node n1 reclaimed more unused resources from production tasks (currently reclaimable: cpu 1200m, memory 0): n1',
       added,
     ]);
     expect(texts(ask(much, { ...batch, lentRoom: 'Never' }))).toEqual([
-      'if it accepted reclaimed resources (lentRoom: Allowed): n1',
+      'if the task were allowed to use resources that other tasks request but do not use (lentRoom: Allowed): n1',
       added,
     ]);
     expect(texts(ask(little, { ...batch, priority: 200_000 }))).toEqual([added]);
@@ -256,17 +256,17 @@ it.each<[string, Record<string, string>, string | undefined]>([
   [
     'night',
     { cpu: '2' },
-    'no placeholder task of reservation default/night has enough unused capacity for the task',
+    'reservation default/night holds its capacity in placeholder tasks, and none of them has enough unused capacity for this task',
   ],
   [
     'night',
     { cpu: '1', memory: '1Gi' },
-    'the task is larger than a single placeholder task of reservation default/night: memory 1Gi requested, 0 reserved per placeholder task',
+    'the task requests more than Reservation default/night sets aside for a single task: the task requests 1Gi of memory, but each placeholder reserves only 0',
   ],
   [
     'nihgt',
     { cpu: '1' },
-    "the task's label refers to reservation default/nihgt, which does not exist or holds no capacity",
+    "the task's label refers to Reservation default/nihgt, which does not exist or has not reserved any capacity",
   ],
 ])('explains why no unit fits a task with the label %s that requests %j', (name, requests, said) => {
   const labelsOf = (reservation: string) => ({ 'gantry.dev/reservation': reservation });

@@ -109,7 +109,7 @@ const schema = compileSchema(
           extra: optional(
             Type.Array(
               closedObject({
-                key: text('The key of the extra user attribute.'),
+                key: text("The key of an attribute to add to the user's extra information."),
                 valueExpression: cel('the value of the extra attribute'),
               }),
             ),
@@ -118,7 +118,9 @@ const schema = compileSchema(
         userValidationRules: optional(
           Type.Array(
             closedObject({
-              expression: text('A CEL expression over the mapped user that must return true.'),
+              expression: text(
+                'A CEL expression that validates the user produced by claimMappings. It must return true.',
+              ),
               message: optional(text('The error message to return when the user fails this rule.')),
             }),
           ),

@@ -98,7 +98,7 @@ describe('a structural schema', () => {
     ],
     [
       { type: 'object', anyOf: [{ properties: { a: {} } }] },
-      '….anyOf[0].properties[a]: must be specified in the structural part of the schema too',
+      '….anyOf[0].properties[a]: must also be specified in the schema outside of allOf, anyOf, oneOf and not',
     ],
     [
       { type: 'object', not: { type: 'string' } },

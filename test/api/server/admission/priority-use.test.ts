@@ -120,7 +120,7 @@ test('an existing Reservation of a high class can change its count, not its size
 test.each(bareTasks)('a $kind gets the priority of its class, regardless of spec.priority', async (maker) => {
   const { url, body, headers } = await team.make(maker, { priority: 1_000_000_000 });
   expect(body.spec.priority).toBe(100_000);
-  expect(String(headers['warning'])).toContain('spec.priority: 1000000000 is replaced by 100000');
+  expect(String(headers['warning'])).toContain('spec.priority: 1000000000 is overridden by 100000');
   for (const spec of [{ priority: 1_000_000_000 }, { priorityClassName: 'monitoring' }]) {
     expect((await patch(url, { spec })).status).toBe(422);
     for (const part of ['resize', 'ephemeralcontainers']) await patch(`${url}/${part}`, { spec });

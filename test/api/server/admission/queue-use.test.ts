@@ -115,7 +115,9 @@ test('a task cannot be resized beyond what its queue has admitted', async () => 
   const resize = (cpu: string) =>
     dev.patch(Task, metadata, { type: 'merge', body: { spec: asking(cpu) } }, { subresource: 'resize' });
   expect((await resize('200m')).spec.containers[0]?.resources.requests).toEqual({ cpu: '200m' });
-  await expect(resize('4')).rejects.toThrow(/queue own has admitted only cpu 200m for each task/);
+  await expect(resize('4')).rejects.toThrow(
+    /queue own has admitted a cpu request of only 200m for each task/,
+  );
   const toLarger = { type: 'merge' as const, body: { metadata: { labels: { 'gantry.dev/job': 'large' } } } };
   await expect(dev.patch(Task, metadata, toLarger)).rejects.toMatchObject({
     details: { causes: [{ field: 'metadata.labels[gantry.dev/job]' }] },
@@ -187,5 +189,5 @@ test('a task that only claims to belong to a job or framework also waits for the
   expect(spec.schedulingGates).toEqual([{ name: 'gantry.dev/queue' }]);
   await expect(
     dev.patch(Task, metadata, { type: 'merge', body: { spec: asking('200m') } }, { subresource: 'resize' }),
-  ).rejects.toThrow(/queue own has admitted only cpu 100m for this task/);
+  ).rejects.toThrow(/queue own has admitted a cpu request of only 100m for this task/);
 });

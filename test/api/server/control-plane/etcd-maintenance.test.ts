@@ -73,7 +73,7 @@ test('a NOSPACE alarm is cleared once there is space, even if the first defragme
   const fill = async (): Promise<void> => {
     for (; count < 500; count++) await write(store, put(`k${count}`, randomBytes(MiB)));
   };
-  await expect(fill()).rejects.toThrow(/reached its quota .* defragments it within a minute/);
+  await expect(fill()).rejects.toThrow(/reached its storage quota .* defragment it within a minute/);
   await maintenance.check();
   await expect(fill()).rejects.toMatchObject({ reason: 'InsufficientStorage' });
 

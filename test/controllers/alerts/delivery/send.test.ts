@@ -195,14 +195,14 @@ test('requests to a node are allowed only on ports that a host-network task decl
     ]),
   );
   expect(targetOf('inbox', 80)).toMatchObject({ address: '10.0.0.7', port: 8080 });
-  expect(() => targetOf('inbox', 81)).toThrow('10.0.0.7 is a machine of the cluster');
+  expect(() => targetOf('inbox', 81)).toThrow('10.0.0.7 is the address of a machine in the cluster');
   // The task declares the port of the Service, but the connection would go to the target port.
-  expect(() => targetOf('inbox', 8080)).toThrow('10.0.0.7 is a machine of the cluster');
-  expect(() => targetOf('10.0.0.7', 8081)).toThrow('10.0.0.7 is a machine of the cluster');
+  expect(() => targetOf('inbox', 8080)).toThrow('10.0.0.7 is the address of a machine in the cluster');
+  expect(() => targetOf('10.0.0.7', 8081)).toThrow('10.0.0.7 is the address of a machine in the cluster');
   expect(targetOf('10.0.0.7', 8080)).toBeUndefined();
   const addressFor = (port: number) => promisify(lookupFor(port))('shop.example', {});
   expect(await addressFor(8080)).toBe('10.0.0.7');
-  await expect(addressFor(8081)).rejects.toThrow('10.0.0.7 is a machine of the cluster');
+  await expect(addressFor(8081)).rejects.toThrow('10.0.0.7 is the address of a machine in the cluster');
 });
 
 test('a receiver cannot bypass the NetworkPolicy of another namespace', () => {

@@ -29,7 +29,7 @@ describe('the devices of a task', () => {
     expect(cell.decide(gpus(600)).node).toBe('n1');
     cell.run('b', 'n1', { ...gpus(600), devices: { gpu1: 600 } });
     expect(cell.answer(gpus(600))).toBe(
-      '0/1 nodes are available: 1 without a single GPU that has 600 thousandths free',
+      '0/1 nodes are available: 1 without any GPU that has 600 milli-GPUs (thousandths of a GPU) free',
     );
     expect(cell.decide(gpus(400)).node).toBe('n1');
   });

@@ -62,7 +62,7 @@ describe('score explanations', () => {
     [
       'DomainSpreading',
       { job: 'web' },
-      `2 of the job's tasks in the same ${zone} (highest in any domain: 2)`,
+      `the job has 2 of its tasks in the same ${zone} as this node (highest count in any topology domain: 2)`,
     ],
     [
       'BestFit',
