@@ -54,7 +54,7 @@ describe('the etcd store', () => {
     await store.close();
   });
 
-  it('reports that etcd has reached its quota, and how to recover', async () => {
+  it('reports that etcd has reached its storage quota, and how to recover', async () => {
     const full = await TestEtcd.start({ arguments: ['--quota-backend-bytes', String(8 << 20)] });
     const store = new EtcdStore({ endpoints: [full.endpoint], clock: systemClock, logger: silentLogger });
     expect(await store.shortage()).toBeUndefined();
@@ -63,7 +63,7 @@ describe('the etcd store', () => {
       for (let at = 0; at < 500; at++) await write(store, put(`k${at}`, randomBytes(1_000_000)));
     };
     const message = expect.stringMatching(
-      /^etcd has reached its quota .* 'etcdctl compact \d+', 'etcdctl defrag'/,
+      /^etcd has reached its storage quota .* 'etcdctl compact \d+', 'etcdctl defrag'/,
     );
     await expect(fill()).rejects.toMatchObject({ reason: 'InsufficientStorage', message });
     expect(await store.shortage()).toEqual(message);
