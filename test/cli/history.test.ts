@@ -150,7 +150,7 @@ test('history and undo use recorded versions and rollout outcomes after compacti
   expect((await line.gantry('undo job/kept --to v1')).code).toBe(0);
   expect((await client.get(Job, metadata)).spec.replicas).toBe(2);
   expect((await line.gantry('undo job/kept --to v9')).err).toBe(
-    'error: version v9 of job/kept is not recorded\n',
+    'error: version v9 of job/kept was not found in its history\n',
   );
   expect((await line.gantry('undo job/kept --to yesterday')).code).toBe(2);
 });

@@ -40,7 +40,7 @@ test('why explains a job that its queue does not admit', async () => {
   const { code, out } = await line.gantry('why job/checkout');
   expect(code).toBe(0);
   expect(out).toMatch(
-    /^job default\/checkout is waiting: queue web admits 5 of the job's tasks, 0 of the cpu 1 that all queues share is left/,
+    /^job default\/checkout is waiting: queue web currently admits 5 of the job's tasks, 0 of the cpu 1 that all queues share is left/,
   );
   expect(out).toMatch(/if job default\/training finished +8 tasks/);
 });

@@ -19,7 +19,9 @@ describe.each(documents)('%s', (document) => {
 
   it('wraps its prose at about 110 columns', () => {
     const lines = withoutCodeBlocks(text).split('\n');
-    const prose = lines.filter((line) => !/^\s*\|/.test(line)).map((line) => line.replace(/\]\(\S+\)/g, ']'));
+    const prose = lines
+      .filter((line) => !/^\s*[|#]/.test(line))
+      .map((line) => line.replace(/\]\(\S+\)/g, ']'));
     expect(prose.filter((line) => line.length > 120)).toEqual([]);
   });
 

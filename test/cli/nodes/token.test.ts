@@ -28,7 +28,7 @@ test('a token is shown once, and listed without its secret', async () => {
   expect(code).toBe(0);
   const [id = '', secret = '', hash] = out.trim().split('.');
   expect(hash).toBe(keyHashOf(certPem));
-  expect(err).toBe('Valid for 24h. Join with: gantry join in-process --token TOKEN --server\n');
+  expect(err).toBe('The token is valid for 24h. Join with: gantry join in-process --token TOKEN --server\n');
   const list = await line.gantry('token list');
   expect(list.out).toMatch(new RegExp(`^${id} +servers +2[34]h +rack 7$`, 'm'));
   expect(list.out).not.toContain(secret);

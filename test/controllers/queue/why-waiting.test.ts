@@ -65,7 +65,7 @@ test("at a queue's limit, it suggests a job to wait for, a higher limit and smal
     job('b', 'small', { cpu: '1', replicas: 1 }),
   ];
   expect(lines(settled([queue('small', { limit: { cpu: '2' } })], jobs), 'b')).toEqual([
-    "queue small admits 0 of the job's tasks, 500m of the queue's limit of cpu 2 is left",
+    "queue small currently admits 0 of the job's tasks, 500m of the queue's limit of cpu 2 is left",
     'if job d/a finished: 1',
     'if the limit of queue small were cpu 2500m: 1',
     'if each of its tasks requested cpu <= 500m: 1',
@@ -79,7 +79,7 @@ test('with nothing left to borrow, it suggests a job to wait for and a guarantee
     job('guest', 'guest', { cpu: '1', replicas: 1 }),
   ];
   expect(lines(settled(queues, jobs), 'guest')).toEqual([
-    "queue guest admits 0 of the job's tasks, 0 of the cpu 2 that all queues share is left",
+    "queue guest currently admits 0 of the job's tasks, 0 of the cpu 2 that all queues share is left",
     'if job d/lender finished: 1',
     'if the guarantee of queue guest were cpu 1: 1',
   ]);

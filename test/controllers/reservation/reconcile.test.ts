@@ -74,7 +74,7 @@ describe('a reservation that starts immediately', () => {
   test('is rejected if it is larger than the cluster, and accepted once the cluster has grown', async () => {
     await reserve({ count: 3 });
     expect(messageOf(await untilReason('TooLarge'))).toBe(
-      'even an empty cluster has capacity for only 2 of 3 placeholder tasks',
+      'even an empty cluster could reserve capacity for only 2 of 3 tasks',
     );
     await testCluster.createNode('n3');
     await untilReason('Kept');
@@ -221,7 +221,7 @@ test.each([
 ])('a reservation that fits on no node reports why: %j', async (spec, lack) => {
   await reserve(spec);
   expect(messageOf(await untilReason('TooLarge'))).toBe(
-    `even an empty cluster has capacity for only 0 of 1 placeholder tasks: ${lack}`,
+    `even an empty cluster could reserve capacity for only 0 of 1 tasks: ${lack}`,
   );
 });
 
@@ -244,7 +244,7 @@ test('a reservation that needs a cordoned node reports it, and is placed as soon
 test('a reservation whose units are rejected reports why, and is placed once its spec is fixed', async () => {
   await reserve({ priorityClassName: 'urgent' });
   expect(messageOf(await untilReason('NotAllowed'))).toMatch(
-    /^cannot create a placeholder task: .*no PriorityClass/,
+    /^cannot create a placeholder task to hold the reserved capacity: .*no PriorityClass/,
   );
   await testCluster.cluster.client.patch(Reservation, key, { type: 'merge', body: { spec: production } });
   await untilReason('Kept');
@@ -289,7 +289,7 @@ describe('a reservation in a cluster with a node pool', () => {
     const planned = await untilReason('Planned');
     const fetchMs = Date.parse(planned.status.from ?? '') - 360_000;
     expect(messageOf(planned)).toBe(
-      `2 of 3 placeholder tasks (which hold the reserved capacity) are scheduled; machines for the others will be provisioned at ${timestamp(fetchMs)}`,
+      `capacity is reserved for 2 of 3 tasks; machines for the others will be provisioned at ${timestamp(fetchMs)}`,
     );
     await clock.advance(fetchMs - clock.now() - 5000);
     expect(await units()).toHaveLength(2);

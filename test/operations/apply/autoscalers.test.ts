@@ -68,7 +68,7 @@ it("why reports the autoscaler's desired replicas, or why it is not scaling", as
   expect((await line.gantry('why hpa/tide')).out).toBe(`${subject} has not evaluated the workload yet\n`);
   await report([{ type: 'AbleToScale', status: 'True', reason: 'ScaleDownStabilized', message: 'it waits' }]);
   expect((await line.gantry('why hpa/tide')).out).toBe(
-    `${subject} wants 7 tasks (min 1, max 9)\n  cpu: 12%/80% (current/target)\n  it waits\n`,
+    `${subject} has a desired size of 7 tasks (min 1, max 9)\n  cpu: 12%/80% (current/target)\n  it waits\n`,
   );
   await report([
     { type: 'ScalingActive', status: 'False', reason: 'AmbiguousSelector', message: 'there are two' },

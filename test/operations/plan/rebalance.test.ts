@@ -101,7 +101,7 @@ it('spreads a service while keeping all its replicas ready, and finds no moves o
   await serveTogether();
   const { code, out, fewest } = await run();
   expect(out).toMatch(
-    /^default\/web-0-0 moved from n1 to n2 in \d+ s: job\/web has 2 of its 2 tasks on n1; after the move, 1\n1 move \(room, spread\)\n$/,
+    /^default\/web-0-0 moved from n1 to n2 in \d+ s: job\/web has 2 of its 2 tasks on n1; the move reduces this to 1\n1 move \(room, spread\)\n$/,
   );
   expect({ code, fewest }).toEqual({ code: 0, fewest: 2 });
   expect(await run()).toMatchObject({

@@ -79,7 +79,7 @@ describe('a rebalance', () => {
   it('spreads tasks that were packed together while a node was down', () => {
     const cell = cellOf(['a1', 'a2', 'b1'], serve('web', '100m', ['a1', 'a1', 'a2']));
     expect(told(plan(cell, 'spread'))).toEqual([
-      'web-0-0 a1 > b1: job/web has 3 of its 3 tasks in zone a; after the move, 2',
+      'web-0-0 a1 > b1: job/web has 3 of its 3 tasks in zone a; the move reduces this to 2',
     ]);
   });
 
@@ -116,7 +116,7 @@ describe('a rebalance', () => {
       serve('z', '1', ['a1']),
     );
     expect(told(plan(cell, 'even'))).toEqual([
-      'x-0-0 a1 > a2: a1 is 75 % full, a2 0 %; after the move, 50 % and 25 %',
+      'x-0-0 a1 > a2: a1 is 75 % full and a2 is 0 % full; after the move, they are 50 % and 25 % full',
     ]);
   });
 

@@ -67,7 +67,7 @@ describe('score explanations', () => {
     [
       'BestFit',
       { requests: { cpu: '1', memory: '2Gi' } },
-      'cpu 75 %, memory 25 % of the node would be allocated with this task',
+      "with this task, the node's resource allocation would be cpu 75 %, memory 25 %",
     ],
     ['TaintToleration', {}, '1 untolerated PreferNoSchedule taints'],
     [
@@ -141,7 +141,7 @@ describe('score explanations', () => {
     const spread = new Profile(pluginSets.get('spread'));
     const segregate = new Profile(pluginSets.get('segregate'));
     const task = { requests: { cpu: '1', memory: '2Gi' } };
-    const used = 'cpu 75 %, memory 25 % of the node would be allocated with this task';
+    const used = "with this task, the node's resource allocation would be cpu 75 %, memory 25 %";
     expect(whyOn(cell, 'n1', 'LeastAllocated', task, spread)).toBe(used);
     expect(whyOn(cell, 'n1', 'BalancedAllocation', task, spread)).toBe(used);
     expect(whyOn(cell, 'n1', 'LifeSegregation', task, segregate)).toBe(
