@@ -61,7 +61,7 @@ interface Entry {
   id: string;
   key: ObjectKey & { namespace: string };
   object: KubeObject;
-  happening: Happening;
+  details: Happening;
   firstMs: number;
   lastMs: number;
   /** The number of occurrences. `written` is how many of them have been sent to the server. */
@@ -233,7 +233,7 @@ export class EventRecorder {
       this.#giveUp(id);
       const { name } = entry.key;
       this.#logger.warn(
-        { event: name, reason: entry.happening.reason, err: error },
+        { event: name, reason: entry.details.reason, err: error },
         'failed to write the event',
       );
     }
@@ -286,8 +286,8 @@ export class EventRecorder {
     }
   }
 
-  async #patchCount({ key, happening, lastMs }: Entry, count: number): Promise<void> {
-    const body = { count, message: happening.message, lastTimestamp: timestamp(lastMs) };
+  async #patchCount({ key, details, lastMs }: Entry, count: number): Promise<void> {
+    const body = { count, message: details.message, lastTimestamp: timestamp(lastMs) };
     await this.#client.patch(Event, key, { type: 'merge', body });
   }
 
@@ -300,18 +300,18 @@ export class EventRecorder {
     const shouldAggregate = this.#similar.shouldAggregate(group, text);
     const id = shouldAggregate ? group : `${group}\0${text}`;
     const entry = this.#entries.get(id) ?? this.#newEntry(object, { ...said, message: text }, id);
-    if (shouldAggregate) entry.happening.message = shortened(similarPrefix + message);
+    if (shouldAggregate) entry.details.message = shortened(similarPrefix + message);
     this.#entries.set(id, entry);
     return entry;
   }
 
-  #newEntry(object: KubeObject, happening: Happening, id: string): Entry {
+  #newEntry(object: KubeObject, details: Happening, id: string): Entry {
     const nowMs = this.#clock.now();
     const key = eventKey(object, id);
-    return { id, key, object, happening, firstMs: nowMs, lastMs: nowMs, count: 0, written: 0 };
+    return { id, key, object, details, firstMs: nowMs, lastMs: nowMs, count: 0, written: 0 };
   }
 
-  #draftOf({ key, object, happening, count, firstMs, lastMs }: Entry) {
+  #draftOf({ key, object, details, count, firstMs, lastMs }: Entry) {
     const { apiVersion, kind, metadata } = object;
     const { name, namespace, uid, resourceVersion } = metadata;
     return {
@@ -324,7 +324,7 @@ export class EventRecorder {
         ...(uid ? { uid } : {}),
         ...(resourceVersion ? { resourceVersion } : {}),
       },
-      ...happening,
+      ...details,
       source: { component: this.#component, ...(this.#host ? { host: this.#host } : {}) },
       reportingComponent: this.#component,
       ...(this.#host ? { reportingInstance: this.#host } : {}),

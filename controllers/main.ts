@@ -54,7 +54,7 @@ async function main(): Promise<void> {
   const isChosen = parseControllersFlag(flags.controllers, controllerNames);
   const signing = signingFiles();
   const clusterRanges = readClusterRanges(flags);
-  const alarms = flags.notifyAddresses ? { allowed: addressRanges(flags.notifyAddresses) } : {};
+  const alerts = flags.notifyAddresses ? { allowed: addressRanges(flags.notifyAddresses) } : {};
   const loadBalancerPool = poolOfFlag(flags.loadBalancerAddresses);
   const logger = processLogger(component);
   const config = await loadConfigFile(flags.kubeconfig);
@@ -77,7 +77,7 @@ async function main(): Promise<void> {
         certificateAuthority: caFile === undefined ? config.ca : () => readFile(caFile, 'utf8'),
         signing,
         clusterRanges,
-        alarms,
+        alerts,
         loadBalancerPool,
         certificates: { dnsPrograms: flags.dnsPrograms },
         machineProviders: flags.machineProviders,

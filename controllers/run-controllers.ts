@@ -64,11 +64,11 @@ const nodeLifecycleName = 'node-lifecycle';
 
 type Settings = Pick<
   RunOptions,
-  'certificateAuthority' | 'certificates' | 'signing' | 'clusterRanges' | 'alarms' | 'loadBalancerPool'
+  'certificateAuthority' | 'certificates' | 'signing' | 'clusterRanges' | 'alerts' | 'loadBalancerPool'
 >;
 
 const controllers = (
-  { certificateAuthority, certificates, signing, clusterRanges, alarms, loadBalancerPool }: Settings = {},
+  { certificateAuthority, certificates, signing, clusterRanges, alerts, loadBalancerPool }: Settings = {},
   calls?: ProviderCalls,
 ): ControllerDefinition[] => [
   jobController(),
@@ -108,11 +108,11 @@ const controllers = (
   jobAlertController,
   cronJobAlertController,
   probeAlertController,
-  alertDeliveryController(alarms),
+  alertDeliveryController(alerts),
   networkPeersController,
   hostNetworkWarningController(),
   loadBalancerController(loadBalancerPool),
-  probeController({ allowed: alarms?.allowed }),
+  probeController({ allowed: alerts?.allowed }),
 ];
 
 /** The controller names that the `--controllers` flag accepts. */
@@ -153,7 +153,7 @@ export interface RunOptions {
   /** Returns whether the controller with this name is enabled. Defaults to all controllers. */
   isChosen?: ControllerFilter;
   /** Options for alert delivery, including the addresses that receivers may use. */
-  alarms?: DeliveryOptions;
+  alerts?: DeliveryOptions;
   /** The directory of the provider programs that node pools may use. If unset, no program is run. */
   machineProviders?: string | undefined;
 }

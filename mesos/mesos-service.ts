@@ -95,7 +95,7 @@ export class MesosService {
   }
 
   /** Handles a request. Never rejects: errors become HTTP error responses. */
-  async answer(request: MesosRequest): Promise<MesosResponse> {
+  async handle(request: MesosRequest): Promise<MesosResponse> {
     try {
       return await this.#handle(request);
     } catch (error) {
@@ -161,7 +161,7 @@ export class MesosService {
     await this.#cluster.whenSynced();
     const deliveredVersion = this.#election.leaderAnnotations[deliveredVersionAnnotation];
     const missed = await missedDeletions(
-      { client: this.#options.client, cell: this.#cluster },
+      { client: this.#options.client, cluster: this.#cluster },
       deliveredVersion,
     );
     if (signal.aborted) return;
@@ -169,7 +169,7 @@ export class MesosService {
     const info = addressInfo(address.hostname, address.port);
     const master = new Master({
       ...options,
-      cell: this.#cluster,
+      cluster: this.#cluster,
       client: this.#election.fence(client),
       info,
     });

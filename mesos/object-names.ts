@@ -23,10 +23,10 @@ export function taskName(framework: string, taskId: string): string {
   const name = `${framework}-${taskId}`;
   if (name.length <= maxTaskLength && sanitizeName(taskId) === taskId) return name;
   const digest = createHash('sha256').update(taskId).digest('hex').slice(0, 8);
-  const room = maxTaskLength - framework.length - digest.length - 2;
+  const maxLength = maxTaskLength - framework.length - digest.length - 2;
   // Many task IDs already start with the framework name. Do not repeat it.
   const own = sanitizeName(taskId).replace(new RegExp(`^${framework}-`), '');
-  const start = own.slice(0, room).replace(/-+$/, '');
+  const start = own.slice(0, maxLength).replace(/-+$/, '');
   return [framework, ...(start === '' ? [] : [start]), digest].join('-');
 }
 

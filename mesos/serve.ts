@@ -87,7 +87,7 @@ export async function serveMesos(options: MesosOptions): Promise<RunningMaster> 
     ...(tls ? { tls } : {}),
     ...(credentials || options.trustLoopback ? {} : { admitConnection: operatorOnly() }),
     admit: requestAuthenticator(credentials),
-    answer: async (request) => service?.answer(request) ?? { status: 503, body: 'the master is starting' },
+    handle: async (request) => service?.handle(request) ?? { status: 503, body: 'the master is starting' },
   });
   // Clients cannot connect to a wildcard address, so advertise the host name instead.
   const reachable = host === '0.0.0.0' || host === '::' ? hostname() : host;

@@ -72,12 +72,12 @@ async function main(): Promise<void> {
   const { fence } = facts;
   const onRenewal = fence && { onRenewal: () => renewal(fence, agent) };
   const place = { node, agent: `${address}:${port}` };
-  const { answered } = network;
+  const { announcer } = network;
   const lease = new NodeLease({
     client: leaseClient,
     ...place,
     leaseDurationSeconds,
-    answered,
+    announcer,
     logger,
     ...onRenewal,
   });
@@ -180,7 +180,7 @@ async function createComponents(base: Omit<AgentContext, 'records'>) {
   });
   resources.usage.onSample(() => {
     agent.usageChanged();
-    resources.lender?.follow();
+    resources.overcommit?.follow();
   });
   const shutdown = new NodeShutdown({ agent, graceSeconds, clock: systemClock, logger, onBegin: onChange });
   const registration = await createRegistration(context, { setup, resources, shutdown });
@@ -307,7 +307,7 @@ async function createRegistration(
           certificateCondition(serving.files, { address, nowMs: systemClock.now() }),
         ],
         images: await listImages(imageDirectory),
-        ...(resources.lender ? { reclaimable: resources.lender.reclaimable } : {}),
+        ...(resources.overcommit ? { reclaimable: resources.overcommit.reclaimable } : {}),
         ...(notReady ? { notReady } : {}),
       };
     },

@@ -47,8 +47,8 @@ export const observedKinds: readonly ObservedKind[] = [
     state.setSucceeded(keyOf(job), isDeleted ? 0 : (job.status.succeeded ?? 0));
     state.setBudget(keyOf(job), isDeleted ? undefined : disruptionBudget(job));
     const endMs = jobDeadlineMs(job);
-    if (isDeleted || endMs === undefined) state.rooms.jobEnds.delete(keyOf(job));
-    else state.rooms.jobEnds.set(keyOf(job), endMs);
+    if (isDeleted || endMs === undefined) state.holds.jobDeadlines.delete(keyOf(job));
+    else state.holds.jobDeadlines.set(keyOf(job), endMs);
   }),
   observed(PodDisruptionBudget, (state, budget, isDeleted) =>
     state.budgets.select(keyOf(budget), isDeleted ? undefined : selectingBudget(budget)),

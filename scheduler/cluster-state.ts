@@ -53,7 +53,7 @@ export class ClusterState {
   readonly #nodes = new Map<string, NodeFacts>();
   /** The placed tasks, by UID rather than by name, because a name can be reused. */
   readonly #placed = new Map<string, PlacedTask>();
-  readonly rooms: CapacityHolds;
+  readonly holds: CapacityHolds;
   #attempt: Attempt | undefined;
   readonly #emit: (event: ClusterEvent) => void;
   readonly #onHoldChange: (key: string) => void;
@@ -70,7 +70,7 @@ export class ClusterState {
   ) {
     this.#table = new NodeTable(order);
     this.residents = this.#table.residents;
-    this.rooms = new CapacityHolds({ table: this.#table, residents: this.residents, placed: this.#placed });
+    this.holds = new CapacityHolds({ table: this.#table, residents: this.residents, placed: this.#placed });
     this.#emit = onEvent;
     this.#onHoldChange = onHoldChange;
     this.claims = new ClusterClaims(this.#table.claims, {
@@ -90,7 +90,7 @@ export class ClusterState {
   attempt(act: () => boolean): boolean {
     const outer = this.#attempt;
     const attempt: Attempt = { undo: [], events: [] };
-    const { reliefs } = this.#table;
+    const { capacityGeneration } = this.#table;
     let isCommitted = false;
     this.#attempt = attempt;
     try {
@@ -100,7 +100,7 @@ export class ClusterState {
         // An undo step can itself record new undo steps and events. These new steps and events are discarded
         // together with the rolled-back transaction.
         for (const undo of attempt.undo.splice(0).reverse()) undo();
-        this.#table.reliefs = reliefs;
+        this.#table.capacityGeneration = capacityGeneration;
       }
       this.#attempt = outer;
     }
@@ -132,14 +132,14 @@ export class ClusterState {
     if (changes.size > 0) this.#onEvent({ type: 'NodeChanged', slot, changes });
     // The scheduler may be holding capacity on this node for pending tasks. The node has changed and may no
     // longer suit those tasks, so schedule them again.
-    for (const { key } of this.rooms.holdsOn(slot)) this.#onHoldChange(key);
+    for (const { key } of this.holds.holdsOn(slot)) this.#onHoldChange(key);
   }
 
   removeNode(name: string): void {
     this.#nodes.delete(name);
     const slot = this.#table.slotOf(name);
     this.#table.removeNode(name);
-    for (const { key } of this.rooms.holdsOn(this.#table.slotOf(name))) this.#onHoldChange(key);
+    for (const { key } of this.holds.holdsOn(this.#table.slotOf(name))) this.#onHoldChange(key);
     if (slot !== undefined) this.#onEvent({ type: 'NodeRemoved', slot });
   }
 
@@ -268,13 +268,13 @@ export class ClusterState {
   }
 
   /** Holds capacity on a node for a pending task. The capacity counts as allocated from now on. */
-  addHold(room: CapacityHold): void {
-    this.#addHold(room);
-    this.#attempt?.undo.push(() => this.takeHold(room.task.uid));
+  addHold(hold: CapacityHold): void {
+    this.#addHold(hold);
+    this.#attempt?.undo.push(() => this.takeHold(hold.task.uid));
   }
 
-  #addHold(room: CapacityHold): void {
-    const { node, task, awaited } = room;
+  #addHold(hold: CapacityHold): void {
+    const { node, task, awaited } = hold;
     const returned = new Set<DeviceShares>();
     for (const uid of awaited) {
       const placed = this.#placed.get(uid);
@@ -283,15 +283,15 @@ export class ClusterState {
     const devices = this.#table.devicesFor(node, task, returned);
     const { unitUse: _unit, ...plain } = task;
     const own = devices || task.unitUse ? { ...plain, ...(devices ? { devices } : {}) } : task;
-    this.rooms.set(task.uid, { ...room, task: own });
+    this.holds.set(task.uid, { ...hold, task: own });
     this.#table.charge(node, own);
     this.residents.add(this.#table.slotOf(node)!, holdEntryFor(own));
   }
 
   /** Releases the capacity held for a task and notifies the pending tasks that could use it. */
   releaseHold(uid: string): void {
-    const room = this.takeHold(uid);
-    if (room) this.announceFree(room.node);
+    const hold = this.takeHold(uid);
+    if (hold) this.announceFree(hold.node);
   }
 
   /**
@@ -308,13 +308,13 @@ export class ClusterState {
    * restored.
    */
   takeHold(uid: string): CapacityHold | undefined {
-    const room = this.rooms.get(uid);
-    if (!room) return undefined;
-    this.#attempt?.undo.push(() => this.#addHold(room));
-    this.rooms.delete(uid);
-    this.residents.remove(this.#table.slotOf(room.node) ?? -1, uid);
-    this.#table.discharge(room.node, room.task);
-    return room;
+    const hold = this.holds.get(uid);
+    if (!hold) return undefined;
+    this.#attempt?.undo.push(() => this.#addHold(hold));
+    this.holds.delete(uid);
+    this.residents.remove(this.#table.slotOf(hold.node) ?? -1, uid);
+    this.#table.discharge(hold.node, hold.task);
+    return hold;
   }
 
   /** Marks a task as terminating, or clears the mark if its eviction failed. */
@@ -415,7 +415,7 @@ export class ClusterState {
   }
 
   #notifyHolders(slot: number): void {
-    for (const { key, uid } of this.rooms.holdsOn(slot))
-      if (this.rooms.isReady(uid) || !this.rooms.isAwaiting(this.rooms.get(uid)!)) this.#onHoldChange(key);
+    for (const { key, uid } of this.holds.holdsOn(slot))
+      if (this.holds.isReady(uid) || !this.holds.isAwaiting(this.holds.get(uid)!)) this.#onHoldChange(key);
   }
 }

@@ -40,7 +40,7 @@ import { RejectionCache } from './rejection-cache.ts';
 interface ParkRequest {
   explanation: Explanation;
   /** The capacity that was held for these tasks before this decision. */
-  rooms: readonly CapacityHold[];
+  holds: readonly CapacityHold[];
   /** If the tasks form a gang, the job that they belong to. */
   gang?: string;
   /**
@@ -49,7 +49,7 @@ interface ParkRequest {
    */
   need?: string | number;
   /** Whether the rejection was reused from an equivalent task. */
-  alike?: boolean;
+  isReused?: boolean;
   /**
    * The reason why the task also does not fit on reclaimed resources (capacity that other tasks request but
    * do not use).
@@ -169,7 +169,7 @@ export class Decider {
       return;
     }
     const needed = (gang?.minMember ?? 1) - bound - succeeded;
-    const rooms = together.flatMap(({ task }) => this.#takeHold(task) ?? []);
+    const holds = together.flatMap(({ task }) => this.#takeHold(task) ?? []);
     const waiting = { members: together.map(({ task }) => task), needed };
     const decision: GangDecision =
       together.length < needed
@@ -178,11 +178,11 @@ export class Decider {
     for (const { task } of together) this.hash.add(task.key, decision.places?.get(task.uid));
     if (decision.places) {
       this.#bindGang(together, decision.places, { job, batch });
-      for (const { node } of rooms) this.#state.announceFree(node);
+      for (const { node } of holds) this.#state.announceFree(node);
       this.#queue.wakeEquivalent(together[0]!);
     } else {
       const need = together.length < needed ? job : needed;
-      const refusal = { rooms, explanation: decision.explanation, gang: job, need };
+      const refusal = { holds, explanation: decision.explanation, gang: job, need };
       this.#parkUnschedulable(together, refusal, batch, () => this.#preemptForMembers(together[0]!, waiting));
     }
   }
@@ -223,41 +223,45 @@ export class Decider {
   /**
    * Marks the tasks as unschedulable (parked) in the queue. An earlier scheduling attempt may have set aside
    * capacity on nodes for these tasks, to be used once it becomes free. If that capacity can still become
-   * free, the tasks keep it. Otherwise this method calls `makeRoom` to attempt preemption.
+   * free, the tasks keep it. Otherwise this method calls `tryPreemption` to attempt preemption.
    */
   #parkUnschedulable(
     together: readonly QueuedTask[],
-    { rooms, explanation, gang, need = '', alike = false, reclaimedExplanation }: ParkRequest,
+    { holds, explanation, gang, need = '', isReused = false, reclaimedExplanation }: ParkRequest,
     batch: Batch,
-    makeRoom: () => GangPlaces<Preemption> | undefined,
+    tryPreemption: () => GangPlaces<Preemption> | undefined,
   ): void {
     const keepsHolds =
-      rooms.some((room) => this.#state.rooms.isAwaiting(room)) &&
-      rooms.every(({ task, node }) => this.#preemptions.canFitByEviction(task, node));
-    for (const room of rooms)
-      if (keepsHolds) this.#state.addHold(room);
-      else this.#state.announceFree(room.node);
+      holds.some((hold) => this.#state.holds.isAwaiting(hold)) &&
+      holds.every(({ task, node }) => this.#preemptions.canFitByEviction(task, node));
+    for (const hold of holds)
+      if (keepsHolds) this.#state.addHold(hold);
+      else this.#state.announceFree(hold.node);
     const mayPreempt =
       !keepsHolds &&
       explanation.reason === 'Unschedulable' &&
       together.every(({ task }) => this.#mayPreempt(task));
-    const made = mayPreempt ? makeRoom() : undefined;
+    const made = mayPreempt ? tryPreemption() : undefined;
     if (made) this.#queue.wakeEquivalent(together[0]!);
     for (const queued of together) {
       const { task } = queued;
       const preemption = made?.get(task.uid);
       if (preemption) batch.displacements.push({ queued, preemption, ...(gang ? { gang } : {}) });
-      const kept = keepsHolds ? rooms.find((room) => room.task.uid === task.uid) : preemption;
-      const told = kept ? preempting(explanation, kept) : explanation;
+      const kept = keepsHolds ? holds.find((hold) => hold.task.uid === task.uid) : preemption;
+      const reported = kept ? preempting(explanation, kept) : explanation;
       const key = `${classKeyOf(task, this.#state.snapshot)}\n${need}`;
-      this.#queue.park(queued, { key, filters: filtersOf(explanation, reclaimedExplanation) }, { alike });
-      batch.refused.push({ queued, explanation: told });
+      this.#queue.park(
+        queued,
+        { key, filters: filtersOf(explanation, reclaimedExplanation) },
+        { alike: isReused },
+      );
+      batch.refused.push({ queued, explanation: reported });
     }
     if (!made) return;
     // A preemption may evict nothing, and only take over capacity that was held for other pending tasks.
     // Normally the termination of a victim triggers the next scheduling attempt. Without victims that never
     // happens, so requeue the preempting tasks now.
-    const isReady = together.every(({ task }) => !made.has(task.uid) || this.#state.rooms.isReady(task.uid));
+    const isReady = together.every(({ task }) => !made.has(task.uid) || this.#state.holds.isReady(task.uid));
     if (isReady) for (const { task } of together) this.#queue.activate(task.key);
   }
 
@@ -278,20 +282,20 @@ export class Decider {
       this.#holdBack([queued], held, batch);
       return;
     }
-    const room = this.#takeHold(task);
+    const hold = this.#takeHold(task);
     const key = classKeyOf(task, this.#state.snapshot);
     const known = this.#refusals.of(task, key);
     const own = this.#choose(task, known);
     // If capacity is already being held for the task, let the task wait for it. Do not place the task on
     // reclaimed resources, which other tasks have requested but are not using.
-    const reclaimedTask = own.node === undefined && !room ? this.#reclaimedFormOf(task) : undefined;
+    const reclaimedTask = own.node === undefined && !hold ? this.#reclaimedFormOf(task) : undefined;
     const reclaimedDecision = reclaimedTask && this.#decideOnReclaimed(reclaimedTask);
     const decision = reclaimedDecision?.node === undefined ? own : reclaimedDecision;
     this.hash.add(task.key, decision.node);
     if (decision.node !== undefined) {
       const lent = decision === reclaimedDecision;
       this.#state.assume(lent ? reclaimedTask! : task, decision.node);
-      if (room && room.node !== decision.node) this.#state.announceFree(room.node);
+      if (hold && hold.node !== decision.node) this.#state.announceFree(hold.node);
       const { node, score, scores } = decision;
       batch.placed.push({ queued, node, score, scores, ...(lent ? { lent } : {}) });
       this.#queue.wakeEquivalent(queued);
@@ -302,13 +306,13 @@ export class Decider {
     const reclaimedExplanation =
       reclaimedDecision?.node === undefined ? reclaimedDecision?.explanation : undefined;
     const refusal = {
-      rooms: room ? [room] : [],
+      holds: hold ? [hold] : [],
       explanation,
-      alike: known !== undefined,
+      isReused: known !== undefined,
       reclaimedExplanation,
     };
-    const makeRoom = () => this.#preemptFor(task, key) ?? this.#moveOthers(queued, key);
-    this.#parkUnschedulable([queued], refusal, batch, makeRoom);
+    const tryPreemption = () => this.#preemptFor(task, key) ?? this.#moveOthers(queued, key);
+    this.#parkUnschedulable([queued], refusal, batch, tryPreemption);
   }
 
   /**
@@ -318,7 +322,7 @@ export class Decider {
   #choose(task: SchedulingTask, known: Explanation | undefined): Decision {
     const decision: Decision = known ? { node: undefined, explanation: known } : this.#index.schedule(task);
     if (decision.node === undefined) return backfill(this.#movingTools, task) ?? decision;
-    this.#state.rooms.notePlaced(task);
+    this.#state.holds.notePlaced(task);
     return decision;
   }
 
@@ -346,18 +350,18 @@ export class Decider {
    * this task from fitting.
    */
   #takeHold({ uid }: SchedulingTask): CapacityHold | undefined {
-    const inTheWay = this.#state.rooms.isReady(uid) ? this.#state.rooms.lowerPriorityThan(uid) : [];
-    const room = this.#state.takeHold(uid);
+    const inTheWay = this.#state.holds.isReady(uid) ? this.#state.holds.lowerPriorityThan(uid) : [];
+    const hold = this.#state.takeHold(uid);
     this.#displaceHolds(inTheWay);
-    return room;
+    return hold;
   }
 
   /**
    * Releases capacity that was held for other pending tasks, and requeues those tasks. Also emits an event
    * that capacity has become free on each affected node.
    */
-  #displaceHolds(rooms: readonly Resident[]): void {
-    for (const { uid, key } of rooms) {
+  #displaceHolds(holds: readonly Resident[]): void {
+    for (const { uid, key } of holds) {
       const { node } = this.#state.takeHold(uid) ?? {};
       this.#queue.activate(key);
       if (node !== undefined) this.#state.announceFree(node);

@@ -22,11 +22,11 @@ export class RejectionCache {
 
   /** Returns the cached explanation for the task's equivalence class `key`, if it is still valid. */
   of(task: SchedulingTask, key: string): Explanation | undefined {
-    const { reliefs, changes } = this.#snapshot;
-    if (reliefs !== this.#capacityGeneration) {
+    const { capacityGeneration, changes } = this.#snapshot;
+    if (capacityGeneration !== this.#capacityGeneration) {
       this.#explanations.clear();
       this.#unresolvable.clear();
-      this.#capacityGeneration = reliefs;
+      this.#capacityGeneration = capacityGeneration;
     }
     const known = this.#explanations.get(key);
     return known && (known.changes === changes || !waitsForOthers(task)) ? known.explanation : undefined;

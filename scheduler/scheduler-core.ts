@@ -145,7 +145,7 @@ export class SchedulerCore {
    */
   #setForeign(task: Task): void {
     const { nominatedNodeName: node } = task.status;
-    if (this.state.rooms.get(task.metadata.uid ?? '')?.node === node) return;
+    if (this.state.holds.get(task.metadata.uid ?? '')?.node === node) return;
     this.#dequeue(task);
     if (node !== undefined) this.state.addHold({ node, task: schedulingTask(task), awaited: [] });
   }
@@ -165,7 +165,7 @@ export class SchedulerCore {
    * capacity that running tasks will free when they reach their deadlines.
    */
   setTime(nowMs: number): void {
-    this.state.rooms.nowMs = nowMs;
+    this.state.holds.nowMs = nowMs;
   }
 
   /**

@@ -81,7 +81,7 @@ export async function handleRequest(pipeline: Pipeline, request: ApiRequest): Pr
     if (wantsReadableFormat(request)) text = await toReadableFormat(response, request);
   }
   count(pipeline.backend, facts, response.status);
-  pipeline.auditor?.answered(facts, response, failure);
+  pipeline.auditor?.recordResponse(facts, response, failure);
   return text ?? response;
 }
 

@@ -329,8 +329,8 @@ function withEncryption(
 ): { store: Store; secretKeys: SecretKeys | undefined } {
   if (!keys) return { store: stored, secretKeys: undefined };
   const store = new EncryptedStore(stored, { keys, logger });
-  const ask = async (url: URL, signal: AbortSignal) => nodeClient?.stream(url, signal) ?? [];
-  return { store, secretKeys: new SecretKeys({ store, keys, clock, logger, ask }) };
+  const requestPeer = async (url: URL, signal: AbortSignal) => nodeClient?.stream(url, signal) ?? [];
+  return { store, secretKeys: new SecretKeys({ store, keys, clock, logger, requestPeer }) };
 }
 
 function batching(store: Store, clock: Clock): WriteStore {

@@ -42,7 +42,7 @@ interface MonitoredStream {
 
 interface Member {
   client: Etcd3;
-  pulse: LivenessMonitor;
+  liveness: LivenessMonitor;
   streams: Set<MonitoredStream>;
   /**
    * The peer name that a gRPC call to this etcd member reports while the call has no connection yet. A call
@@ -127,18 +127,18 @@ export class EtcdEndpoints {
     open: (client: Etcd3, options: CallOptions) => Promise<T>,
   ): Promise<T> {
     const member = this.#members[this.#current]!;
-    const { streams, pulse } = member;
+    const { streams, liveness } = member;
     const stream = await this.openStream(open);
     this.#memberOf.set(stream, member);
     // Skip the liveness check if there is no other member to fail over to. gRPC's keepalive timeout is then
     // sufficient.
     if (this.#members.length === 1) return stream;
     streams.add(stream);
-    pulse.begin();
-    stream.on('data', () => pulse.heard());
+    liveness.begin();
+    stream.on('data', () => liveness.recordContact());
     // `status` is the last event that gRPC emits on any stream.
     stream.on('status', () => {
-      if (streams.delete(stream)) pulse.end();
+      if (streams.delete(stream)) liveness.end();
     });
     return stream;
   }
@@ -158,18 +158,18 @@ export class EtcdEndpoints {
   #member(endpoint: string, tls: EtcdTls | undefined): Member {
     const client = new Etcd3(clientOptions(endpoint, tls));
     const streams = new Set<MonitoredStream>();
-    const pulse = new LivenessMonitor({
+    const liveness = new LivenessMonitor({
       clock: this.#clock,
       // Set the gRPC deadline later than the probe timeout. That way the liveness monitor, rather than gRPC,
       // decides when the probe has failed.
-      ask: () => client.maintenance.status({ deadline: this.deadline() + this.deadlineMs }),
+      probe: () => client.maintenance.status({ deadline: this.deadline() + this.deadlineMs }),
       timeoutMs: this.deadlineMs,
       quietMs: () => quietMs,
       onUnresponsive: () => {
         for (const stream of [...streams]) stream.cancel();
       },
     });
-    return { client, pulse, streams, target: `dns:${endpoint}` };
+    return { client, liveness, streams, target: `dns:${endpoint}` };
   }
 
   /** Returns the deadline for a call that starts now, in Unix milliseconds. */

@@ -30,7 +30,7 @@ export class EtcdLeaseStream {
       session.end(new ApiError('Timeout', 'etcd did not respond to a lease keepalive'));
     });
     try {
-      return await session.ask(String(leaseId));
+      return await session.keepAlive(String(leaseId));
     } finally {
       timer.cancel();
     }
@@ -72,7 +72,7 @@ class KeepAliveSession {
     stream.on('end', () => this.end(lost()));
   }
 
-  ask(id: string): Promise<boolean> {
+  keepAlive(id: string): Promise<boolean> {
     return new Promise((resolve, reject) => {
       if (this.ended) return reject(lost());
       this.#waiters.set(id, [...(this.#waiters.get(id) ?? []), { resolve, reject }]);

@@ -255,8 +255,8 @@ export class EtcdStore implements Store {
     if (!alarms.some(({ alarm }) => alarm === 'Nospace')) return undefined;
     if (this.#dataDirectory !== undefined)
       return 'etcd has reached its storage quota and accepts no writes. The API server will compact and defragment it within a minute. If this message persists, delete objects that have no finalizers or grace period, such as ConfigMaps and Secrets (to delete jobs, use --cascade=background)';
-    const cure = `'etcdctl compact ${await this.#currentRevision()}', 'etcdctl defrag' and 'etcdctl alarm disarm'`;
-    return `etcd has reached its storage quota and accepts no writes: delete objects that have no finalizers or grace period, then run ${cure}`;
+    const remedy = `'etcdctl compact ${await this.#currentRevision()}', 'etcdctl defrag' and 'etcdctl alarm disarm'`;
+    return `etcd has reached its storage quota and accepts no writes: delete objects that have no finalizers or grace period, then run ${remedy}`;
   }
 
   /**
@@ -326,10 +326,10 @@ export class EtcdStore implements Store {
       await this.#endpoints.read((client, options) => client.kv.range(probe, options));
     } catch (error) {
       if (!hasReason(error, 'Expired')) throw error;
-      const told = await this.#endpoints.openStream((client, options) =>
+      const stream = await this.#endpoints.openStream((client, options) =>
         compactRevisionBeyond(probe, client, { ...options, deadline: this.#endpoints.deadline() }),
       );
-      this.#compactRevision = Math.max(this.#compactRevision, told);
+      this.#compactRevision = Math.max(this.#compactRevision, stream);
     }
     return this.#compactRevision;
   }

@@ -266,7 +266,7 @@ class OvercommitSimulation {
     });
     return new OvercommitManager({
       halfLifeMs: 300_000,
-      endsPerDay: 0.01,
+      evictionsPerDay: 0.01,
       allocatable: { cpuMilli: nodeMilli, memoryBytes: nodeBytes },
       reserveBytes: nodeBytes * 0.05,
       memoryBytes: nodeBytes,

@@ -38,10 +38,10 @@ function measure(kinds: number): number[] {
   for (let look = 0; look < looks; look++) {
     const nowMs = look * 10_000;
     const pools = objects.map((pool) =>
-      poolOf(pool, { nodes, told: told.get(pool.metadata.name), nowMs, monotonicMs: nowMs }),
+      poolOf(pool, { nodes, lastDecision: told.get(pool.metadata.name), nowMs, monotonicMs: nowMs }),
     );
     const before = process.cpuUsage();
-    told = new Map(scaler.look({ pools, waiting, nowMs }).decisions);
+    told = new Map(scaler.evaluate({ pools, waiting, nowMs }).decisions);
     const { user, system } = process.cpuUsage(before);
     times.push(Math.round((user + system) / 1000));
   }

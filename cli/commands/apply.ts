@@ -67,7 +67,7 @@ function settingsOf(options: ApplyOptions): ApplySettings {
   if (forceConflicts && !serverSide) throw new UsageError('--force-conflicts requires --server-side');
   return {
     parameters: writeParameters(options, fieldManager ?? applyManager),
-    pretend: parseDryRun(options.dryRun) === 'client',
+    clientDryRun: parseDryRun(options.dryRun) === 'client',
     ...(serverSide
       ? { serverSide: { fieldManager: fieldManager ?? serverSideManager, force: forceConflicts } }
       : {}),

@@ -43,20 +43,20 @@ export const deleteObjects: CommandFunction<DeleteOptions> = async (context, arg
     ? await fromManifests(context, session, options)
     : await selectedObjects(await parseTargets(args, session.discovery), session, options);
   if (doomed.length === 0) context.io.err('No resources found.\n');
-  const gone: { doomed: Located; uid: string }[] = [];
+  const gone: { target: Located; uid: string }[] = [];
   const code = await reportedInWaves(context, doomed, {
     placeOf: (one) => one,
     act: async (one) => {
       const uid = await deleteObject(session.client, one, request);
       return () => {
         if (uid === undefined) return;
-        gone.push({ doomed: one, uid });
+        gone.push({ target: one, uid });
         context.io.out(deletedLine(one, options));
       };
     },
   });
   if (!waits(options)) return code;
-  const left = new Set(gone.map(({ doomed: one }) => shownName(one.resource, one.key.name)));
+  const left = new Set(gone.map(({ target: one }) => shownName(one.resource, one.key.name)));
   const waited = await withProgress(
     context,
     () => `waiting for ${countedNames([...left])} to be deleted`,
@@ -115,7 +115,7 @@ function countedNames([first = '', ...others]: readonly string[]): string {
 }
 
 interface PendingDeletion {
-  doomed: Located;
+  target: Located;
   uid: string;
   options: DeleteOptions;
   /**
@@ -131,13 +131,13 @@ interface PendingDeletion {
 async function waitUntilDeleted(
   { clock, signal }: CommandContext,
   { client }: Session,
-  { doomed, uid, options, left }: PendingDeletion,
+  { target, uid, options, left }: PendingDeletion,
 ): Promise<PrintResult> {
-  const name = shownName(doomed.resource, doomed.key.name);
+  const name = shownName(target.resource, target.key.name);
   const isGone = (object: KubeObject | undefined): boolean =>
     object === undefined || object.metadata.uid !== uid;
   const timeoutMs = parseTimeout(options.timeout);
-  await waitForObject(client, doomed, isGone, {
+  await waitForObject(client, target, isGone, {
     clock,
     signal,
     timeoutMs,

@@ -71,7 +71,7 @@ async function diffManifests(
     // The object's kind or namespace may not exist yet, because these same manifests would create it. The
     // server cannot dry-run such an object.
     const pretend = resource.verbs.length === 0 || newNamespaces.has(object.metadata.namespace ?? '');
-    const settings = { parameters, pretend };
+    const settings = { parameters, clientDryRun: pretend };
     const [applied] = await applyTogether(session.client, [one], settings).catch((error: unknown) => {
       throw withManifestPosition(error, one);
     });
@@ -93,21 +93,21 @@ async function diffPast(
   session: Session,
   { args, from, to, allNamespaces = false }: PastQuery,
 ): Promise<boolean> {
-  const moment = (text: string, flag: string): Promise<string> =>
+  const resolveRevision = (text: string, flag: string): Promise<string> =>
     pastRevision(text, flag, { client: session.client, clock: context.clock });
-  const then = await moment(from, '--from');
-  const later = to === undefined ? undefined : await moment(to, '--to');
-  const moments = [then, later];
+  const then = await resolveRevision(from, '--from');
+  const later = to === undefined ? undefined : await resolveRevision(to, '--to');
+  const revisions = [then, later];
   let differs = false;
   if (args.length === 0) {
     for (const { resource, keys } of await changedObjects(context, session, { from, to, allNamespaces }))
-      for (const compared of await objectsAt(session, { resource, names: [], allNamespaces, moments }))
+      for (const compared of await objectsAt(session, { resource, names: [], allNamespaces, revisions }))
         if (keys.has(keyOf((compared.after ?? compared.before)!)))
           differs = printDifferences(context, session, compared) || differs;
     return differs;
   }
   for (const target of await parseTargets(args, session.discovery))
-    for (const compared of await objectsAt(session, { ...target, allNamespaces, moments }))
+    for (const compared of await objectsAt(session, { ...target, allNamespaces, revisions }))
       differs = printDifferences(context, session, compared) || differs;
   return differs;
 }
@@ -151,7 +151,7 @@ async function changedObjects(
 interface RevisionRangeQuery extends Target {
   allNamespaces: boolean;
   /** The two revisions to compare. Undefined means the current state. */
-  moments: (string | undefined)[];
+  revisions: (string | undefined)[];
 }
 
 /**
@@ -160,11 +160,11 @@ interface RevisionRangeQuery extends Target {
  */
 async function objectsAt(
   session: Session,
-  { resource, names, allNamespaces, moments }: RevisionRangeQuery,
+  { resource, names, allNamespaces, revisions }: RevisionRangeQuery,
 ): Promise<Compared[]> {
   const scope = resource.namespaced && !allNamespaces ? { namespace: session.namespace } : {};
   const [before, after] = await Promise.all(
-    moments.map(async (at) => {
+    revisions.map(async (at) => {
       const fetched = await fetchObjects(session, { resource, ...scope, at });
       return new Map(fetched.map(({ object }) => [keyOf(object), object]));
     }),

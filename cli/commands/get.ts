@@ -157,9 +157,11 @@ async function settled<In, Out>(
 }
 
 function reported(failures: readonly unknown[], { context, options }: GetCall): number {
-  const told = options.ignoreNotFound ? failures.filter((error) => !hasReason(error, 'NotFound')) : failures;
-  for (const failure of told) reportFailure(failure, context.io);
-  return told.length === 0 ? exitCodes.ok : exitCodes.failed;
+  const reported = options.ignoreNotFound
+    ? failures.filter((error) => !hasReason(error, 'NotFound'))
+    : failures;
+  for (const failure of reported) reportFailure(failure, context.io);
+  return reported.length === 0 ? exitCodes.ok : exitCodes.failed;
 }
 
 async function printNoResourcesFound({ context, session, targets, options }: GetCall): Promise<void> {

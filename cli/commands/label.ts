@@ -28,11 +28,11 @@ async function changeMetadata(
   args: readonly string[],
   options: LabelOptions & { map: MetadataMap },
 ): Promise<number> {
-  const { words, changes } = splitChanges(args);
+  const { objectArgs, changes } = splitChanges(args);
   if (Object.keys(changes).length === 0)
     throw new UsageError(`specify the ${options.map} to change: KEY=VALUE to set, or KEY- to remove`);
   const session = await context.session();
-  const targets = await parseTargets(words, session.discovery);
+  const targets = await parseTargets(objectArgs, session.discovery);
   const named = await selectedObjects(targets, session, options);
   return eachReported(context, named, async (target) => {
     const changed = await changeOne(session, target, { ...options, changes });

@@ -25,7 +25,7 @@ export const leave: CommandFunction<LeaveFlags> = (context, _args, flags) =>
 
 export const upgrade: CommandFunction<UpgradeFlags> = async (context, _args, flags) => {
   const { client, requestNode } = await context.session();
-  return run(context, {}, () => upgradeCluster(flags, { ...context, client, ask: requestNode }));
+  return run(context, {}, () => upgradeCluster(flags, { ...context, client, requestAgent: requestNode }));
 };
 
 /**

@@ -60,10 +60,10 @@ export const patch: CommandFunction<PatchOptions> = async (context, args, option
 async function withListsReplaced(
   client: Client,
   { resource, key }: Located,
-  { asked, ...patch }: RequestedPatch,
+  { hasExplicitType, ...patch }: RequestedPatch,
   parameters: Parameters<Client['patch']>[3],
 ): Promise<AnyObject | undefined> {
-  if (asked || patch.type !== 'strategic') return undefined;
+  if (hasExplicitType || patch.type !== 'strategic') return undefined;
   return client
     .patch(resource, key, { ...patch, type: 'merge' }, { ...parameters, dryRun: true })
     .catch(() => undefined);
@@ -76,20 +76,21 @@ async function withListsReplaced(
 async function patched(
   client: Client,
   { resource, key }: Located,
-  { asked, ...patch }: RequestedPatch,
+  { hasExplicitType, ...patch }: RequestedPatch,
   parameters: Parameters<Client['patch']>[3],
 ): Promise<AnyObject> {
   try {
     return await client.patch(resource, key, patch, parameters);
   } catch (error) {
-    if (asked || patch.type !== 'strategic' || !hasReason(error, 'UnsupportedMediaType')) throw error;
+    if (hasExplicitType || patch.type !== 'strategic' || !hasReason(error, 'UnsupportedMediaType'))
+      throw error;
     return client.patch(resource, key, { ...patch, type: 'merge' }, parameters);
   }
 }
 
 type RequestedPatch = Patch & {
   /** Whether the user specified --type. */
-  asked: boolean;
+  hasExplicitType: boolean;
 };
 
 async function readPatch({ patch: text, patchFile, type }: PatchOptions): Promise<RequestedPatch> {
@@ -105,14 +106,14 @@ async function readPatch({ patch: text, patchFile, type }: PatchOptions): Promis
       `the patch is neither JSON nor YAML: ${error instanceof Error ? error.message : error}`,
     );
   }
-  const asked = type !== undefined;
-  if (type === 'json' && Array.isArray(body)) return { type, body, asked };
+  const hasExplicitType = type !== undefined;
+  if (type === 'json' && Array.isArray(body)) return { type, body, hasExplicitType };
   const isObject = typeof body === 'object' && body !== null && !Array.isArray(body);
   if (isObject && (type === undefined || type === 'merge' || type === 'strategic'))
     return {
       type: type ?? (hasObjectsInLists(body) ? 'strategic' : 'merge'),
       body: body as Record<string, unknown>,
-      asked,
+      hasExplicitType,
     };
   throw new UsageError('the patch must be an object, or a list of operations with --type=json');
 }

@@ -11,7 +11,7 @@ export interface WaitCondition {
   /** The condition as shown in messages, such as `condition Ready`. */
   text: string;
   /** The text printed when the condition is met: `condition met`, `deleted` or `created`. */
-  met: string;
+  successMessage: string;
   /** Whether the object is allowed not to exist when the wait starts. */
   mayBeAbsent: boolean;
   holds: (object: AnyObject | undefined) => boolean;
@@ -31,7 +31,7 @@ export function parseWaitConditions(texts: readonly string[]): WaitCondition {
   if (conditions.length === 1) return first;
   return {
     text: conditions.map(({ text }) => text).join(' or '),
-    met: 'condition met',
+    successMessage: 'condition met',
     mayBeAbsent: conditions.some(({ mayBeAbsent }) => mayBeAbsent),
     holds: (object) => conditions.some(({ holds }) => holds(object)),
   };
@@ -43,9 +43,19 @@ export function parseWaitConditions(texts: readonly string[]): WaitCondition {
  */
 export function parseWaitCondition(text: string): WaitCondition {
   if (text === 'delete')
-    return { text: 'deletion', met: 'deleted', mayBeAbsent: true, holds: (object) => object === undefined };
+    return {
+      text: 'deletion',
+      successMessage: 'deleted',
+      mayBeAbsent: true,
+      holds: (object) => object === undefined,
+    };
   if (text === 'create')
-    return { text: 'creation', met: 'created', mayBeAbsent: true, holds: (object) => object !== undefined };
+    return {
+      text: 'creation',
+      successMessage: 'created',
+      mayBeAbsent: true,
+      holds: (object) => object !== undefined,
+    };
   const [, type, rest] = /^(condition|jsonpath)=(.+)$/s.exec(text) ?? [];
   if (type === 'condition') return conditionHolds(rest ?? '');
   if (type === 'jsonpath') return jsonPathHolds(rest ?? '');
@@ -60,7 +70,7 @@ function conditionHolds(text: string): WaitCondition {
   const value = (equals < 0 ? 'true' : text.slice(equals + 1)).toLowerCase();
   return {
     text: `condition ${text}`,
-    met: 'condition met',
+    successMessage: 'condition met',
     mayBeAbsent: false,
     holds: (object) => {
       const conditions = (object?.status?.['conditions'] ?? []) as Condition[];
@@ -88,7 +98,7 @@ function jsonPathHolds(text: string): WaitCondition {
   const wanted = value === undefined ? undefined : unquoted(value);
   return {
     text: `jsonpath ${text}`,
-    met: 'condition met',
+    successMessage: 'condition met',
     mayBeAbsent: false,
     holds: (object) => {
       const values = object === undefined ? [] : evaluate(path, object);

@@ -57,6 +57,6 @@ async function waitForOne({ context, session, target, condition, deadlineMs }: W
     timeoutMs: Math.max(0, deadlineMs - clock.monotonicMs()),
     waitingFor: `${condition.text} of ${shown}`,
   }).forEach(() => {
-    io.out(`${shown} ${condition.met}\n`);
+    io.out(`${shown} ${condition.successMessage}\n`);
   });
 }

@@ -49,9 +49,9 @@ function pendingEntries(pending: Pending | undefined, nowMs: number): Entry[] {
     ...(nodes
       ? section(
           `Nodes (${nodes.total})`,
-          nodes.rejected.map(({ filter, reason: said, count }) => ({
+          nodes.rejected.map(({ filter, reason: eventReason, count }) => ({
             key: `${count} by ${filter}`,
-            value: said,
+            value: eventReason,
           })),
         )
       : []),
@@ -109,11 +109,11 @@ function stateEntries(key: string, state: ContainerState | undefined, nowMs: num
       key,
       `Running since ${timestampWithAge(state.running.startedAt, nowMs) ?? 'an unknown time'}`,
     );
-  if (state?.waiting) return line(key, worded('Waiting', state.waiting));
+  if (state?.waiting) return line(key, describeState('Waiting', state.waiting));
   if (!state?.terminated) return key === 'State' ? line(key, 'Waiting') : [];
   const { exitCode, signal, startedAt, finishedAt } = state.terminated;
   return [
-    ...line(key, worded('Terminated', state.terminated)),
+    ...line(key, describeState('Terminated', state.terminated)),
     ...optionalSection(`${key}, details`, [
       ...line('Exit code', signal ? `${exitCode} (signal ${signal})` : exitCode),
       ...line('Started', timestampWithAge(startedAt, nowMs)),
@@ -122,7 +122,7 @@ function stateEntries(key: string, state: ContainerState | undefined, nowMs: num
   ];
 }
 
-function worded(state: string, { reason, message }: { reason?: string; message?: string }): string {
+function describeState(state: string, { reason, message }: { reason?: string; message?: string }): string {
   return `${state}${reason ? ` (${reason})` : ''}${message ? `: ${message}` : ''}`;
 }
 

@@ -32,11 +32,11 @@ interface Container {
 const maxTries = 5;
 
 export const setImage: CommandFunction<SetOptions> = (context, args, options) => {
-  const { words, changes } = splitChanges(args);
+  const { objectArgs, changes } = splitChanges(args);
   const images = Object.entries(changes).filter((change): change is [string, string] => Boolean(change[1]));
   if (images.length === 0)
     throw new UsageError('specify an image: CONTAINER=IMAGE, or *=IMAGE for all containers');
-  return changeContainers(context, words, {
+  return changeContainers(context, objectArgs, {
     ...options,
     what: 'image',
     change(containers) {
@@ -47,10 +47,10 @@ export const setImage: CommandFunction<SetOptions> = (context, args, options) =>
 };
 
 export const setEnv: CommandFunction<SetOptions> = (context, args, options) => {
-  const { words, changes } = splitChanges(args);
+  const { objectArgs, changes } = splitChanges(args);
   if (Object.keys(changes).length === 0)
     throw new UsageError('specify the variables to change: NAME=VALUE to set, or NAME- to remove');
-  return changeContainers(context, words, {
+  return changeContainers(context, objectArgs, {
     ...options,
     what: 'env',
     change(containers) {

@@ -35,8 +35,8 @@ export const login: CommandFunction<ProviderOptions & { device?: boolean }> = as
   const providers = await providersOf(client);
   client.close();
   const provider = chosenProvider(providers, options);
-  const tell = (text: string): void => io.err(text);
-  const tokens = await logInWith(provider, { signal, device: options.device ?? false, tell });
+  const showInstructions = (text: string): void => io.err(text);
+  const tokens = await logInWith(provider, { signal, device: options.device ?? false, showInstructions });
   await new TokenCache(provider, env).write(tokens);
   const user = userEntry(provider);
   for (const file of context.kubeconfigFiles)

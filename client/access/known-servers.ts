@@ -56,14 +56,14 @@ export class KnownServers {
   /** Updates the server list, and the kubeconfig, from the value of `serversHeader` in a response. */
   async learn(text: string | readonly string[] | undefined): Promise<void> {
     if (typeof text !== 'string' || text === this.text) return;
-    const told = text.split(' ').filter(isHttpsUrl);
-    if (told.length === 0) return;
+    const advertised = text.split(' ').filter(isHttpsUrl);
+    if (advertised.length === 0) return;
     const before = this.#reported;
-    this.#reported = told;
+    this.#reported = advertised;
     const { serversFile } = this.#config;
     if (!serversFile) return;
     const { rememberServers } = await import('./kubeconfig-servers.ts');
-    await rememberServers(serversFile, before, told);
+    await rememberServers(serversFile, before, advertised);
   }
 
   #all(): string[] {

@@ -31,7 +31,7 @@ export interface LoginOptions {
   /** Whether to use the device code flow, for machines without a browser. */
   device: boolean;
   /** Shows login instructions to the user. */
-  tell(text: string): void;
+  showInstructions(text: string): void;
 }
 
 /** The OAuth scopes to request, if the provider supports them. */
@@ -136,32 +136,32 @@ function finish(
 
 type Flow = (provider: Discovered, options: LoginOptions) => Promise<TokenEndpointResponse>;
 
-const logInByBrowser: Flow = async (provider, { signal, tell }) => {
+const logInByBrowser: Flow = async (provider, { signal, showInstructions }) => {
   const loopback = await listenForRedirect(signal);
   try {
     const begun = await begin(provider, loopback.address);
-    tell(`To log in, open this URL in a browser on this machine:\n\n  ${begun.address}\n\n`);
-    return await finish(provider, begun, await loopback.answer);
+    showInstructions(`To log in, open this URL in a browser on this machine:\n\n  ${begun.address}\n\n`);
+    return await finish(provider, begun, await loopback.redirectUrl);
   } finally {
     loopback.close();
   }
 };
 
-const logInByCode: Flow = async ([library, config], { signal, tell }) => {
+const logInByCode: Flow = async ([library, config], { signal, showInstructions }) => {
   if (!config.serverMetadata().device_authorization_endpoint)
     throw new ApiError(
       'Unauthorized',
       'the provider does not support the device code flow; log in without --device',
     );
   const asked = await library.initiateDeviceAuthorization(config, { scope: scopeOf(config) });
-  tell(`Open ${asked.verification_uri} on any device, and enter the code ${asked.user_code}\n`);
+  showInstructions(`Open ${asked.verification_uri} on any device, and enter the code ${asked.user_code}\n`);
   return library.pollDeviceAuthorizationGrant(config, asked, undefined, { signal });
 };
 
 interface Loopback {
   address: string;
   /** Resolves to the redirect URL, whose query contains the provider's response. */
-  answer: Promise<URL>;
+  redirectUrl: Promise<URL>;
   close(): void;
 }
 
@@ -174,7 +174,7 @@ async function listenForRedirect(signal: AbortSignal): Promise<Loopback> {
   });
   const address = `http://127.0.0.1:${(server.address() as AddressInfo).port}/callback`;
   const ended = AbortSignal.any([signal, AbortSignal.timeout(loginTimeoutMs)]);
-  const answer = new Promise<URL>((resolve, reject) => {
+  const redirectUrl = new Promise<URL>((resolve, reject) => {
     ended.addEventListener('abort', () =>
       reject(new ApiError('Unauthorized', 'the login timed out or was canceled')),
     );
@@ -186,8 +186,8 @@ async function listenForRedirect(signal: AbortSignal): Promise<Loopback> {
       if (isAnswer) resolve(asked);
     });
   });
-  answer.catch(() => {});
-  return { address, answer, close: () => void server.close() };
+  redirectUrl.catch(() => {});
+  return { address, redirectUrl, close: () => void server.close() };
 }
 
 function tokensOf({ id_token: idToken, refresh_token: refreshToken }: TokenEndpointResponse): Tokens {
@@ -199,9 +199,9 @@ async function withLoginError<T>({ url }: Provider, act: () => Promise<T>): Prom
   try {
     return await act();
   } catch (error) {
-    const { error_description: said, message } = error as Error & { error_description?: string };
+    const { error_description: description, message } = error as Error & { error_description?: string };
     const { cause } = error as Error;
-    const why = said ?? (cause instanceof ProviderUnavailableError ? cause.message : message);
+    const why = description ?? (cause instanceof ProviderUnavailableError ? cause.message : message);
     throw new ApiError('Unauthorized', `login with ${url} failed: ${why}`, {}, error);
   }
 }

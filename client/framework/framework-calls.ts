@@ -70,7 +70,7 @@ export class FrameworkCalls implements FrameworkActions {
     return this.#offers.has(id);
   }
 
-  heardOf({ task_id, agent_id }: TaskStatus, hasEnded: boolean): void {
+  trackStatus({ task_id, agent_id }: TaskStatus, hasEnded: boolean): void {
     if (hasEnded) this.#tasks.delete(task_id.value);
     else if (agent_id) this.#tasks.set(task_id.value, agent_id.value);
   }
@@ -80,7 +80,7 @@ export class FrameworkCalls implements FrameworkActions {
    * include tasks whose launch was interrupted. If the list is empty, the master reports every task that it
    * knows of for this framework.
    */
-  askForTasks(tasks: Iterable<readonly [string, string]> = this.#tasks): void {
+  reconcileTasks(tasks: Iterable<readonly [string, string]> = this.#tasks): void {
     const references = [...tasks].map(([id, node]) => ({
       task_id: { value: id },
       agent_id: { value: node },
@@ -97,7 +97,7 @@ export class FrameworkCalls implements FrameworkActions {
     const offer_ids = this.#use(offers);
     const operations = [{ type: 'LAUNCH' as const, launch: { task_infos } }];
     this.#send({ type: 'ACCEPT', accept: { offer_ids, operations } }, () => {
-      if (this.#connection) this.askForTasks(launched);
+      if (this.#connection) this.reconcileTasks(launched);
     });
   };
 

@@ -107,7 +107,7 @@ export class FrameworkSession {
   #register(connection: MasterConnection, id: string): void {
     const isKnown = this.#calls.registered(connection, id);
     this.#dispatch('registered', { id });
-    if (isKnown) this.#calls.askForTasks();
+    if (isKnown) this.#calls.reconcileTasks();
   }
 
   #subscription(): SchedulerCall {
@@ -176,7 +176,7 @@ export class FrameworkSession {
     const update = taskUpdateOf(status);
     const { agent_id, task_id, uuid } = status;
     this.#enqueue(async () => {
-      this.#calls.heardOf(status, update.hasEnded);
+      this.#calls.trackStatus(status, update.hasEnded);
       await this.#handlers.status?.(update, this.#calls);
       if (uuid !== undefined && agent_id)
         this.#calls.call({ type: 'ACKNOWLEDGE', acknowledge: { agent_id, task_id, uuid } });
@@ -188,7 +188,7 @@ export class FrameworkSession {
     event: Parameters<NonNullable<FrameworkHandlers[Name]>>[0],
   ): void {
     const handler = this.#handlers[name] as
-      | ((told: typeof event, actions: FrameworkCalls) => Promise<void> | void)
+      | ((payload: typeof event, actions: FrameworkCalls) => Promise<void> | void)
       | undefined;
     if (handler) this.#enqueue(async () => handler(event, this.#calls));
   }

@@ -54,7 +54,7 @@ export class ServerLink {
     this.#probeTransport = openTransport({ ...options, maxConnections: 1 });
     this.#liveness = new LivenessMonitor({
       clock,
-      ask: (signal) =>
+      probe: (signal) =>
         this.#timed(this.#probeTransport.request({ method: 'GET', path: '/livez', headers: {}, signal })),
       timeoutMs: () => probeTimeout.nextMs(),
       quietMs: () => (this.#waiting > 0 ? quietMs : quietStreamMs),
@@ -95,7 +95,7 @@ export class ServerLink {
   async *#follow(chunks: AsyncIterable<Buffer>, exchange: LinkedAbort): AsyncGenerator<Buffer> {
     try {
       for await (const chunk of chunks) {
-        this.#liveness.heard();
+        this.#liveness.recordContact();
         yield chunk;
       }
     } finally {
@@ -114,7 +114,7 @@ export class ServerLink {
     this.#waiting++;
     try {
       const head = await this.#timed(answer);
-      this.#liveness.heard();
+      this.#liveness.recordContact();
       return head;
     } finally {
       this.#waiting--;

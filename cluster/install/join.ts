@@ -53,23 +53,28 @@ export async function joinCluster(
   const known = await readMachine(home);
   if (known?.server && flags.server && !(await checkMembership(context)))
     return startServer({ ...flags, name: known.cluster }, context);
-  const invitation = await joinCredentialsFor(home, { known: await readMachine(home), server, token, clock });
-  if (flags.server) return joinAsServer(requireNotNode(known, invitation), flags, context);
+  const joinCredentials = await joinCredentialsFor(home, {
+    known: await readMachine(home),
+    server,
+    token,
+    clock,
+  });
+  if (flags.server) return joinAsServer(requireNotNode(known, joinCredentials), flags, context);
   if (known?.server) throw removedError(known);
   for (const flag of serverFlagsIn(flags))
     output.err(`warning: ${flag} has no effect without --server; add --server, or leave it out\n`);
   const before = await readComponents(home);
   const usedServers = known ? await serversOf(home) : [];
-  const url = invitation?.config.server ?? (server === undefined ? undefined : serverUrlOf(server));
+  const url = joinCredentials?.config.server ?? (server === undefined ? undefined : serverUrlOf(server));
   const steps = new Steps(4, output, clock);
 
   const machine = await steps.run('machine', async (note) => {
-    const planned = await prepare(known, { flags, invitation, url }, context);
+    const planned = await prepare(known, { flags, joinCredentials, url }, context);
     note(`${planned.name}, ${planned.address}`);
     return planned;
   });
   await steps.run('certificates', async (note) => {
-    if (invitation) await fetchIdentity(home, machine, invitation.config);
+    if (joinCredentials) await fetchIdentity(home, machine, joinCredentials.config);
     else if (url !== undefined && !usedServers.includes(url))
       await writeComponentKubeconfig(home, {
         cluster: machine.cluster,
@@ -140,14 +145,14 @@ function requireNotNode(
 
 interface Preparation {
   flags: JoinFlags;
-  invitation: JoinCredentials | undefined;
+  joinCredentials: JoinCredentials | undefined;
   /** The API server's URL, if the user specified an address. */
   url: string | undefined;
 }
 
 async function prepare(
   known: MachineRecord | undefined,
-  { flags, invitation, url }: Preparation,
+  { flags, joinCredentials, url }: Preparation,
   { home, isRoot, installPackages }: MachineContext,
 ): Promise<MachineRecord> {
   const facts = await machineFacts();
@@ -156,7 +161,7 @@ async function prepare(
   const isLoopback = known && (known.address.startsWith('127.') || known.address === '::1');
   const address = isLoopback ? known.address : url && (await addressTowards(url));
   const addresses = [...new Set([...(address ? [address] : []), ...facts.addresses])];
-  const cluster = invitation?.cluster ?? known?.cluster ?? '';
+  const cluster = joinCredentials?.cluster ?? known?.cluster ?? '';
   const machine = planNode(known, flags, { cluster, facts: { ...facts, addresses } });
   parseFlags(agentArgs(home, machine, isRoot));
   await installPackages(packagesOf(machine));

@@ -14,7 +14,7 @@ export interface Machine {
   /** Whether each node can get its own network namespace on this host. */
   namespaces: boolean;
   /** Warnings for the user about features that are unavailable on this host. */
-  remarks: string[];
+  warnings: string[];
 }
 
 export interface HostRequirements {
@@ -30,7 +30,7 @@ export async function examineMachine({
   hasNodes,
   packagesScript,
 }: HostRequirements): Promise<Machine> {
-  const remarks: string[] = [];
+  const warnings: string[] = [];
   const isRoot = process.getuid?.() === 0;
   const wantsContainers =
     hasNodes && options.driver !== 'unconfined' && process.platform === 'linux' && isRoot;
@@ -48,15 +48,15 @@ export async function examineMachine({
     );
   }
   if (hasNodes && options.driver !== 'unconfined' && !wantsContainers) {
-    remarks.push(
+    warnings.push(
       'tasks will run as plain processes without resource limits, because containers require root on Linux',
     );
   }
   const problem = hasNodes ? await networkNamespacesProblem() : 'no nodes';
-  if (problem && hasNodes) remarks.push(`nodes share this machine's network: ${problem}`);
+  if (problem && hasNodes) warnings.push(`nodes share this machine's network: ${problem}`);
   return {
     driver: wantsContainers ? (options.driver ?? 'auto') : 'unconfined',
     namespaces: problem === undefined,
-    remarks,
+    warnings,
   };
 }

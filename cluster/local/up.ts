@@ -73,7 +73,7 @@ export async function up(options: UpOptions, context: UpContext): Promise<number
   const machine = await steps.run('machine', async (note) => {
     const machine = await inspectHost(options, context);
     if (options.monitoring) await requireMonitoring(machine);
-    note(machine.remarks.join('; '));
+    note(machine.warnings.join('; '));
     return machine;
   });
   const before = await readComponents(home);

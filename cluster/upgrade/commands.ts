@@ -6,14 +6,17 @@ import { homeOfFlags } from '../install/machine-home.ts';
 import type { UpgradeFlags } from './upgrade-cluster.ts';
 import { type UpgradeContext, upgradeCluster } from './upgrade-cluster.ts';
 
-export interface UpgradeCaller extends Pick<UpgradeContext, 'client' | 'ask' | 'clock'> {
+export interface UpgradeCaller extends Pick<UpgradeContext, 'client' | 'requestAgent' | 'clock'> {
   io: UpgradeContext['output'];
 }
 
-export function upgrade(flags: UpgradeFlags, { client, ask, clock, io }: UpgradeCaller): Promise<number> {
+export function upgrade(
+  flags: UpgradeFlags,
+  { client, requestAgent, clock, io }: UpgradeCaller,
+): Promise<number> {
   return upgradeCluster(flags, {
     client,
-    ask,
+    requestAgent,
     clock,
     output: io,
     own: packageRoot,

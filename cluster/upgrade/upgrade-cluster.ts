@@ -38,7 +38,7 @@ export interface UpgradeFlags extends DirectoryFlags {
 
 export interface UpgradeContext {
   client: Client;
-  ask: (node: Node, request: Parameters<typeof requestNode>[2]) => ReturnType<typeof requestNode>;
+  requestAgent: (node: Node, request: Parameters<typeof requestNode>[2]) => ReturnType<typeof requestNode>;
   /** The directories of the local machine, which may be a server without a node agent. */
   home: MachineHome;
   /** The directory of the build that this command runs from. */
@@ -73,7 +73,7 @@ export async function upgradeCluster(flags: UpgradeFlags, context: UpgradeContex
     } finally {
       await rm(scratch, { recursive: true, force: true });
     }
-    const left = order.lost.length + order.apart.length;
+    const left = order.lost.length + order.serversWithoutAgent.length;
     output.out(
       left === 0
         ? `all machines run ${release.version}\n`
@@ -102,7 +102,7 @@ interface Delivery {
 async function rollOut(order: UpgradeOrder, delivery: Delivery, context: UpgradeContext): Promise<void> {
   const { home, output, clock } = context;
   const machine = await readMachine(home).catch(() => undefined);
-  for (const address of [...order.apart]) {
+  for (const address of [...order.serversWithoutAgent]) {
     if (machine?.address !== address) {
       output.err(
         `Warning: server ${address} has no node agent, so it cannot be upgraded remotely; run 'gantry upgrade' on that server too\n`,
@@ -113,7 +113,7 @@ async function rollOut(order: UpgradeOrder, delivery: Delivery, context: Upgrade
     const place = { directory: releasesIn(home.data), version };
     const release = await takeRelease(createReadStream(delivery.archive), place);
     report(machine.name, await upgradeMachine({ home, release, clock }), output);
-    order.apart.splice(order.apart.indexOf(address), 1);
+    order.serversWithoutAgent.splice(order.serversWithoutAgent.indexOf(address), 1);
   }
   for (const node of order.servers) await upgradeNode(node, delivery, context);
   // Upgrade the first node alone, as a canary.
@@ -141,15 +141,15 @@ async function rollOut(order: UpgradeOrder, delivery: Delivery, context: Upgrade
 async function upgradeNode(
   node: Node,
   { release: { version }, archive, size }: Delivery,
-  { ask, clock, output }: UpgradeContext,
+  { requestAgent, clock, output }: UpgradeContext,
 ): Promise<void> {
   const path = `/release?version=${encodeURIComponent(version)}`;
   const body = createReadStream(archive);
-  (await ask(node, { method: 'PUT', path, length: size, body })).resume();
+  (await requestAgent(node, { method: 'PUT', path, length: size, body })).resume();
   const untilMs = clock.monotonicMs() + outcomeTimeoutMs;
   for (;;) {
     await sleep(clock, pollMs);
-    const outcome = await outcomeOn(node, ask);
+    const outcome = await outcomeOn(node, requestAgent);
     if (outcome?.version === version && outcome.state !== 'trying')
       return report(node.metadata.name, outcome, output);
     if (clock.monotonicMs() > untilMs)
@@ -161,7 +161,10 @@ async function upgradeNode(
 }
 
 /** Returns the node's latest upgrade result, or undefined while its agent is restarting. */
-async function outcomeOn(node: Node, ask: UpgradeContext['ask']): Promise<ReleaseOutcome | undefined> {
+async function outcomeOn(
+  node: Node,
+  ask: UpgradeContext['requestAgent'],
+): Promise<ReleaseOutcome | undefined> {
   try {
     const answer = await ask(node, { method: 'GET', path: '/release' });
     return JSON.parse((await readBody(answer, 1024 * 1024)).toString()) as ReleaseOutcome;

@@ -11,7 +11,7 @@ export interface UpgradeOrder {
   /** Nodes that are not Ready, and are therefore skipped. */
   lost: Node[];
   /** The addresses of servers without a node agent, which cannot be upgraded remotely. */
-  apart: string[];
+  serversWithoutAgent: string[];
 }
 
 /**
@@ -24,7 +24,7 @@ export function upgradeOrder(
 ): UpgradeOrder {
   const [, build = ''] = version.split('+');
   const real = nodes.filter(({ status }) => status.daemonEndpoints !== undefined);
-  const order: UpgradeOrder = { servers: [], others: [], done: [], lost: [], apart: [] };
+  const order: UpgradeOrder = { servers: [], others: [], done: [], lost: [], serversWithoutAgent: [] };
   for (const node of real) {
     if (agentVersion(node).endsWith(`+${build}`)) order.done.push(node);
     else if (!isConditionTrue(node.status.conditions, 'Ready')) order.lost.push(node);
@@ -33,7 +33,7 @@ export function upgradeOrder(
       order[servers.includes(addressOf(node)) ? 'servers' : 'others'].push(node);
     }
   }
-  order.apart = servers.filter((address) => !real.some((node) => addressOf(node) === address));
+  order.serversWithoutAgent = servers.filter((address) => !real.some((node) => addressOf(node) === address));
   return order;
 }
 

@@ -56,7 +56,7 @@ function late(
       ? (nextTime(scheduleOf(cronJob), dueMs) ?? Number.POSITIVE_INFINITY)
       : dueMs + lateAfterSeconds * 1000;
   const { completionTime } = job.status;
-  const isLate = isFinished(job) ? Date.parse(completionTime ?? '') > untilMs : next.isPast(untilMs);
+  const isLate = isFinished(job) ? Date.parse(completionTime ?? '') > untilMs : next.hasPassed(untilMs);
   if (!isLate) return [];
   const { name } = job.metadata;
   const message = `job ${name}, scheduled for ${timestamp(dueMs)}, ${isFinished(job) ? `finished late, at ${completionTime}` : 'has not finished yet'}`;

@@ -103,7 +103,7 @@ function recovered(
     each.receiver === named.key &&
     each.on !== 'Recovered' &&
     each.endTime === undefined &&
-    !activeAlerts.some((trouble) => subjectOf(each) === subjectOf(trouble));
+    !activeAlerts.some((alert) => subjectOf(each) === subjectOf(alert));
   const open = all.filter(isOpen);
   if (open.length === 0) return [...all];
   const since = timestamp(nowMs);
@@ -113,7 +113,7 @@ function recovered(
   if (!rule.on.includes('Recovered') && !named.receiver.alertmanager) return closed;
   const id = shortHash([uid, 'Recovered', open.map((each) => each.id)]);
   const before = [...new Set(open.map(({ on }) => on))].join(', ');
-  const still = activeAlerts.map((trouble) => trouble.message || trouble.reason).join(', ');
+  const still = activeAlerts.map((alert) => alert.message || alert.reason).join(', ');
   const message = still ? `recovered from: ${before}; still active: ${still}` : `recovered from: ${before}`;
   return [...closed, entry({ id, on: 'Recovered', reason: 'WellAgain', message, since }, notifyContext)];
 }

@@ -37,12 +37,12 @@ export class NextDeadline {
   }
 
   /**
-   * Returns whether the deadline `momentMs` has passed. If it has not, this object records it. The `ms`
+   * Returns whether the deadline `deadlineMs` has passed. If it has not, this object records it. The `ms`
    * getter returns the earliest recorded deadline.
    */
-  isPast(momentMs: number): boolean {
-    if (momentMs <= this.#nowMs) return true;
-    this.#firstMs = Math.min(this.#firstMs, momentMs);
+  hasPassed(deadlineMs: number): boolean {
+    if (deadlineMs <= this.#nowMs) return true;
+    this.#firstMs = Math.min(this.#firstMs, deadlineMs);
     return false;
   }
 

@@ -52,7 +52,7 @@ function crash(tasks: readonly Task[], next: NextDeadline): ActiveAlert[] {
       const end = state.terminated ?? lastState?.terminated;
       if (restartCount < minRestarts || !end || end.exitCode === 0) continue;
       const endMs = Date.parse(end.finishedAt ?? '') || 0;
-      if (next.isPast(endMs + crashLoopResetMs)) continue;
+      if (next.hasPassed(endMs + crashLoopResetMs)) continue;
       const how = end.reason === undefined || end.reason === 'Error' ? '' : ` (${end.reason})`;
       const message = `container ${name} of task ${task.metadata.name} exited with code ${end.exitCode}${how} and has been restarted ${restartCount} times`;
       return [{ on: 'Failed', reason: 'CrashLoopBackOff', message, since: timestamp(endMs) }];
@@ -69,7 +69,7 @@ function stuck(job: Job, tasks: readonly Task[], next: NextDeadline): ActiveAler
   const pending = tasks
     .filter(({ status }) => status.phase === 'Pending')
     .filter(({ metadata }) =>
-      next.isPast((Date.parse(metadata.creationTimestamp ?? '') || 0) + progressSeconds(job) * 1000),
+      next.hasPassed((Date.parse(metadata.creationTimestamp ?? '') || 0) + progressSeconds(job) * 1000),
     );
   const [first] = pending;
   if (!first) return [];
@@ -83,7 +83,7 @@ function stuck(job: Job, tasks: readonly Task[], next: NextDeadline): ActiveAler
 function late({ metadata, spec }: Job, seconds: number | undefined, next: NextDeadline): ActiveAlert[] {
   const { creationTimestamp = '' } = metadata;
   if (seconds === undefined || spec.type !== 'Batch') return [];
-  if (!next.isPast(Date.parse(creationTimestamp) + seconds * 1000)) return [];
+  if (!next.hasPassed(Date.parse(creationTimestamp) + seconds * 1000)) return [];
   const message = `the job has not finished within ${seconds} s of its creation`;
   return [{ on: 'Late', reason: 'NotEndedInTime', message, since: creationTimestamp }];
 }

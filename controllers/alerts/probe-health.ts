@@ -20,7 +20,7 @@ export function evaluateProbeHealth(probe: Probe, nowMs: number): ObjectHealth {
 function certificateExpiryAlerts({ spec, status }: Probe, next: NextDeadline): ActiveAlert[] {
   const { certificateEndTime: end } = status;
   const fromMs = Date.parse(end ?? '') - spec.certificateDays * 86_400_000;
-  if (Number.isNaN(fromMs) || !next.isPast(fromMs)) return [];
+  if (Number.isNaN(fromMs) || !next.hasPassed(fromMs)) return [];
   return [
     {
       on: 'AtRisk',

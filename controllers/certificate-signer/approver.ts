@@ -33,7 +33,7 @@ async function approve(
   };
   const decision = decideApproval({
     request,
-    asked: parsed.asked,
+    requested: parsed.requested,
     isNodeAlive,
     task: await getRequestedTask(request, parsed, client),
   });

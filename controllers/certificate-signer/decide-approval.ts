@@ -26,7 +26,7 @@ export interface ApprovalDecision {
 
 export interface ApprovalInput {
   request: SigningRequest;
-  asked: RequestedCertificate;
+  requested: RequestedCertificate;
   /** Returns whether a node with this name exists and its agent is reporting status. */
   isNodeAlive: (node: string) => boolean;
   /**
@@ -37,11 +37,11 @@ export interface ApprovalInput {
 }
 
 export function decideApproval(input: ApprovalInput): ApprovalDecision | undefined {
-  const { request, asked } = input;
+  const { request, requested } = input;
   const { signerName, usages = [] } = request.spec;
   const decision = decisions[signerName]?.(input);
   if (decision?.type !== 'Approved') return decision;
-  const refusal = whyNotSigned(signerName, asked, usages);
+  const refusal = whyNotSigned(signerName, requested, usages);
   return refusal === undefined ? decision : denied('NotSignable', refusal);
 }
 
@@ -53,8 +53,8 @@ const decisions: Record<string, (input: ApprovalInput) => ApprovalDecision | und
   [serviceSigner]: decideTask,
 };
 
-function decideNodeClient({ request, asked, isNodeAlive }: ApprovalInput): ApprovalDecision | undefined {
-  const [own, wanted] = [nodeOf(request), asked.commonName.slice(nodeUserPrefix.length)];
+function decideNodeClient({ request, requested, isNodeAlive }: ApprovalInput): ApprovalDecision | undefined {
+  const [own, wanted] = [nodeOf(request), requested.commonName.slice(nodeUserPrefix.length)];
   if (own !== undefined)
     return own === wanted
       ? approved('Renewal', 'approved automatically: the node is renewing its own certificate')
@@ -73,13 +73,13 @@ function decideNodeClient({ request, asked, isNodeAlive }: ApprovalInput): Appro
  * request must be verified as the node's own. Otherwise a node could obtain a certificate for the API
  * server's address, and impersonate the API server.
  */
-function decideNodeServer({ request, asked }: ApprovalInput): ApprovalDecision | undefined {
+function decideNodeServer({ request, requested }: ApprovalInput): ApprovalDecision | undefined {
   const own = nodeOf(request);
   if (own === undefined) return undefined;
-  if (asked.commonName !== `${nodeUserPrefix}${own}`)
-    return denied('OtherNode', `node ${own} may not request a certificate for ${asked.commonName}`);
-  const vouched = verifiedHosts(request.metadata);
-  const foreign = asked.names.map(({ value }) => value).filter((host) => !vouched.includes(host));
+  if (requested.commonName !== `${nodeUserPrefix}${own}`)
+    return denied('OtherNode', `node ${own} may not request a certificate for ${requested.commonName}`);
+  const verified = verifiedHosts(request.metadata);
+  const foreign = requested.names.map(({ value }) => value).filter((host) => !verified.includes(host));
   return foreign.length === 0
     ? approved(
         'OwnHosts',
@@ -88,7 +88,7 @@ function decideNodeServer({ request, asked }: ApprovalInput): ApprovalDecision |
     : {
         type: 'Undecided',
         reason: 'OtherHosts',
-        message: `the signer cannot verify that ${foreign.join(', ')} belongs to node ${own} (verified hosts: ${vouched.join(', ') || 'none'})`,
+        message: `the signer cannot verify that ${foreign.join(', ')} belongs to node ${own} (verified hosts: ${verified.join(', ') || 'none'})`,
       };
 }
 

@@ -52,7 +52,7 @@ async function signAndUpdateStatus(
   let next: Pick<SigningRequest['status'], 'certificate' | 'conditions'>;
   try {
     const parsed = await parseRequest(spec.request);
-    const refusal = whyNotSigned(signerName, parsed.asked, usages);
+    const refusal = whyNotSigned(signerName, parsed.requested, usages);
     if (refusal !== undefined) throw new ApiError('BadRequest', refusal);
     next = { certificate: Buffer.from(await sign(parsed)).toString('base64') };
   } catch (error) {

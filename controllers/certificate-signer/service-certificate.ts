@@ -29,10 +29,10 @@ const longestCommonName = 64;
  */
 export async function getRequestedTask(
   { spec }: SigningRequest,
-  { asked }: Pick<ParsedRequest, 'asked'>,
+  { requested }: Pick<ParsedRequest, 'requested'>,
   client: Context['client'],
 ): Promise<Task | undefined> {
-  const place = spec.signerName === serviceSigner ? taskOfHost(asked.names[0]?.value ?? '') : undefined;
+  const place = spec.signerName === serviceSigner ? taskOfHost(requested.names[0]?.value ?? '') : undefined;
   return place && client.get(Task, place).catch(undefinedIfNotFound);
 }
 
@@ -56,7 +56,7 @@ export async function serviceCertificate(
     { record: serviceCaConfigMap, title: 'Gantry services' },
     { client, clock },
   );
-  return sign({ ...parsed, asked: { ...parsed.asked, names } }, authority, {
+  return sign({ ...parsed, requested: { ...parsed.requested, names } }, authority, {
     usages: request.spec.usages ?? [],
     seconds: certificateLifetimeSeconds(request.spec, mostSeconds),
     nowMs: clock.now(),

@@ -57,7 +57,7 @@ const shortMs = 8 * 3_600_000;
 
 export interface ParsedRequest {
   request: Pick<Pkcs10CertificateRequest, 'subjectName' | 'publicKey'>;
-  asked: RequestedCertificate;
+  requested: RequestedCertificate;
 }
 
 /**
@@ -86,7 +86,7 @@ export async function parseRequest(text: string): Promise<ParsedRequest> {
     throw new ApiError('BadRequest', 'only DNS, IP, Email and URI subjectAltNames can be signed');
   return {
     request,
-    asked: {
+    requested: {
       commonName: subjectName.getField('CN')[0] ?? '',
       organizations: subjectName.getField('O'),
       names: known,
@@ -103,7 +103,7 @@ function isKnown(name: JsonGeneralName): name is RequestedCertificate['names'][n
  * used.
  */
 export async function sign(
-  { request, asked }: ParsedRequest,
+  { request, requested }: ParsedRequest,
   { certificate: own, key: keyPem }: CaKeyPair,
   { usages, seconds, nowMs, commonName }: IssueOptions,
 ): Promise<string> {
@@ -128,7 +128,7 @@ export async function sign(
       signingKey: key,
       signingAlgorithm: algorithm,
       extensions: [
-        ...(isAuthority ? authorityExtensions(x509) : leafExtensions(x509, asked, usages)),
+        ...(isAuthority ? authorityExtensions(x509) : leafExtensions(x509, requested, usages)),
         await x509.AuthorityKeyIdentifierExtension.create(authority, false, webcrypto),
         await x509.SubjectKeyIdentifierExtension.create(request.publicKey, false, webcrypto),
       ],
@@ -153,9 +153,9 @@ export async function issue(parsed: ParsedRequest, files: CaFiles, options: Issu
  */
 export async function crossSign(root: string, authority: CaKeyPair, nowMs: number): Promise<string> {
   const x509 = await loadX509();
-  const asked = { commonName: '', organizations: [], names: [] };
+  const requested = { commonName: '', organizations: [], names: [] };
   const request = new x509.X509Certificate(root);
-  return sign({ request, asked }, authority, { usages: ['cert sign'], seconds: 0, nowMs });
+  return sign({ request, requested }, authority, { usages: ['cert sign'], seconds: 0, nowMs });
 }
 
 function requireDepth(pathLength: number | undefined): void {

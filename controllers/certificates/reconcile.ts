@@ -300,27 +300,30 @@ class CertificateReconciler {
     }: { requester: CertificateRequester; reason: string; message: string; untilMs?: number | undefined },
     context: ReconcileContext,
   ): Promise<void> {
-    const standing = pendingCertificateStatus('waiting', message, { untilMs, nowMs: context.clock.now() });
-    if (this.#statuses.get(key)?.message !== standing.message)
+    const certificateStatus = pendingCertificateStatus('waiting', message, {
+      untilMs,
+      nowMs: context.clock.now(),
+    });
+    if (this.#statuses.get(key)?.message !== certificateStatus.message)
       context.events.record(requester.object, { type: 'Warning', reason, message });
-    await this.#show(key, { requester, ...standing }, context);
+    await this.#show(key, { requester, ...certificateStatus }, context);
   }
 
   async #show(
     key: string,
-    { requester, ...standing }: { requester: CertificateRequester } & CertificateStatus,
+    { requester, ...certificateStatus }: { requester: CertificateRequester } & CertificateStatus,
     context: ReconcileContext,
   ): Promise<void> {
-    this.#statuses.set(key, standing);
+    this.#statuses.set(key, certificateStatus);
     const ingress = context.cache(Ingress).get(keyOf(requester.object)) ?? (requester.object as Ingress);
-    const standings = [...new Set(secretsOf(ingress))].map((each) => this.#statuses.get(each));
+    const statuses = [...new Set(secretsOf(ingress))].map((each) => this.#statuses.get(each));
     // The Ingress's status annotation combines the certificate statuses of all its Secrets. Just after the
     // controller restarts, some of those statuses are still unknown. Skip the write until every Secret has
     // been reconciled.
-    if (standings.every((each) => each !== undefined))
+    if (statuses.every((each) => each !== undefined))
       await writeCertificateStatus(
         { ...requester, object: ingress },
-        formatCertificateStatuses(standings),
+        formatCertificateStatuses(statuses),
         context,
       );
   }

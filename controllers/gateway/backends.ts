@@ -31,7 +31,7 @@ const defaultProtocol: Readonly<Record<Route['kind'], 'http' | 'h2c' | 'tcp'>> =
 };
 
 interface ResolveContext {
-  world: GatewayClusterState;
+  cluster: GatewayClusterState;
   backends: Map<string, ReadonlyMap<string, Server>>;
   retry?: Retry | undefined;
 }
@@ -43,7 +43,7 @@ interface ResolveContext {
 export function resolveBackendRef(
   route: Route,
   { group, kind, name, port, weight, ...reference }: BackendReference,
-  { world, backends, retry }: ResolveContext,
+  { cluster, backends, retry }: ResolveContext,
 ): ResolvedBackendRef {
   // Choose the response for a missing backend. A GRPCRoute gets HTTP 503 instead of 500. gRPC clients map 503
   // to UNAVAILABLE, but have no specific status for 500.
@@ -62,7 +62,7 @@ export function resolveBackendRef(
       'InvalidKind',
       `backendRef ${kind}${group && `.${group}`} ${name} has an unsupported kind; only Services are supported`,
     );
-  if (!isReferenceAllowed(world.grants, from, { group, kind, namespace, name }))
+  if (!isReferenceAllowed(cluster.grants, from, { group, kind, namespace, name }))
     return without(
       'RefNotPermitted',
       `no ReferenceGrant in namespace ${namespace} allows this route to reference Service ${key}`,
@@ -70,7 +70,7 @@ export function resolveBackendRef(
   if (port === undefined)
     return without('BackendNotFound', `the backendRef to Service ${key} must specify a port`);
   const wanted = { name: key, port: { number: port } };
-  const found = resolveBackend(world.service(key), wanted, () => world.slices(key));
+  const found = resolveBackend(cluster.service(key), wanted, () => cluster.slices(key));
   if (found.port === undefined)
     return without('BackendNotFound', found.problem?.message ?? `Service ${key} cannot be reached`);
   const usual = defaultProtocol[route.kind];
@@ -97,10 +97,10 @@ export function resolveBackendRef(
 export function resolveMirror(
   route: Route,
   { backendRef, percent, fraction }: Mirror,
-  world: GatewayClusterState,
+  cluster: GatewayClusterState,
 ): { copies?: RequestMirror; problem?: Problem } {
   const found = new Map<string, ReadonlyMap<string, Server>>();
-  const { problem } = resolveBackendRef(route, { ...backendRef, weight: 1 }, { world, backends: found });
+  const { problem } = resolveBackendRef(route, { ...backendRef, weight: 1 }, { cluster, backends: found });
   if (problem) return { problem };
   const servers = [...found.values()].flatMap((each) => [...each.values()]);
   if (servers.some(({ protocol }) => protocol !== 'http'))

@@ -309,11 +309,11 @@ class GatewayRoutesBuilder {
       return { ...about, refusal: { reason: 'HostnameConflict', message } };
     }
     for (const { site, claimedMs } of this.#claimsOf(attachment)) {
-      const entrance = { port: site.listener.port, isTls: site.listener.protocol === 'HTTPS' };
+      const listenerPort = { port: site.listener.port, isTls: site.listener.protocol === 'HTTPS' };
       for (const [index, rule] of served.entries()) {
         if (!rule) continue;
         for (const [at, match] of rule.matches.entries())
-          site.candidates.push({ route, rule, match, at: [index, at], entrance, claimedMs });
+          site.candidates.push({ route, rule, match, at: [index, at], listenerPort, claimedMs });
       }
     }
     if (unsupported.length > 0 && unsupported.length === rules.length)
@@ -364,7 +364,7 @@ class GatewayRoutesBuilder {
 
   #shareOf(route: Route, reference: BackendReference, retry?: Retry): ResolvedBackendRef {
     const { backends, retries } = this.routes;
-    const found = resolveBackendRef(route, reference, { world: this.#cluster, backends, retry });
+    const found = resolveBackendRef(route, reference, { cluster: this.#cluster, backends, retry });
     if (retry && !found.problem) retries.set(found.share.backend, retry);
     this.#named.set(route.object, [...(this.#named.get(route.object) ?? []), found]);
     return found;

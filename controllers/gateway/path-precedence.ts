@@ -22,7 +22,7 @@ export interface MatchCandidate {
   match: Match;
   /** The indexes of the rule and the match within the route. */
   at: readonly [rule: number, match: number];
-  entrance: ListenerPort;
+  listenerPort: ListenerPort;
   /** The time at which the route first listed ("claimed") the host name. */
   claimedMs: number;
 }
@@ -115,10 +115,10 @@ function byPrecedence(left: MatchCandidate, right: MatchCandidate): number {
  */
 function targetOf(
   site: string,
-  { route, rule, match, at, entrance }: MatchCandidate,
+  { route, rule, match, at, listenerPort }: MatchCandidate,
   { next, places }: { next: Target | undefined; places: PathMaps },
 ): Target {
-  const plan = rule.plan(match, entrance);
+  const plan = rule.plan(match, listenerPort);
   const called = ruleName(route.kind, route.object, rule.name ?? String(at[0]));
   const [only, ...others] = plan.shares;
   const isPlain = Object.keys(plan).length === 1 && others.length === 0;

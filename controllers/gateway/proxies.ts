@@ -53,7 +53,7 @@ export function jobFor(gateway: Gateway, queue?: string): Draft<Job> {
       ...(queue === undefined ? {} : { queue }),
       template: proxyTemplate({
         ports: { metrics: proxyPorts.metrics },
-        words: ['--gateway', keyOf(gateway)],
+        sidecarArgs: ['--gateway', keyOf(gateway)],
         hostNetwork: false,
         // After termination begins, the proxy keeps serving for a few seconds, so that the load balancer
         // address can move to another node.

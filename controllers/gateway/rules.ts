@@ -67,7 +67,7 @@ export function ruleOf(
     const found: Rule = {
       name: rule.name,
       matches,
-      plan: (match, entrance) => planOf(rule, { match, entrance, shares, copies }),
+      plan: (match, listenerPort) => planOf(rule, { match, listenerPort, shares, copies }),
     };
     for (const match of matches)
       if (planText(found.plan(match, { port: 65535, isTls: true })).length > maxPlanLength)
@@ -193,7 +193,7 @@ const dayMs = 86_400_000;
 
 interface PlanInput {
   match: Match;
-  entrance: ListenerPort;
+  listenerPort: ListenerPort;
   shares: readonly WeightedBackend[];
   copies: readonly RequestMirror[];
 }
@@ -230,7 +230,7 @@ function applyFilters(filters: Filters, place: PlanInput): FilterEffects {
   return Object.assign({}, ...filters.map((filter) => applyFilter(filter, place)));
 }
 
-function applyFilter(filter: Partial<HttpFilter>, { match, entrance }: PlanInput): FilterEffects {
+function applyFilter(filter: Partial<HttpFilter>, { match, listenerPort }: PlanInput): FilterEffects {
   const { type, requestHeaderModifier, responseHeaderModifier, urlRewrite, requestRedirect, cors } = filter;
   if (requestHeaderModifier) return { request: headerChanges(requestHeaderModifier) };
   if (responseHeaderModifier) return { answer: headerChanges(responseHeaderModifier) };
@@ -241,13 +241,13 @@ function applyFilter(filter: Partial<HttpFilter>, { match, entrance }: PlanInput
   if (cors) return { sharing: corsPolicyOf(cors) };
   if (!requestRedirect) throw new Unsupported(`has a filter of type ${type}, which is not supported`);
   const {
-    scheme = entrance.isTls ? 'https' : 'http',
+    scheme = listenerPort.isTls ? 'https' : 'http',
     hostname: host,
     path,
     statusCode: status,
   } = requestRedirect;
   const usual = scheme === 'https' ? 443 : 80;
-  const port = requestRedirect.port ?? (requestRedirect.scheme ? usual : entrance.port);
+  const port = requestRedirect.port ?? (requestRedirect.scheme ? usual : listenerPort.port);
   return {
     redirect: {
       status,

@@ -24,16 +24,16 @@ export interface Outcome {
    */
   wanted: number;
   running: number;
-  answers: readonly (Proposal | MetricFailure)[];
+  metricResults: readonly (Proposal | MetricFailure)[];
   nowMs: number;
 }
 
 export function autoscalerStatus(
   { status, metadata }: HorizontalPodAutoscaler,
-  { decision, wanted, running, answers, nowMs }: Outcome,
+  { decision, wanted, running, metricResults, nowMs }: Outcome,
 ): Status {
   const { replicas, failure, conditions } = decision;
-  const currentMetrics = answers.map(
+  const currentMetrics = metricResults.map(
     (answer): MetricStatus => (isFailure(answer) ? { type: '' } : answer.status),
   );
   return {

@@ -27,7 +27,7 @@ export interface SizeInput {
   job: Job;
   metrics: readonly MetricSpec[];
   /** The result for each metric, in the same order as `metrics`. */
-  answers: readonly (Proposal | MetricFailure)[];
+  metricResults: readonly (Proposal | MetricFailure)[];
   history: History;
   /** The time since a client last connected to one of the job's Services. */
   idleMs: number;
@@ -87,7 +87,10 @@ export function idleAfterMs({ idleAfter }: Pick<JobScale, 'idleAfter'>): number 
   return durationMs(idleAfter) ?? Number.POSITIVE_INFINITY;
 }
 
-function withinLimits({ job, metrics, answers, history, atMs }: SizeInput, current: number): ScalingDecision {
+function withinLimits(
+  { job, metrics, metricResults, history, atMs }: SizeInput,
+  current: number,
+): ScalingDecision {
   const { min, max, behavior } = job.spec.scale!;
   // Fill in the default `behavior` even if the job specifies none. Without any `behavior`, the Kubernetes HPA
   // algorithm keeps doubling the replicas for five minutes after a single metric spike.
@@ -97,7 +100,7 @@ function withinLimits({ job, metrics, answers, history, atMs }: SizeInput, curre
     behavior: withBehaviorDefaults(behavior ?? {}),
   };
   if (metrics.length === 0) return { replicas: current, recommended: current, conditions: {} };
-  return recommend({ limits, current, answers, history, atMs });
+  return recommend({ limits, current, metricResults, history, atMs });
 }
 
 function scaledToZero(question: SizeInput, reason?: string): Size {
@@ -127,14 +130,14 @@ function scaledFromZero(question: SizeInput): Size {
  * previous reason is retained.
  */
 function sized(
-  { job, metrics, answers, nowMs }: SizeInput,
+  { job, metrics, metricResults, nowMs }: SizeInput,
   { replicas, reason }: { replicas: number; reason?: string | undefined },
 ): Pick<Size, 'scale'> {
   const { reason: before = 'initial replica count', ...known }: Partial<JobScaleStatus> =
     job.status.scale ?? {};
   const isBound = known.replicas !== undefined && known.replicas !== replicas;
   const why = reason ?? (isBound ? 'spec.scale.min or spec.scale.max changed' : undefined);
-  const current = metrics.map((metric, index) => shownMetric(metric, answers[index]));
+  const current = metrics.map((metric, index) => shownMetric(metric, metricResults[index]));
   return {
     scale: {
       ...known,
@@ -170,12 +173,12 @@ function inDecimals(quantity: string): string {
  * Explains a scaling decision, such as `cpu was 84% (target 60%)`. A scale-up names the metric that requires
  * the most replicas. A scale-down lists every metric, because all of them must allow it.
  */
-function reasonOf({ metrics, answers }: SizeInput, isMore: boolean): string {
+function reasonOf({ metrics, metricResults }: SizeInput, isMore: boolean): string {
   const descriptions = metrics.map((metric, index) => {
-    const { name, current = 'unknown', target } = shownMetric(metric, answers[index]);
+    const { name, current = 'unknown', target } = shownMetric(metric, metricResults[index]);
     return `${name} was ${current} (target ${target})`;
   });
-  const proposedReplicas = answers.map((answer) => (isFailure(answer) ? -1 : answer.replicas));
+  const proposedReplicas = metricResults.map((answer) => (isFailure(answer) ? -1 : answer.replicas));
   return isMore
     ? descriptions[proposedReplicas.indexOf(Math.max(...proposedReplicas))]!
     : descriptions.join('; ');

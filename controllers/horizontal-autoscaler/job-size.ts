@@ -24,7 +24,7 @@ import { TaskMetricsScraper } from './task-metrics-scraper.ts';
  */
 class AutoscalingState {
   readonly histories = new Histories();
-  readonly told = new TaskMetricsScraper();
+  readonly scraper = new TaskMetricsScraper();
   readonly #demands = new Map<string, { time: string | undefined; sinceMs: number }>();
 
   /**
@@ -41,7 +41,7 @@ class AutoscalingState {
 
   forget(key: string): void {
     this.histories.forget(key);
-    this.told.forget(key);
+    this.scraper.forget(key);
     this.#demands.delete(key);
   }
 }
@@ -80,13 +80,13 @@ async function reconcileSize(
   const current = desiredTaskCount(job);
   const scale = job.spec.scale!;
   const metrics = metricsOf(scale);
-  const answers = current === 0 ? [] : await evaluateJobMetrics(job, context, memory);
+  const metricResults = current === 0 ? [] : await evaluateJobMetrics(job, context, memory);
   const atMs = clock.monotonicMs();
   const idleMs = memory.idleMs(key, job.status.scale?.lastDemandTime, atMs);
   const size = decideSize({
     job,
     metrics,
-    answers,
+    metricResults,
     idleMs,
     atMs,
     nowMs: clock.now(),
@@ -110,7 +110,7 @@ async function reconcileSize(
   return { requeueAfterMs: leftMs > 0 ? Math.min(intervalMs, leftMs) : intervalMs };
 }
 
-function evaluateJobMetrics(job: Job, context: ReconcileContext, { told }: AutoscalingState) {
+function evaluateJobMetrics(job: Job, context: ReconcileContext, { scraper }: AutoscalingState) {
   const { metadata, spec, status } = job;
   const { namespace = '', name } = metadata;
   const { behavior, metrics } = spec.scale!;
@@ -119,7 +119,7 @@ function evaluateJobMetrics(job: Job, context: ReconcileContext, { told }: Autos
     spec: { replicas: desiredTaskCount(job) },
     status: { replicas: status.replicas ?? 0, selector: `${jobNameLabel}=${name}` },
   };
-  const readPods = told.reader({ metrics, tasks: context.cache(Task).ownedBy(job) }, context);
+  const readPods = scraper.reader({ metrics, tasks: context.cache(Task).ownedBy(job) }, context);
   return evaluateMetrics({ namespace, metrics: metricsOf(spec.scale!), behavior, scale, readPods }, context);
 }
 

@@ -29,7 +29,7 @@ export interface RecommenderInput {
   /** The workload's desired replica count before this decision. */
   current: number;
   /** The proposal or failure for each metric. */
-  answers: readonly (Proposal | MetricFailure)[];
+  metricResults: readonly (Proposal | MetricFailure)[];
   history: History;
   /** The current time on the monotonic clock that `history` uses. */
   atMs: number;
@@ -65,7 +65,7 @@ export function recommend(question: RecommenderInput): ScalingDecision {
   return { ...decision, conditions: { ...decision.conditions, AbleToScale: rescaled } };
 }
 
-function decide({ limits, current, answers, history, atMs }: RecommenderInput): ScalingDecision {
+function decide({ limits, current, metricResults, history, atMs }: RecommenderInput): ScalingDecision {
   const gotScale = condition(
     'True',
     'SucceededGetScale',
@@ -81,8 +81,8 @@ function decide({ limits, current, answers, history, atMs }: RecommenderInput): 
   }
   const outside = outsideLimits(limits, current);
   if (outside) return { ...outside, recommended: outside.replicas, conditions: { AbleToScale: gotScale } };
-  const [failure] = answers.filter(isFailure);
-  const proposals = answers.filter((answer) => !isFailure(answer)) as Proposal[];
+  const [failure] = metricResults.filter(isFailure);
+  const proposals = metricResults.filter((answer) => !isFailure(answer)) as Proposal[];
   const largest = proposals.reduce<Proposal | undefined>(
     (best, each) => (best && best.replicas >= each.replicas ? best : each),
     undefined,

@@ -39,7 +39,7 @@ export const metricsWriteIntervalMs = 60_000;
 type Status = HorizontalPodAutoscaler['status'];
 
 export function autoscalerController(): ControllerDefinition {
-  const [histories, rivals] = [new Histories(), new ConflictDetector()];
+  const [histories, conflictDetector] = [new Histories(), new ConflictDetector()];
   return controller(HorizontalPodAutoscaler)
     .when(generationChanged)
     .reads(Task)
@@ -49,9 +49,9 @@ export function autoscalerController(): ControllerDefinition {
     .reconcileKey(async (key, context) => {
       const autoscaler = context.cache(HorizontalPodAutoscaler).get(key);
       if (autoscaler && autoscaler.metadata.deletionTimestamp === undefined)
-        return reconcileAutoscaler(autoscaler, { context, histories, rivals });
+        return reconcileAutoscaler(autoscaler, { context, histories, conflictDetector });
       histories.forget(key);
-      rivals.forget(key);
+      conflictDetector.forget(key);
       return undefined;
     });
 }
@@ -100,7 +100,7 @@ function unableToScale({ status }: HorizontalPodAutoscaler, failure: string, now
 interface AutoscalerContext {
   context: ReconcileContext;
   histories: Histories;
-  rivals: ConflictDetector;
+  conflictDetector: ConflictDetector;
 }
 
 /**
@@ -110,10 +110,10 @@ interface AutoscalerContext {
 async function scaleTarget(
   autoscaler: HorizontalPodAutoscaler,
   { resource, scale }: Target,
-  { context, histories, rivals }: AutoscalerContext,
+  { context, histories, conflictDetector }: AutoscalerContext,
 ): Promise<Status> {
   const { key, clock, client, events, cache } = context;
-  const conflict = rivals.of({
+  const conflict = conflictDetector.of({
     autoscaler,
     scale,
     isJob: resource === (Job as unknown),
@@ -128,13 +128,13 @@ async function scaleTarget(
   const wanted = scale.spec.replicas ?? 0;
   const { namespace: home = '' } = autoscaler.metadata;
   const { metrics, behavior } = autoscaler.spec;
-  const answers =
+  const metricResults =
     wanted === 0 ? [] : await evaluateMetrics({ namespace: home, metrics, behavior, scale }, context);
-  for (const answer of answers)
+  for (const answer of metricResults)
     if (isFailure(answer)) events.record(autoscaler, { type: 'Warning', ...answer });
   const atMs = clock.monotonicMs();
   const history = histories.of(key, wanted, atMs);
-  const decision = recommend({ limits: autoscaler.spec, current: wanted, answers, history, atMs });
+  const decision = recommend({ limits: autoscaler.spec, current: wanted, metricResults, history, atMs });
   const { replicas, recommended, why } = decision;
   if (why !== undefined) {
     const { name, namespace, resourceVersion } = scale.metadata;
@@ -145,7 +145,7 @@ async function scaleTarget(
   }
   histories.add(key, { recommended, change: replicas - wanted, atMs });
   const running = scale.status.replicas;
-  return autoscalerStatus(autoscaler, { decision, wanted, running, answers, nowMs: clock.now() });
+  return autoscalerStatus(autoscaler, { decision, wanted, running, metricResults, nowMs: clock.now() });
 }
 
 function conflictStatus({ status }: HorizontalPodAutoscaler, conflict: MetricFailure, nowMs: number): Status {

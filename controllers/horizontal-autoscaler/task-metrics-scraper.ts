@@ -51,7 +51,7 @@ export class TaskMetricsScraper {
     let answers: Promise<ScrapeResults> | undefined;
     return async ({ name }) => {
       answers ??= scrapeAll(round, context);
-      return this.#valuesOf(name, { ...(await answers), asked: round.tasks }, context);
+      return this.#valuesOf(name, { ...(await answers), targets: round.tasks }, context);
     };
   }
 
@@ -62,16 +62,16 @@ export class TaskMetricsScraper {
   /** Returns a metric's value for each task. Throws ApiError NotFound if no task has a usable value. */
   #valuesOf(
     name: string,
-    { told, failure, asked }: ScrapeResults & { asked: readonly Task[] },
+    { scraped, failure, targets }: ScrapeResults & { targets: readonly Task[] },
     { key, clock }: Context,
   ): PodValues {
     const atMs = clock.monotonicMs();
     const before = this.#counters.get(key) ?? new Map<string, Reading>();
-    const uids = new Set(asked.map(({ metadata }) => metadata.uid));
+    const uids = new Set(targets.map(({ metadata }) => metadata.uid));
     const readings = new Map([...before].filter(([id]) => uids.has(id.split(' ', 1)[0])));
     const values = new Map<string, number>();
     let missing = 'no task exposes this metric';
-    for (const [task, metrics] of told) {
+    for (const [task, metrics] of scraped) {
       const metric = findMetric(metrics, name);
       if (!metric) continue;
       const id = `${task.metadata.uid} ${name}`;
@@ -109,13 +109,13 @@ function nextReading(before: Reading | undefined, series: Series, atMs: number):
 const sumOf = (numbers: readonly number[]): number => numbers.reduce((sum, each) => sum + each, 0);
 
 interface ScrapeResults {
-  told: ReadonlyMap<Task, ReadonlyMap<string, ScrapedMetric>>;
+  scraped: ReadonlyMap<Task, ReadonlyMap<string, ScrapedMetric>>;
   /** The error from one of the tasks that could not be scraped. */
   failure?: string;
 }
 
 async function scrapeAll({ metrics, tasks }: Round, context: Context): Promise<ScrapeResults> {
-  const told = new Map<Task, ReadonlyMap<string, ScrapedMetric>>();
+  const scraped = new Map<Task, ReadonlyMap<string, ScrapedMetric>>();
   const left = tasks.filter(
     ({ status, metadata }) => status.phase === 'Running' && !metadata.deletionTimestamp,
   );
@@ -123,7 +123,7 @@ async function scrapeAll({ metrics, tasks }: Round, context: Context): Promise<S
   const work = async (): Promise<void> => {
     for (let task = left.pop(); task; task = left.pop()) {
       try {
-        told.set(task, parseExposition(await scrapeTask(task, metrics, context)));
+        scraped.set(task, parseExposition(await scrapeTask(task, metrics, context)));
       } catch (error) {
         context.signal.throwIfAborted();
         failure = `failed to scrape task ${task.metadata.name}: ${firstLine(messageOf(error))}`;
@@ -131,7 +131,7 @@ async function scrapeAll({ metrics, tasks }: Round, context: Context): Promise<S
     }
   };
   await Promise.all(Array.from({ length: scrapeConcurrency }, work));
-  return { told, ...(failure === undefined ? {} : { failure }) };
+  return { scraped, ...(failure === undefined ? {} : { failure }) };
 }
 
 /**

@@ -52,7 +52,7 @@ export interface IngressClusterState {
    * Returns the NetworkPolicies that block the ingress proxies from reaching these backend servers. Only the
    * ingress controller implements this method, and uses the result to warn users.
    */
-  keptOutBy?(namespace: string, servers: ReadonlyMap<string, Server>): readonly string[] | undefined;
+  blockingPolicies?(namespace: string, servers: ReadonlyMap<string, Server>): readonly string[] | undefined;
 }
 
 export interface IngressDecision {
@@ -367,7 +367,7 @@ class IngressRoutesBuilder implements IngressDecision {
     if (found.problem)
       this.#report(ingress, found.problem.reason, `${found.problem.message}: requests get 503`);
     if (found.port === undefined) return unavailable;
-    const blockers = this.#cluster.keptOutBy?.(ingress.metadata.namespace ?? '', found.servers);
+    const blockers = this.#cluster.blockingPolicies?.(ingress.metadata.namespace ?? '', found.servers);
     if (blockers)
       this.#report(
         ingress,

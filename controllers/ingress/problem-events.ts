@@ -20,7 +20,7 @@ export class ProblemEventRecorder {
    * Records a Warning event for each Ingress problem that is due to be reported. Returns when to reconcile
    * again.
    */
-  tell(
+  recordDue(
     found: readonly [Ingress, readonly Problem[]][],
     { clock, events }: Pick<ReconcileContext, 'clock' | 'events'>,
   ): Result | undefined {

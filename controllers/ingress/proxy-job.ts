@@ -41,7 +41,7 @@ exec haproxy -W -db -S /run/ingress/master.sock,mode,600 -f /run/ingress/haproxy
 interface ProxyTask {
   ports: Readonly<Record<string, number>>;
   /** The arguments for the `gantry-ingress` sidecar. */
-  words?: readonly string[];
+  sidecarArgs?: readonly string[];
   /** Whether to use the node's network. Defaults to true. */
   hostNetwork?: boolean;
   /** How long the proxy keeps serving after termination begins (a preStop sleep). */
@@ -52,7 +52,7 @@ type TemplateDraft = NonNullable<Draft<Job>['spec']>['template'];
 
 export const proxyTemplate = ({
   ports,
-  words = [],
+  sidecarArgs = [],
   hostNetwork,
   lingerSeconds,
 }: ProxyTask): TemplateDraft => ({
@@ -91,7 +91,7 @@ export const proxyTemplate = ({
       },
       {
         name: 'routes',
-        command: [routesProgram, ...words],
+        command: [routesProgram, ...sidecarArgs],
         resources: { requests: proxyRequests.routes },
         securityContext: unprivileged,
         terminationMessagePolicy: 'FallbackToLogsOnError',

@@ -51,7 +51,7 @@ const lingerMs = 300_000;
 const jobKey = `${ingressProxy.namespace}/${ingressProxy.name}`;
 
 export const ingressController = () => {
-  const memory = { told: new ProblemEventRecorder() };
+  const memory = { problemEvents: new ProblemEventRecorder() };
   return controller(Ingress)
     .when(() => false)
     .watches(Ingress, () => allIngressesKey)
@@ -81,7 +81,7 @@ export const ingressController = () => {
 };
 
 interface Memory {
-  told: ProblemEventRecorder;
+  problemEvents: ProblemEventRecorder;
   /**
    * The time at which the controller first saw that no Ingresses exist, on the monotonic clock. Unset while
    * an Ingress exists.
@@ -126,13 +126,13 @@ async function reconcileAll(context: Context, memory: Memory): Promise<Result | 
     ingress,
     [...(problems.get(keyOf(ingress)) ?? []), problem ?? [], refused.get(ingress) ?? []].flat(),
   ]);
-  return memory.told.tell(found, context);
+  return memory.problemEvents.recordDue(found, context);
 }
 
 function clusterStateOf({ cache }: Context): IngressClusterState {
   const proxies = cache(Task).list(ingressProxy.namespace).filter(isProxy).flatMap(hostAddresses);
   return {
-    keptOutBy: (namespace, servers) =>
+    blockingPolicies: (namespace, servers) =>
       blockingPolicies(servers, {
         task: (name) => cache(Task).get({ namespace, name }),
         policies: cache(NetworkPolicy).list(namespace),

@@ -104,8 +104,8 @@ export function nextAttempt(slot: Slot, policy: RetryPolicy, nowMs: number): Ret
     ...(avoidNode === undefined ? {} : { avoidNode }),
   };
   const pausedFailures = failures - policy.freeFailures;
-  if (!latest?.lifeMs || latest.isTerminating || pausedFailures <= 0) return { action, atMs: nowMs };
-  return { action, atMs: latest.lifeMs.to + retryDelayMs(pausedFailures) };
+  if (!latest?.runPeriodMs || latest.isTerminating || pausedFailures <= 0) return { action, atMs: nowMs };
+  return { action, atMs: latest.runPeriodMs.to + retryDelayMs(pausedFailures) };
 }
 
 /**
@@ -117,15 +117,15 @@ export function failuresOf(
 ): number {
   const latest = latestOwn(slot);
   if (latest === undefined || (perTemplate && !latest.updated)) return 0;
-  const { lifeMs } = latest;
+  const { runPeriodMs } = latest;
   if (
-    !lifeMs ||
+    !runPeriodMs ||
     latest.isTerminating ||
     (latest.disrupted && !countsDisruptions) ||
     (latest.succeeded && !perTemplate)
   )
     return latest.failuresBefore;
-  const ranLongEnough = forgetAfterMs !== undefined && lifeMs.to - lifeMs.from >= forgetAfterMs;
+  const ranLongEnough = forgetAfterMs !== undefined && runPeriodMs.to - runPeriodMs.from >= forgetAfterMs;
   return ranLongEnough ? 1 : latest.failuresBefore + 1;
 }
 

@@ -87,7 +87,7 @@ export interface TaskFacts {
    */
   failedRuns: number;
   /** The task's start and end times. Set only if the task has terminated. */
-  lifeMs?: { from: number; to: number };
+  runPeriodMs?: { from: number; to: number };
   /**
    * The next time at which these facts change without any event, for example when the task becomes lost or
    * available.
@@ -125,7 +125,7 @@ function factsOfTask(
   const leaving = live && isLeaving(job, task, nowMs);
   const changes = [lostAtMs ?? availableAtMs, leaving ? leavingUntilMs(job, task) : undefined];
   const changesAtMs = changes
-    .filter((momentMs) => momentMs !== undefined && momentMs > nowMs)
+    .filter((timeMs) => timeMs !== undefined && timeMs > nowMs)
     .reduce(earlier, undefined);
   return {
     task,
@@ -150,7 +150,7 @@ function factsOfTask(
     hasFailed,
     kept: live && !hasFailed && metadata.annotations?.[keptVersionAnnotation] !== undefined,
     failedRuns: live && spec.restartPolicy === 'OnFailure' ? failedRunsOf(task) : 0,
-    ...(over ? { lifeMs: lifeOf(task, nowMs) } : {}),
+    ...(over ? { runPeriodMs: lifeOf(task, nowMs) } : {}),
     ...((live || (isTerminating && lostAtMs !== undefined)) && changesAtMs !== undefined
       ? { changesAtMs }
       : {}),
@@ -186,8 +186,8 @@ function toleratedSeconds({ tolerations = [] }: Task['spec']): number | undefine
   return seconds.length > 0 ? Math.min(...seconds) : undefined;
 }
 
-function isPast(momentMs: number | undefined, nowMs: number): boolean {
-  return momentMs !== undefined && momentMs <= nowMs;
+function isPast(timeMs: number | undefined, nowMs: number): boolean {
+  return timeMs !== undefined && timeMs <= nowMs;
 }
 
 /**

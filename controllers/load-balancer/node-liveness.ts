@@ -36,7 +36,7 @@ export class NodeLiveness {
   #polledMs = Number.NEGATIVE_INFINITY;
 
   /** Updates the heartbeats and returns the eligible nodes. `nowMs` is monotonic time. */
-  look(
+  observe(
     nodes: readonly Node[],
     leaseOf: (node: string) => Lease | undefined,
     nowMs: number,

@@ -63,7 +63,7 @@ export const loadBalancerController = (given?: AddressPool) => {
       const services = context.cache(Service).list().filter(isBalanced);
       if (services.length === 0) return undefined;
       const all = context.cache(Node).list();
-      const liveNodes = nodes.look(
+      const liveNodes = nodes.observe(
         all,
         (name) => context.cache(Lease).get({ namespace: nodeLeaseNamespace, name }),
         context.clock.monotonicMs(),

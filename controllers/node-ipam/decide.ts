@@ -38,13 +38,13 @@ export interface RangePlan {
   /** The subnets to store in the node ranges ConfigMap. */
   ranges: NodeRange[];
   /** The subnets to write to nodes that have no podCIDR yet, one per IP family. */
-  allotted: { node: Node; ranges: string[] }[];
+  allocated: { node: Node; ranges: string[] }[];
   problems: Problem[];
 }
 
 interface FamilyPlan {
   ranges: NodeRange[];
-  allotted: Map<Node, string>;
+  allocated: Map<Node, string>;
   problems: Problem[];
 }
 
@@ -62,9 +62,9 @@ export function decideRanges(
   // A node's podCIDRs cannot be extended once they are set. A node therefore gets no subnet until one is
   // available for each of its IP families.
   const lacking = new Set(problems.flatMap(({ node }) => (isWaiting(node) ? [node.metadata.name] : [])));
-  const allotted = nodes.flatMap((node) => {
+  const allocated = nodes.flatMap((node) => {
     if (lacking.has(node.metadata.name)) return [];
-    const ranges = plans.flatMap((plan) => plan.allotted.get(node) ?? []);
+    const ranges = plans.flatMap((plan) => plan.allocated.get(node) ?? []);
     return ranges.length > 0 ? [{ node, ranges }] : [];
   });
   const withoutMatchingFamily = nodes.filter(
@@ -72,7 +72,7 @@ export function decideRanges(
   );
   return {
     ranges: plans.flatMap(({ ranges }) => ranges.filter(({ node }) => !lacking.has(node))),
-    allotted,
+    allocated,
     problems: [
       ...problems,
       ...withoutMatchingFamily.map((node) => ({
@@ -100,7 +100,7 @@ function decideFamily({ family, nodes, recorded, cluster }: FamilyView): FamilyP
   const known = new Map(
     recorded.filter(({ range }) => ofFamily(range)).map(({ node, range }) => [node, range]),
   );
-  const plan: FamilyPlan = { ranges: [], allotted: new Map(), problems: [] };
+  const plan: FamilyPlan = { ranges: [], allocated: new Map(), problems: [] };
   const taken: { node: string; range: AddressRange }[] = [];
   const take = (node: Node, text: string): void => {
     const [{ name }, range, address] = [node.metadata, rangeOrNone(text), internalAddress(node, family)];
@@ -108,7 +108,7 @@ function decideFamily({ family, nodes, recorded, cluster }: FamilyView): FamilyP
     if (range && address !== undefined) plan.ranges.push({ node: name, range: text, address });
   };
 
-  const newcomers: { node: Node; brought: string | undefined }[] = [];
+  const newNodes: { node: Node; existingRange: string | undefined }[] = [];
   for (const node of nodes) {
     const range = known.get(node.metadata.name);
     const podCidrs = rangesOf(node);
@@ -118,11 +118,11 @@ function decideFamily({ family, nodes, recorded, cluster }: FamilyView): FamilyP
     // subnet, because the node's agent may already be using it.
     else if (range !== undefined && podCidrs.length === 0 && wantsRange(node)) {
       take(node, range);
-      plan.allotted.set(node, range);
-    } else newcomers.push({ node, brought: own });
+      plan.allocated.set(node, range);
+    } else newNodes.push({ node, existingRange: own });
   }
-  for (const { node, brought } of newcomers) {
-    const range = rangeOrNone(brought);
+  for (const { node, existingRange } of newNodes) {
+    const range = rangeOrNone(existingRange);
     const problem = range && problemOf(range, { cluster, taken, nodes });
     if (problem) plan.problems.push({ node, ...problem });
     else if (range) take(node, rangeText(range));
@@ -130,11 +130,11 @@ function decideFamily({ family, nodes, recorded, cluster }: FamilyView): FamilyP
   if (!cluster) return plan;
   const machines = nodes.flatMap((node) => machineRange(node, family));
   const parts = freeSubnets(cluster, [...taken.map(({ range }) => range), ...machines]);
-  for (const { node } of newcomers.filter((each) => isWaiting(each.node) && hasFamily(each.node, family))) {
+  for (const { node } of newNodes.filter((each) => isWaiting(each.node) && hasFamily(each.node, family))) {
     const { value: range } = parts.next();
     if (range) {
       take(node, range);
-      plan.allotted.set(node, range);
+      plan.allocated.set(node, range);
     } else {
       const message = `cannot allocate a task subnet: ${rangeText(cluster.range)} (the controllers' --cluster-cidr) has no free subnets left`;
       plan.problems.push({ node, reason: 'CIDRNotAvailable', message });

@@ -44,9 +44,9 @@ async function reconcileRanges(
   // the cache, the node may be new rather than deleted. Check with the API server, and skip this reconcile if
   // the node exists.
   for (const { node } of missing) if (await nodeExists(node, client)) return;
-  const { ranges, allotted, problems } = decideRanges(nodes, recorded, clusters);
+  const { ranges, allocated, problems } = decideRanges(nodes, recorded, clusters);
   await write(client, record, nodeRangesData(ranges));
-  for (const { node, ranges: own } of allotted) {
+  for (const { node, ranges: own } of allocated) {
     const body = { metadata: { uid: node.metadata.uid }, spec: { podCIDR: own[0], podCIDRs: own } };
     await ignoringChanges(() => client.patch(Node, { name: node.metadata.name }, { type: 'merge', body }));
   }

@@ -79,7 +79,7 @@ interface NodeFacts {
   node: Node;
   name: string;
   zone: string;
-  hearing: HeartbeatState;
+  heartbeatState: HeartbeatState;
   isDown: boolean;
 }
 
@@ -134,9 +134,9 @@ function observe(
 function factsOf(node: Node, heartbeats: ReadonlyMap<string, Heartbeat>, nowMs: number): NodeFacts {
   const { name, labels } = node.metadata;
   const heartbeat = heartbeats.get(name);
-  const hearing = heartbeat ? heartbeatStateOf(heartbeat, nowMs) : 'unsure';
-  const isDown = hearing === 'silent' || (hearing === 'unsure' && isMarkedUnreachable(node));
-  return { node, name, zone: labels?.[zoneLabel] ?? '', hearing, isDown };
+  const heartbeatState = heartbeat ? heartbeatStateOf(heartbeat, nowMs) : 'unsure';
+  const isDown = heartbeatState === 'silent' || (heartbeatState === 'unsure' && isMarkedUnreachable(node));
+  return { node, name, zone: labels?.[zoneLabel] ?? '', heartbeatState, isDown };
 }
 
 function countZones(facts: readonly NodeFacts[]): Map<string, ZoneCount> {
@@ -196,8 +196,8 @@ function selectNodesToEvict(
   { zones, buckets, rates, before }: EvictionContext,
 ): Set<string> {
   const givenUp = new Set<string>();
-  for (const { name, zone, hearing } of facts) {
-    if (hearing !== 'silent') continue;
+  for (const { name, zone, heartbeatState } of facts) {
+    if (heartbeatState !== 'silent') continue;
     if (before?.givenUp.has(name)) {
       givenUp.add(name);
       continue;
@@ -212,14 +212,14 @@ function selectNodesToEvict(
 }
 
 function nodeActions(
-  { node, name, hearing }: NodeFacts,
+  { node, name, heartbeatState }: NodeFacts,
   heartbeats: ReadonlyMap<string, Heartbeat>,
 ): NodeAction[] {
   const isTainted = hasUnreachableTaint(node);
-  if (hearing === 'silent' && !(isTainted && isMarkedUnreachable(node))) {
+  if (heartbeatState === 'silent' && !(isTainted && isMarkedUnreachable(node))) {
     return [{ type: 'markUnreachable', node, renewTime: heartbeats.get(name)?.renewTime }];
   }
-  if (hearing === 'fresh' && isTainted) return [{ type: 'markReachable', node }];
+  if (heartbeatState === 'fresh' && isTainted) return [{ type: 'markReachable', node }];
   const pressed = pressureTaints(node);
   return pressed ? [{ type: 'taint', node, taints: pressed }] : [];
 }
@@ -229,7 +229,7 @@ export function hasUnreachableTaint({ spec }: Node): boolean {
 }
 
 function taskActions(
-  { node, name, hearing, isDown }: NodeFacts,
+  { node, name, heartbeatState, isDown }: NodeFacts,
   tasks: readonly Task[],
   { givenUp, isAllDown, heartbeats }: LifecycleState,
 ): NodeAction[] {
@@ -239,7 +239,7 @@ function taskActions(
   // Update a node's tasks only after the node itself has been marked unreachable. Before the controller marks
   // a node, it reads the node's lease directly from the API server. A controller that was paused or has a
   // stale cache therefore cannot affect the tasks of a healthy node.
-  const isConfirmed = hearing === 'silent' && isMarkedUnreachable(node);
+  const isConfirmed = heartbeatState === 'silent' && isMarkedUnreachable(node);
   for (const task of tasks) {
     // Skip terminated tasks. Also skip tasks that only hold capacity for a Reservation, because they run no
     // process on the node.

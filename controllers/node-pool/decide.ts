@@ -70,9 +70,9 @@ export function decidePool(pool: NodePool, view: PoolView): PoolDecision {
       isLost,
       shouldRemove,
       holdsData: volumes.length > 0,
-      answer: view.answerOf(machine),
+      result: view.resultOf(machine),
       isCallInFlight: view.isCallInFlight(machine),
-      remark:
+      statusMessage:
         retainedForData.get(machine.id) ??
         unreachableMessage({ machine, node }, terms) ??
         statusMessageOf(machine, prefix, view),
@@ -86,12 +86,12 @@ export function decidePool(pool: NodePool, view: PoolView): PoolDecision {
   };
   const tally = new ProvisioningTracker(pool, nowMs);
   const next = matches.flatMap((match, at) => {
-    const sight = observe(match, at);
+    const observation = observe(match, at);
     const why = match.node
       ? undefined
-      : duplicateNodeError(match, sight.answer, { matches, nodeNamed: view.nodeNamed });
-    const machine = why === undefined ? nextMachine(match.machine, sight, terms) : undefined;
-    tally.count(match, machine, why === undefined ? sight.answer : { ok: false, message: why });
+      : duplicateNodeError(match, observation.result, { matches, nodeNamed: view.nodeNamed });
+    const machine = why === undefined ? nextMachine(match.machine, observation, terms) : undefined;
+    tally.count(match, machine, why === undefined ? observation.result : { ok: false, message: why });
     return machine ? [{ machine, node: match.node }] : [];
   });
   const wanted = desiredNodeCount(pool);
@@ -101,9 +101,9 @@ export function decidePool(pool: NodePool, view: PoolView): PoolDecision {
     awaitedSeconds: kept.flatMap(({ machine }) =>
       isProvisioning(machine) ? provisioningSeconds(machine, nowMs) : [],
     ),
-    arrivalSeconds: tally.told().arrivalSeconds,
+    arrivalSeconds: tally.statusFields().arrivalSeconds,
   });
-  const requested = view.problem || isOver ? [] : tally.ask(kept, lacking, prefix);
+  const requested = view.problem || isOver ? [] : tally.requestMachines(kept, lacking, prefix);
   const all = [...kept, ...requested.map((machine): Match => ({ machine, node: undefined }))];
   const machines = all.map(({ machine }) => machine);
   const nodes = all.flatMap(({ node }) => node ?? []);
@@ -112,7 +112,7 @@ export function decidePool(pool: NodePool, view: PoolView): PoolDecision {
     ready: nodes.filter((node) => isReadyNode(node) && !node.spec.unschedulable).length,
     arriving: machines.filter(isProvisioning).length,
   };
-  const tallied = tally.told();
+  const tallied = tally.statusFields();
   const decided = { ...withoutTally(status), ...tallied, ...counts, machines };
   const conditions = poolConditions(pool, {
     ...decided,

@@ -34,10 +34,10 @@ export interface MachineObservation {
   /** Whether the machine holds the only copy of a volume. */
   holdsData: boolean;
   /** The result of the provider call for the machine's current phase, if that call has finished. */
-  answer: ProviderResult | undefined;
+  result: ProviderResult | undefined;
   isCallInFlight: boolean;
   /** A status message for the machine, such as why it has not been removed yet. */
-  remark: string | undefined;
+  statusMessage: string | undefined;
   /**
    * Whether this machine has no known node, but a node without a machine id label has joined the pool. That
    * node may be running on this machine, so deprovisioning the machine is unsafe.
@@ -86,12 +86,12 @@ function awaited(
   observed: MachineObservation,
   terms: MachineTimeouts,
 ): Machine | undefined {
-  const { node, answer, mayHaveUnlabeledNode } = observed;
+  const { node, result, mayHaveUnlabeledNode } = observed;
   if (node) return joined(machine, node, terms);
   if (machine.phase === 'Asked') {
-    if (answer === undefined) return machine;
-    if (!answer.ok) return failed(machine, answer.message, terms);
-    const name = answer.node === undefined ? {} : { node: answer.node };
+    if (result === undefined) return machine;
+    if (!result.ok) return failed(machine, result.message, terms);
+    const name = result.node === undefined ? {} : { node: result.node };
     return { ...moved(machine, 'Arriving', terms), ...name };
   }
   if (Date.parse(machine.since) + terms.arrivesWithinMs > terms.nowMs) return machine;
@@ -100,9 +100,9 @@ function awaited(
 }
 
 function present(machine: Machine, observed: MachineObservation, terms: MachineTimeouts): Machine {
-  const { node, isGone, isLost, shouldRemove, remark } = observed;
+  const { node, isGone, isLost, shouldRemove, statusMessage } = observed;
   if (observed.holdsData)
-    return withRemark(machine.phase === 'Joined' ? machine : moved(machine, 'Joined', terms), remark);
+    return withMessage(machine.phase === 'Joined' ? machine : moved(machine, 'Joined', terms), statusMessage);
   if (!node) {
     const why = machine.phase === 'Leaving' ? 'is drained' : 'no longer has a node (the Node was deleted)';
     return isGone ? moved(machine, 'Returning', terms, why) : machine;
@@ -110,11 +110,11 @@ function present(machine: Machine, observed: MachineObservation, terms: MachineT
   if (isLost) return moved(machine, 'Returning', terms, `was unreachable for ${terms.lostAfter}`);
   const phase = shouldRemove ? 'Leaving' : 'Joined';
   if (machine.phase !== phase) return moved(machine, phase, terms);
-  return withRemark(machine, remark);
+  return withMessage(machine, statusMessage);
 }
 
-function withRemark({ message: _message, ...rest }: Machine, remark: string | undefined): Machine {
-  return remark === undefined ? rest : { ...rest, message: remark };
+function withMessage({ message: _message, ...rest }: Machine, statusMessage: string | undefined): Machine {
+  return statusMessage === undefined ? rest : { ...rest, message: statusMessage };
 }
 
 function returned(
@@ -122,15 +122,15 @@ function returned(
   observed: MachineObservation,
   terms: MachineTimeouts,
 ): Machine | undefined {
-  const { node, answer, isCallInFlight, mayHaveUnlabeledNode } = observed;
+  const { node, result, isCallInFlight, mayHaveUnlabeledNode } = observed;
   // The provider has deprovisioned the machine. Keep the machine in the pool's status until its Node object
   // has been deleted.
-  if (answer?.ok) return node ? machine : undefined;
-  if (observed.holdsData && !isCallInFlight) return moved(machine, 'Joined', terms, observed.remark);
+  if (result?.ok) return node ? machine : undefined;
+  if (observed.holdsData && !isCallInFlight) return moved(machine, 'Joined', terms, observed.statusMessage);
   if (!node && mayHaveUnlabeledNode) return undefined;
   // The node has recovered and may already be running tasks, so cancel the deprovisioning.
   if (node && isReadyNode(node) && !isCallInFlight) return joined(machine, node, terms);
-  return answer ? failed(machine, answer.message, terms) : machine;
+  return result ? failed(machine, result.message, terms) : machine;
 }
 
 export const isProvisioning = ({ phase }: Machine): boolean => phase === 'Asked' || phase === 'Arriving';

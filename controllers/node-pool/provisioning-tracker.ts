@@ -50,14 +50,14 @@ export class ProvisioningTracker {
     else if (phase === 'Arriving' && now !== 'Arriving')
       this.#miss(before, after?.message ?? (answer?.ok === false ? answer.message : unlabelledNodeMessage));
     else if (phase === 'Returning' && answer && !answer.ok && now === 'Returning')
-      this.#recordEvent('Warning', 'MachineNotReturned', `machine ${id}: ${answer.message}`);
+      this.#recordEvent('Warning', 'MachineNotReturned', `machine ${id} ${answer.message}`);
     else if (now === undefined)
       this.#recordEvent('Normal', 'MachineReturned', `machine ${id} was deprovisioned`);
     else if (phase !== now && (now === 'Leaving' || now === 'Returning'))
       this.#recordEvent(
         'Normal',
         `Machine${now}`,
-        `machine ${id}${after?.message ? `: ${after.message}` : ''}`,
+        `machine ${id} ${after?.message ?? (now === 'Leaving' ? 'is being drained' : 'is being deprovisioned')}`,
       );
   }
 
@@ -65,7 +65,7 @@ export class ProvisioningTracker {
    * Returns the new machines to request from the provider. Each consecutive failure halves the number of
    * machines that may be provisioned concurrently, down to a minimum of one.
    */
-  ask(matches: readonly Match[], lacking: number, prefix: string): Machine[] {
+  requestMachines(matches: readonly Match[], lacking: number, prefix: string): Machine[] {
     if (this.#retryTime !== undefined && Date.parse(this.#retryTime) > this.#nowMs) return [];
     const awaited = matches.filter(({ machine }) => isProvisioning(machine)).length;
     const atOnce = Math.max(1, Math.floor((lacking + awaited) / 2 ** this.#failures));
@@ -79,7 +79,10 @@ export class ProvisioningTracker {
     });
   }
 
-  told(): Pick<NodePool['status'], 'failures' | 'failure' | 'retryTime' | 'asked' | 'arrivalSeconds'> {
+  statusFields(): Pick<
+    NodePool['status'],
+    'failures' | 'failure' | 'retryTime' | 'asked' | 'arrivalSeconds'
+  > {
     return {
       ...(this.#arrivalSeconds === undefined ? {} : { arrivalSeconds: this.#arrivalSeconds }),
       ...(this.#requested > 0 ? { asked: this.#requested } : {}),

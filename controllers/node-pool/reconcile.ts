@@ -56,7 +56,7 @@ export function nodePoolController(
     .options({ name: 'node-pools' })
     .reconcile((pool, context) => reconciler.reconcile(pool, context));
   const calledBack: ControllerDefinition['sources'][number] = (_informers, _caches, enqueue) =>
-    calls.tell(enqueue);
+    calls.onCallFinished(enqueue);
   return { ...definition, sources: [...definition.sources, calledBack] };
 }
 
@@ -125,7 +125,7 @@ class PoolReconciler {
     const isNew = !isDeepStrictEqual(status, pool.status);
     const recorded = isNew ? await client.updateStatus(NodePool, { ...pool, status }) : pool;
     timed.kept();
-    for (const happening of poolEvents) events.record(pool, happening);
+    for (const event of poolEvents) events.record(pool, event);
     if (recorded.metadata.deletionTimestamp !== undefined && status.machines?.length === 0) {
       if (recorded.metadata.finalizers?.includes(poolFinalizer))
         await client.update(NodePool, withoutFinalizer(recorded, poolFinalizer));
@@ -151,7 +151,7 @@ class PoolReconciler {
     const machines = pool.status.machines ?? [];
     const named = machines.flatMap(({ id, node }) => [nodes.get(id), nodes.get(node ?? id)]);
     const answered = machines.map((machine) => {
-      const answer = this.#calls.answerOf(pool, machine);
+      const answer = this.#calls.resultOf(pool, machine);
       return answer?.ok && answer.node !== undefined ? nodes.get(answer.node) : undefined;
     });
     const candidates = [...nodes.by(poolIndex, pool.metadata.name), ...named, ...answered];
@@ -174,7 +174,7 @@ class PoolReconciler {
           .filter((task) => mustLeave(task, { cache })),
       volumesOn: (node) => cache(PersistentVolume).by(dataIndex, node),
       refusalOf: ({ metadata }) => this.#refusals.get(metadata.uid ?? ''),
-      answerOf: (machine) => this.#calls.answerOf(pool, machine),
+      resultOf: (machine) => this.#calls.resultOf(pool, machine),
       isCallInFlight: (machine) => this.#calls.isCallInFlight(pool, machine),
       problem: await this.#calls.problemOf(pool),
     };

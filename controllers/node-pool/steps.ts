@@ -40,7 +40,7 @@ function stepsFor({ machine, node }: Match, view: PoolView): Step[] {
     case 'Leaving':
       return node ? drainSteps(node, view) : [];
     case 'Returning': {
-      if (node && view.answerOf(machine)?.ok) return [{ do: 'delete', node }];
+      if (node && view.resultOf(machine)?.ok) return [{ do: 'delete', node }];
       // If the node becomes Ready again while its machine is being deprovisioned, cordon the node. No task
       // should start there while the machine may still be removed.
       const keptFree = node && isReadyNode(node) ? cordon(node) : [];
@@ -50,7 +50,7 @@ function stepsFor({ machine, node }: Match, view: PoolView): Step[] {
 }
 
 function isDue(machine: Machine, view: PoolView): boolean {
-  if (view.problem !== undefined || view.isCallInFlight(machine) || view.answerOf(machine)) return false;
+  if (view.problem !== undefined || view.isCallInFlight(machine) || view.resultOf(machine)) return false;
   return machine.retryTime === undefined || Date.parse(machine.retryTime) <= view.nowMs;
 }
 

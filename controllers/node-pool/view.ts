@@ -27,7 +27,7 @@ export interface PoolView {
   volumesOn: (node: string) => readonly PersistentVolume[];
   /** Returns the reason why the task's last eviction was refused, if it was. */
   refusalOf: (task: Task) => string | undefined;
-  answerOf: (machine: Machine) => ProviderResult | undefined;
+  resultOf: (machine: Machine) => ProviderResult | undefined;
   isCallInFlight: (machine: Machine) => boolean;
   /** Set if the provider cannot be called at all. The message tells the operator what to fix. */
   problem?: string | undefined;

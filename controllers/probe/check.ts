@@ -14,7 +14,7 @@ import { type Outgoing, portOf } from '../outgoing/outgoing.ts';
 import { checkDns } from './check-dns.ts';
 
 export interface CheckResult {
-  isGood: boolean;
+  isSuccess: boolean;
   /** Why the check failed. */
   message?: string;
   latencyMs: number;
@@ -38,30 +38,30 @@ export async function runCheck(
 ): Promise<CheckResult> {
   const limit = AbortSignal.any([signal, AbortSignal.timeout(spec.timeoutSeconds * 1000)]);
   const startMs = clock.monotonicMs();
-  const told: Pick<CheckResult, 'certificateEndTime'> = {};
+  const observed: Pick<CheckResult, 'certificateEndTime'> = {};
   try {
-    const problem = await problemOf(spec, { outgoing, signal: limit, told });
+    const problem = await problemOf(spec, { outgoing, signal: limit, observed });
     const message = problem === undefined ? undefined : sanitizeOutput(problem);
     const latencyMs = Math.round(clock.monotonicMs() - startMs);
     return {
-      isGood: message === undefined,
+      isSuccess: message === undefined,
       ...(message === undefined ? {} : { message }),
       latencyMs,
-      ...told,
+      ...observed,
     };
   } catch (error) {
     signal.throwIfAborted();
     const message = limit.aborted
       ? `no response within ${spec.timeoutSeconds} s`
       : sanitizeOutput(messageOf(error));
-    return { isGood: false, message, latencyMs: Math.round(clock.monotonicMs() - startMs), ...told };
+    return { isSuccess: false, message, latencyMs: Math.round(clock.monotonicMs() - startMs), ...observed };
   }
 }
 
 interface CheckDependencies {
   outgoing: Outgoing;
   signal: AbortSignal;
-  told: { certificateEndTime?: string };
+  observed: { certificateEndTime?: string };
 }
 
 function problemOf(
@@ -151,7 +151,7 @@ async function checkHttp(http: HttpSpec, dependencies: CheckDependencies): Promi
 function getOnce(
   url: URL,
   { caBundle }: HttpSpec,
-  { outgoing, signal, told }: CheckDependencies,
+  { outgoing, signal, observed }: CheckDependencies,
 ): Promise<IncomingMessage> {
   const target = outgoing.targetOf(url.hostname, portOf(url));
   const isSecure = url.protocol === 'https:';
@@ -174,8 +174,8 @@ function getOnce(
           const endMs = Date.parse((socket as TLSSocket).getPeerCertificate().valid_to);
           if (Number.isNaN(endMs)) return;
           // Redirects can involve several certificates. Report the one that expires first.
-          const ends = [timestamp(endMs), told.certificateEndTime].filter((end) => end !== undefined);
-          told.certificateEndTime = ends.sort()[0]!;
+          const ends = [timestamp(endMs), observed.certificateEndTime].filter((end) => end !== undefined);
+          observed.certificateEndTime = ends.sort()[0]!;
         });
       });
     request.end();

@@ -17,7 +17,7 @@ import { type CheckContext, type CheckResult, runCheck } from './check.ts';
 import { type ProbeStatus, statusAfterCheck } from './status.ts';
 
 export interface ProbeOptions extends Pick<OutgoingOptions, 'allowed'> {
-  ask?: (spec: Probe['spec'], asking: CheckContext) => Promise<CheckResult>;
+  runCheck?: (spec: Probe['spec'], asking: CheckContext) => Promise<CheckResult>;
 }
 
 interface ProbeState {
@@ -25,7 +25,7 @@ interface ProbeState {
   generation: number | undefined;
   status: ProbeStatus;
   /** The time of the last check. This field and `writtenMs` are both monotonic clock times. */
-  askedMs: number;
+  checkedMs: number;
   writtenMs: number;
 }
 
@@ -33,39 +33,42 @@ interface ProbeState {
 const concurrency = 256;
 const writeMs = 60_000;
 
-export function probeController({ allowed, ask = runCheck }: ProbeOptions = {}): ControllerDefinition {
+export function probeController({
+  allowed,
+  runCheck: check = runCheck,
+}: ProbeOptions = {}): ControllerDefinition {
   const memory = new Map<string, ProbeState>();
   const definition = controller(Probe).when(generationChanged).options({ name: 'probe', concurrency });
   for (const kind of outgoingCachedKinds) definition.reads(kind);
   return definition.reconcileKey((key, context) => {
     const probe = context.cache(Probe).get(key);
     if (probe && probe.metadata.deletionTimestamp === undefined)
-      return reconcileProbe(probe, context, { memory, allowed, ask });
+      return reconcileProbe(probe, context, { memory, allowed, runCheck: check });
     memory.delete(key);
     return Promise.resolve(undefined);
   });
 }
 
-type ProbeDependencies = Required<Pick<ProbeOptions, 'ask'>> &
+type ProbeDependencies = Required<Pick<ProbeOptions, 'runCheck'>> &
   Pick<ProbeOptions, 'allowed'> & { memory: Map<string, ProbeState> };
 
 async function reconcileProbe(
   probe: Probe,
   context: ReconcileContext,
-  { memory, allowed, ask }: ProbeDependencies,
+  { memory, allowed, runCheck }: ProbeDependencies,
 ): Promise<Result> {
   const { key, clock, signal } = context;
   const { uid, generation, namespace = '' } = probe.metadata;
   const periodMs = probe.spec.periodSeconds * 1000;
   const remembered = memory.get(key);
   const known = remembered?.uid === uid ? remembered : undefined;
-  const askedMs = clock.monotonicMs();
+  const checkedMs = clock.monotonicMs();
   const isNew = known?.generation !== generation;
-  const waitMs = known && !isNew ? known.askedMs + periodMs - askedMs : 0;
+  const waitMs = known && !isNew ? known.checkedMs + periodMs - checkedMs : 0;
   if (waitMs > 0) return { requeueAfterMs: waitMs };
   const { notifications: _theirs, ...stored } = probe.status;
   const before = known?.status ?? stored;
-  const result = await ask(probe.spec, {
+  const result = await runCheck(probe.spec, {
     outgoing: outgoing({ namespace, allowed }, context),
     clock,
     signal,
@@ -73,13 +76,13 @@ async function reconcileProbe(
   const status = statusAfterCheck(probe, before, result, clock.now());
   const hasChanged = status.state !== stored.state || status.observedGeneration !== stored.observedGeneration;
   const writtenMs = known?.writtenMs ?? Number.NEGATIVE_INFINITY;
-  const asked = { uid, generation, status, askedMs, writtenMs };
+  const asked = { uid, generation, status, checkedMs, writtenMs };
   // Save the check's result in memory before writing the status. If the write fails, the result is then still
   // counted, and the check is not repeated too early.
   memory.set(key, asked);
   const isDue = clock.monotonicMs() - writtenMs >= writeMs;
-  if ((hasChanged || isDue) && (await write(probe, status, context))) asked.writtenMs = askedMs;
-  return { requeueAfterMs: Math.max(1, askedMs + periodMs - clock.monotonicMs()) };
+  if ((hasChanged || isDue) && (await write(probe, status, context))) asked.writtenMs = checkedMs;
+  return { requeueAfterMs: Math.max(1, checkedMs + periodMs - clock.monotonicMs()) };
 }
 
 /**

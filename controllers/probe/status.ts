@@ -12,16 +12,16 @@ export function statusAfterCheck(
   result: CheckResult,
   nowMs: number,
 ): ProbeStatus {
-  const { isGood, message, latencyMs } = result;
+  const { isSuccess, message, latencyMs } = result;
   // If a failed check reports no certificate expiry, keep the previous value, because the check may have
   // stopped before the TLS handshake. A successful check always reports the expiry if there is a certificate.
-  const isKnown = !isGood && before.observedGeneration === metadata.generation;
+  const isKnown = !isSuccess && before.observedGeneration === metadata.generation;
   const { certificateEndTime = isKnown ? before.certificateEndTime : undefined } = result;
-  const failures = isGood ? 0 : (before.failures ?? 0) + 1;
+  const failures = isSuccess ? 0 : (before.failures ?? 0) + 1;
   // The state does not change until failureThreshold consecutive checks have failed.
-  const state = isGood ? 'Up' : failures >= spec.failureThreshold ? 'Down' : before.state;
+  const state = isSuccess ? 'Up' : failures >= spec.failureThreshold ? 'Down' : before.state;
   const since = state === before.state ? before.since : timestamp(nowMs);
-  const latency = isGood ? latencyMs : before.latencyMilliseconds;
+  const latency = isSuccess ? latencyMs : before.latencyMilliseconds;
   return {
     ...(state === undefined ? {} : { state }),
     ...(since === undefined ? {} : { since }),
@@ -32,7 +32,9 @@ export function statusAfterCheck(
     ...(certificateEndTime === undefined ? {} : { certificateEndTime }),
     // Start the availability history at the first successful check. A target that has never been up is
     // assumed to be still in setup.
-    ...(isGood || before.history ? { history: recordCheckResult(before.history ?? {}, isGood, nowMs) } : {}),
+    ...(isSuccess || before.history
+      ? { history: recordCheckResult(before.history ?? {}, isSuccess, nowMs) }
+      : {}),
     ...(metadata.generation === undefined ? {} : { observedGeneration: metadata.generation }),
   };
 }

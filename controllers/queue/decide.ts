@@ -142,9 +142,9 @@ function sharesOf(
       launched.push({ queue: terms.name, requests: { pods: cover.held + cover.more } });
     }
   }
-  const rooms = unitCapacities(keptUnits);
+  const capacities = unitCapacities(keptUnits);
   const leftovers = leftoversOf(
-    tasks.filter((task) => !unitIn(rooms, task)),
+    tasks.filter((task) => !unitIn(capacities, task)),
     jobs,
   );
   const shares = allocateShares({ queues, jobs: [...competing.values()], leftovers, launched });

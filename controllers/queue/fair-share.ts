@@ -149,7 +149,7 @@ class ShareAllocator {
   #giveReserved(queue: QueueTerms): void {
     for (const job of this.#jobsOf(queue)) {
       const wanted = Math.min(job.reserved, job.wanted - this.#countOf(job));
-      const count = this.#wholePortion(job, Math.min(wanted, this.#ledger.room(queue, job.requests)));
+      const count = this.#wholePortion(job, Math.min(wanted, this.#ledger.headroom(queue, job.requests)));
       if (count > 0) this.#give(queue, job, count);
     }
   }
@@ -168,7 +168,7 @@ class ShareAllocator {
       if (count === 0) continue;
       const shortOf = (): string[] => this.#ledger.shortOf(queue, requests, count);
       for (let short = shortOf(); short.length > 0 && this.#reclaim(borrowers, short); ) short = shortOf();
-      const possible = this.#wholePortion(job, Math.min(count, this.#ledger.room(queue, requests)));
+      const possible = this.#wholePortion(job, Math.min(count, this.#ledger.headroom(queue, requests)));
       if (possible > 0) this.#give(queue, job, possible);
     }
   }
@@ -235,7 +235,7 @@ class ShareAllocator {
     const { requests, wanted, minMember } = job;
     const lacking = wanted - this.#countOf(job);
     const portion = isAlone ? lacking : Math.max(minMember - this.#countOf(job), wanted / portionsPerJob, 1);
-    const most = Math.min(lacking, Math.floor(portion), this.#ledger.room(queue, requests));
+    const most = Math.min(lacking, Math.floor(portion), this.#ledger.headroom(queue, requests));
     const count = this.#wholePortion(job, most);
     if (count <= 0) return false;
     this.#give(queue, job, count);
@@ -249,10 +249,10 @@ class ShareAllocator {
       // Jobs are sorted by priority, so if this job has nothing to preempt, no later job does either.
       const limit = victimLimit(job.priority);
       if (!last || last.priority >= limit) return;
-      const lesser = this.#jobsWithTasks(queue).filter(({ priority }) => priority < limit);
+      const lowerPriority = this.#jobsWithTasks(queue).filter(({ priority }) => priority < limit);
       while (this.#countOf(job) < job.wanted) {
         const portion = Math.max(1, job.minMember - this.#countOf(job));
-        if (!this.#freeCapacity(queue, { job, portion, lesser })) break;
+        if (!this.#freeCapacity(queue, { job, portion, lowerPriority })) break;
         this.#give(queue, job, portion);
       }
     }
@@ -265,13 +265,13 @@ class ShareAllocator {
    */
   #freeCapacity(
     queue: QueueTerms,
-    { job, portion, lesser }: { job: Applicant; portion: number; lesser: Applicant[] },
+    { job, portion, lowerPriority }: { job: Applicant; portion: number; lowerPriority: Applicant[] },
   ): boolean {
     const before = new Map<Applicant, number>();
     for (;;) {
       const short = this.#ledger.shortOf(queue, job.requests, portion);
       if (short.length === 0) return true;
-      const victim = this.#lastOf(lesser, short);
+      const victim = this.#lastOf(lowerPriority, short);
       if (!victim) break;
       if (!before.has(victim)) before.set(victim, this.#countOf(victim));
       this.#takeFrom(queue, victim);
@@ -311,7 +311,7 @@ class ShareAllocator {
     for (const { job, count } of this.#grants) {
       const queue = terms.get(job.queue)!;
       const [before, counted] = [tasks.get(job.uid)!, held.get(job.uid)!];
-      const most = counted - before + ledger.room(queue, job.requests);
+      const most = counted - before + ledger.headroom(queue, job.requests);
       // Admit no more tasks than the job was finally granted. After making this grant, the algorithm may have
       // reassigned part of the capacity to another job.
       const now = Math.min(this.#countOf(job), before + Math.min(count, most));

@@ -48,7 +48,7 @@ export class Ledger {
    * Returns how many more tasks with these requests fit within both the queue's limit and the shared
    * capacity.
    */
-  room(queue: QueueTerms, requests: ResourceAmounts): number {
+  headroom(queue: QueueTerms, requests: ResourceAmounts): number {
     return Math.min(this.headroomInLimit(queue, requests), fitting(requests, this.#shared, this.#taken));
   }
 
@@ -65,7 +65,9 @@ export class Ledger {
 
   /** Returns the names of the resources that are insufficient for `count` more tasks with these requests. */
   shortOf(queue: QueueTerms, requests: ResourceAmounts, count: number): string[] {
-    return Object.keys(requests).filter((name) => this.room(queue, { [name]: requests[name] ?? 0 }) < count);
+    return Object.keys(requests).filter(
+      (name) => this.headroom(queue, { [name]: requests[name] ?? 0 }) < count,
+    );
   }
 
   /** Returns whether the queue uses more of a resource than the amount guaranteed to it. */

@@ -77,14 +77,14 @@ export function coverageIn({ limit }: QueueTerms, { applicants, tasks, launched 
     ({ spec, status }) =>
       spec.reservation === undefined && spec.nodeName !== undefined && !isTerminal(status.phase),
   );
-  const rooms = unitCapacities([...units, ...bound]);
-  const roomsOf = ({ reservation }: Applicant): UnitCapacity[] =>
-    units.filter((unit) => reservationOf(unit) === reservation).map((unit) => rooms.get(keyOf(unit))!);
+  const capacities = unitCapacities([...units, ...bound]);
+  const capacitiesOf = ({ reservation }: Applicant): UnitCapacity[] =>
+    units.filter((unit) => reservationOf(unit) === reservation).map((unit) => capacities.get(keyOf(unit))!);
   const users = applicants.filter(({ reservation }) => reservation !== undefined).sort(byQueueOrder);
   for (const user of users) {
     const own = bound.filter((task) => applicantUid(task) === user.uid);
-    const inside = own.filter((task) => unitIn(rooms, task)).length;
-    const held = inside + fill(roomsOf(user), user.requests, user.held - own.length);
+    const inside = own.filter((task) => unitIn(capacities, task)).length;
+    const held = inside + fill(capacitiesOf(user), user.requests, user.held - own.length);
     covers.set(user.uid, { held: Math.min(held, user.held), more: 0 });
   }
 
@@ -109,7 +109,7 @@ export function coverageIn({ limit }: QueueTerms, { applicants, tasks, launched 
   // therefore still count against their queue's `pods` limit.
   let podsLeft = (limit['pods'] ?? Number.POSITIVE_INFINITY) - (used['pods'] ?? 0);
   for (const user of users) {
-    const more = fill(roomsOf(user), user.requests, Math.min(user.wanted - user.held, podsLeft));
+    const more = fill(capacitiesOf(user), user.requests, Math.min(user.wanted - user.held, podsLeft));
     covers.get(user.uid)!.more = more;
     podsLeft -= more;
   }
@@ -124,12 +124,12 @@ function applicantUid(task: Task): string | undefined {
  * Returns how many tasks with these requests fit in the capacity that a Reservation holds, up to `most`. It
  * simulates placing the tasks one by one, in the same way as binding would.
  */
-function fill(rooms: readonly UnitCapacity[], requests: ResourceAmounts, most: number): number {
+function fill(capacities: readonly UnitCapacity[], requests: ResourceAmounts, most: number): number {
   let count = 0;
   for (; count < most; count++) {
-    const room = chooseUnit(rooms, requests);
-    if (!room) break;
-    addAmounts(room.inside, requests);
+    const capacity = chooseUnit(capacities, requests);
+    if (!capacity) break;
+    addAmounts(capacity.inside, requests);
   }
   return count;
 }

@@ -42,7 +42,7 @@ export interface ReservationView {
    * Takes one of the placeholder tasks that hold the Reservation's capacity, and returns the time when its
    * node became unreachable. Returns undefined if the node is reachable.
    */
-  silentSince: (unit: Task) => number | undefined;
+  unreachableSince: (unit: Task) => number | undefined;
   /**
    * Returns whether a placeholder task is on a node that its node pool would deprovision when the node is
    * idle. A placeholder task runs nothing, and only holds capacity for the Reservation.
@@ -58,7 +58,7 @@ export interface ReservationDecision {
   create: readonly Draft<Task>[];
   status: Reservation['status'];
   /** The next time at which the decision can change without any watch event. */
-  againMs: number;
+  requeueAtMs: number;
 }
 
 /**
@@ -145,12 +145,12 @@ export function withRefusal(
       ...decision.status,
       conditions: withCondition(reservation.status.conditions, condition, nowMs),
     },
-    againMs: Math.min(decision.againMs, nowMs + retryMs),
+    requeueAtMs: Math.min(decision.requeueAtMs, nowMs + retryMs),
   };
 }
 
-function isLost({ silentSince, nowMs }: ReservationView, unit: Task): boolean {
-  const sinceMs = silentSince(unit);
+function isLost({ unreachableSince, nowMs }: ReservationView, unit: Task): boolean {
+  const sinceMs = unreachableSince(unit);
   return sinceMs !== undefined && sinceMs + lostAfterMs <= nowMs;
 }
 
@@ -176,9 +176,9 @@ function evaluate(
           message: `all requested capacity is reserved; the reservation starts at ${from}`,
         };
   const atMs = Math.max(window.fromMs, nowMs);
-  const { count: fitting, standing, most, lack, earliestMs, pools } = forecastAt(atMs);
+  const { count: fitting, onPermanentNodes, most, shortfallReason, earliestMs, pools } = forecastAt(atMs);
   if (most < count) {
-    const message = `even an empty cluster${pools.length > 0 ? ' with all node pools at maximum size' : ''} could reserve capacity for only ${most} of ${count} tasks${lack === undefined ? '' : `: ${lack}`}`;
+    const message = `even an empty cluster${pools.length > 0 ? ' with all node pools at maximum size' : ''} could reserve capacity for only ${most} of ${count} tasks${shortfallReason === undefined ? '' : `: ${shortfallReason}`}`;
     return { isAccepted: false, reason: 'TooLarge', message };
   }
   const when =
@@ -192,9 +192,14 @@ function evaluate(
     }
     const arrivalMs = Math.max(0, ...pools.map((pool) => durationMs(pool.spec.arrivesWithin) ?? 0));
     const untilMs = window.fromMs - leadMs - arrivalMs;
-    if (standing < count && pools.length > 0 && untilMs > nowMs) {
+    if (onPermanentNodes < count && pools.length > 0 && untilMs > nowMs) {
       const message = `capacity is reserved for ${placed} of ${count} tasks; machines for the others will be provisioned at ${timestamp(untilMs)}`;
-      return { isAccepted: true, reason: 'Planned', message, deferred: { meanwhile: standing, untilMs } };
+      return {
+        isAccepted: true,
+        reason: 'Planned',
+        message,
+        deferred: { meanwhile: onPermanentNodes, untilMs },
+      };
     }
     const message = `capacity is reserved for ${placed} of ${count} tasks; capacity for the others will be reserved by ${from}`;
     return { isAccepted: true, reason: 'Planned', message };
@@ -214,7 +219,7 @@ interface Outcome {
 }
 
 function outcome(
-  { reservation, units, tasks, silentSince, nowMs }: ReservationView,
+  { reservation, units, tasks, unreachableSince, nowMs }: ReservationView,
   { isAccepted, reason, message, earliestMs, deferred }: Acceptance,
   { window, placed = 0, delete: gone, resize = [], create = [] }: Outcome,
 ): ReservationDecision {
@@ -226,7 +231,7 @@ function outcome(
     message,
   } as const;
   const isSettled = resize.length === 0 && !deferred && ['Kept', 'Over', 'Planned'].includes(reason);
-  const losses = units.flatMap((unit) => silentSince(unit) ?? []).map((ms) => ms + lostAfterMs);
+  const losses = units.flatMap((unit) => unreachableSince(unit) ?? []).map((ms) => ms + lostAfterMs);
   const ofWindow = window ? [window.fromMs - leadMs, window.fromMs, window.untilMs] : [];
   const times = [...ofWindow, ...losses, deferred?.untilMs ?? nowMs].filter((ms) => ms > nowMs);
   const { generation } = reservation.metadata;
@@ -242,7 +247,7 @@ function outcome(
       conditions: withCondition(conditions, condition, nowMs),
       ...(generation === undefined ? {} : { observedGeneration: generation }),
     },
-    againMs: Math.min(...times, isSettled ? Number.POSITIVE_INFINITY : nowMs + retryMs),
+    requeueAtMs: Math.min(...times, isSettled ? Number.POSITIVE_INFINITY : nowMs + retryMs),
   };
 }
 

@@ -49,14 +49,14 @@ export interface Forecast {
    * How many of the Reservation's placeholder tasks fit on permanent nodes, which are not deprovisioned when
    * idle.
    */
-  standing: number;
+  onPermanentNodes: number;
   /** The number of the Reservation's placeholder tasks that would fit in an empty cluster. */
   most: number;
   /**
    * The reason why some of the Reservation's placeholder tasks do not fit. Undefined unless there is a reason
    * other than the cluster's total size.
    */
-  lack: string | undefined;
+  shortfallReason: string | undefined;
   /**
    * The earliest time at which all of the Reservation's placeholder tasks fit. It is never before the time
    * that the forecast was requested for. Undefined if no such time is known.
@@ -79,7 +79,7 @@ export function forecast(request: ForecastRequest, cluster: ForecastCluster, atM
   const pools = affectsClusterAutoscaling(request.priority)
     ? cluster.pools.filter((pool) => suits(request, pool))
     : [];
-  const rooms = [
+  const capacities = [
     ...capacityOfNodes(request, cluster),
     ...pools.map((pool) => provisionableCapacity(pool, cluster.nodes)),
   ];
@@ -88,18 +88,22 @@ export function forecast(request: ForecastRequest, cluster: ForecastCluster, atM
     for (const task of tasks) if (cluster.endOf(task) > ms) addAmounts(taken, taskRequests(task.spec));
     return taken;
   };
-  const countAt = (ms: number, among: readonly MachineCapacity[] = rooms): number =>
-    among.reduce((sum, room) => sum + room.machines * fits(size, room.amounts, takenAt(room.staying, ms)), 0);
-  const ends = rooms
+  const countAt = (ms: number, among: readonly MachineCapacity[] = capacities): number =>
+    among.reduce(
+      (sum, capacity) =>
+        sum + capacity.machines * fits(size, capacity.amounts, takenAt(capacity.staying, ms)),
+      0,
+    );
+  const ends = capacities
     .flatMap(({ staying }) => staying.map(cluster.endOf))
     .filter((ms) => ms > atMs && Number.isFinite(ms));
   const times = [atMs, ...[...new Set(ends)].sort((left, right) => left - right)];
-  const standing = rooms.filter(({ isPermanent }) => isPermanent);
+  const permanent = capacities.filter(({ isPermanent }) => isPermanent);
   return {
     count: countAt(atMs),
-    standing: countAt(atMs, standing),
+    onPermanentNodes: countAt(atMs, permanent),
     most: countAt(Number.POSITIVE_INFINITY),
-    lack: lackOf(request, rooms, cluster.nodes),
+    shortfallReason: lackOf(request, capacities, cluster.nodes),
     earliestMs: firstOf(times, (ms) => countAt(ms) >= request.spec.count),
     pools: pools.filter(({ spec }) => fits(size, resourceAmounts(templateResources(spec.template)), {}) > 0),
   };
@@ -152,17 +156,17 @@ export function removableNodes(nodes: readonly Node[], pools: readonly NodePool[
 
 function lackOf(
   { spec }: ForecastRequest,
-  rooms: readonly MachineCapacity[],
+  capacities: readonly MachineCapacity[],
   nodes: readonly Node[],
 ): string | undefined {
   const closed = nodes.filter((node) => !isOpen(node) && admits(spec, node)).length;
   if (closed > 0) return `${closed} ${closed === 1 ? 'node is' : 'nodes are'} cordoned or not ready`;
-  if (rooms.length === 0)
+  if (capacities.length === 0)
     return nodes.length === 0
       ? undefined
       : "no node matches the reservation's nodeSelector, affinity and tolerations";
   for (const [name, amount] of Object.entries(resourceAmounts(spec.resources))) {
-    const largest = rooms.reduce((most, { amounts }) => Math.max(most, amounts[name] ?? 0), 0);
+    const largest = capacities.reduce((most, { amounts }) => Math.max(most, amounts[name] ?? 0), 0);
     if (largest === 0) return `no node has any ${name}`;
     if (largest < amount)
       return `the amount in spec.resources must fit on one node, but the largest node has only ${formatAmount(name, largest)} of ${name}`;
@@ -215,9 +219,9 @@ export function endOf({ spec, status }: Task, job: Job | undefined): number {
   return Math.min(ownMs, (job && jobDeadlineMs(job)) ?? Number.POSITIVE_INFINITY);
 }
 
-function fits(size: ResourceAmounts, room: ResourceAmounts, taken: ResourceAmounts): number {
+function fits(size: ResourceAmounts, capacity: ResourceAmounts, taken: ResourceAmounts): number {
   const counts = Object.entries(size).map(([name, amount]) =>
-    Math.floor(((room[name] ?? 0) - (taken[name] ?? 0)) / amount),
+    Math.floor(((capacity[name] ?? 0) - (taken[name] ?? 0)) / amount),
   );
   return Math.max(0, Math.min(...counts));
 }

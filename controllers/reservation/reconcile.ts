@@ -90,7 +90,7 @@ async function reconcileReservation(reservation: Reservation, context: Context):
     units: cache(Task).ownedBy(reservation),
     tasks: cache(Task).by(byUnit, keyOf(reservation)).length,
     forecastAt: (ms) => forecastFor(reservation, context, ms),
-    silentSince: (unit) => silentSince(unit, cache(Node).get(unit.spec.nodeName ?? '')),
+    unreachableSince: (unit) => silentSince(unit, cache(Node).get(unit.spec.nodeName ?? '')),
     isOnAutoscaledNode: ({ spec }) => {
       passing ??= passingOf(context);
       return passing.has(spec.nodeName ?? '');
@@ -106,11 +106,13 @@ async function reconcileReservation(reservation: Reservation, context: Context):
     );
   for (const unit of decision.resize) await resizeUnit(unit, reservation, context);
   const refusal = await createUnits(decision.create, reservation, context);
-  const { status, againMs } =
+  const { status, requeueAtMs } =
     refusal === undefined ? decision : withRefusal(decision, { reservation, nowMs }, refusal);
   if (!isDeepStrictEqual(status, reservation.status))
     await ignoringChanges(() => client.updateStatus(Reservation, { ...reservation, status }));
-  return Number.isFinite(againMs) ? { requeueAfterMs: Math.min(againMs - nowMs, longestWaitMs) } : undefined;
+  return Number.isFinite(requeueAtMs)
+    ? { requeueAfterMs: Math.min(requeueAtMs - nowMs, longestWaitMs) }
+    : undefined;
 }
 
 /**

@@ -99,8 +99,8 @@ export function measuredUse(
     if (seconds <= 0) continue;
     if (task.status.phase === 'Succeeded') runs += 1;
     for (const container of longRunningContainers(task.spec)) {
-      const told = reportedUsageOf(task, container.name);
-      if (told) gather(of(container.name), { told, container, seconds });
+      const reported = reportedUsageOf(task, container.name);
+      if (reported) gather(of(container.name), { reported, container, seconds });
     }
   }
   return { containers: new Map([...all].map(([name, gathered]) => [name, summedUp(gathered)])), runs };
@@ -108,9 +108,9 @@ export function measuredUse(
 
 function gather(
   { cpu, now, memory }: Gathered,
-  { told, container, seconds }: { told: ReportedUsage; container: Container; seconds: number },
+  { reported, container, seconds }: { reported: ReportedUsage; container: Container; seconds: number },
 ): void {
-  const { p50, p95, peak } = told;
+  const { p50, p95, peak } = reported;
   cpu.push({ amount: p50['cpu'] ?? 0, seconds: seconds * 0.5 });
   cpu.push({ amount: p95['cpu'] ?? 0, seconds: seconds * 0.45 });
   cpu.push({ amount: peak['cpu'] ?? 0, seconds: seconds * 0.05 });

@@ -62,7 +62,8 @@ export function verticalAutoscalerController(): ControllerDefinition {
     .options({ name: 'right-size' })
     .reconcileKey(async (key, context) => {
       const job = context.cache(Job).get(key);
-      if (job && job.metadata.deletionTimestamp === undefined) return look(job, context, { memory, largest });
+      if (job && job.metadata.deletionTimestamp === undefined)
+        return evaluateJob(job, context, { memory, largest });
       memory.forget(key);
       return undefined;
     });
@@ -73,12 +74,12 @@ interface Known {
   largest: LargestNode;
 }
 
-async function look(job: Job, context: ReconcileContext, known: Known): Promise<Result | undefined> {
+async function evaluateJob(job: Job, context: ReconcileContext, known: Known): Promise<Result | undefined> {
   const { key, clock, random } = context;
   const { memory } = known;
   const isOver = isFinished(job);
   // Skip jobs that finished before this controller started, since they have no new usage to record.
-  if (isOver && !memory.knows(key)) return undefined;
+  if (isOver && !memory.isTracking(key)) return undefined;
   const tasks = context.cache(Task).ownedBy(job);
   const next = recommended(job, tasks, { context, known });
   const plan = isOver ? nothingToDo : decideSizes(next, tasks, clock.now());
@@ -116,14 +117,14 @@ function recommended(
   const resources = job.spec.resources ? undefined : annotatedSizing(job, context);
   if ((job.spec.resources ?? resources)?.mode === 'Off') return { ...job, status };
   const nowMs = clock.now();
-  const evidence = memory.look(key, job, { jobs: cache(Job), tasks, nowMs });
-  const circumstances = {
+  const evidence = memory.observe(key, job, { jobs: cache(Job), tasks, nowMs });
+  const inputs = {
     ...requestableIn(job, largest.of(context), context),
     scaledBy: scaledBy(job, context),
     resources,
     nowMs,
   };
-  const recommendation = (evidence && recommend(job, evidence, circumstances)) ?? before;
+  const recommendation = (evidence && recommend(job, evidence, inputs)) ?? before;
   return { ...job, status: { ...status, ...(recommendation ? { recommendation } : {}) } };
 }
 

@@ -29,7 +29,7 @@ export interface UsageObservation {
 export class UsageTracker {
   readonly #jobs = new Map<string, Known>();
 
-  knows(key: string): boolean {
+  isTracking(key: string): boolean {
     return this.#jobs.has(key);
   }
 
@@ -41,7 +41,7 @@ export class UsageTracker {
    * Adds the tasks' latest usage to the job's history and returns the history, or undefined if nothing has
    * been measured yet.
    */
-  look(key: string, job: Job, { jobs, tasks, nowMs }: UsageObservation): UsageHistory | undefined {
+  observe(key: string, job: Job, { jobs, tasks, nowMs }: UsageObservation): UsageHistory | undefined {
     const { uid } = job.metadata;
     const before = this.#jobs.get(key);
     const known = before && before.uid === uid ? before : remembered(job, jobs, nowMs);

@@ -22,9 +22,9 @@ export function withOwnerEvents(events: Events, job: Job): Events {
   const workload = workloadOf(job);
   if (!workload) return events;
   return {
-    record(object, happening) {
-      events.record(object, happening);
-      events.record(workload, happening);
+    record(object, event) {
+      events.record(object, event);
+      events.record(workload, event);
     },
   };
 }

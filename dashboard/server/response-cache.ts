@@ -17,7 +17,7 @@ interface CachedResponse {
 
 interface CacheEntry {
   atMs: number;
-  answer: Promise<CachedResponse>;
+  response: Promise<CachedResponse>;
   /** The size of the cached response. Unset until the response has arrived. */
   bytes?: number;
 }
@@ -74,9 +74,9 @@ export class ResponseCache {
       this.#authorizedAtMs.has(proof) && (await this.#latest(url, reply, make).catch(() => undefined));
     if (shared) return sendResponse(reply, shared);
     this.#authorizedAtMs.delete(proof);
-    const own = await buildResponse(make, this.#entries.get(url)?.answer);
+    const own = await buildResponse(make, this.#entries.get(url)?.response);
     this.#authorizedAtMs.set(proof, nowMs);
-    this.#keep(url, { atMs: nowMs, answer: Promise.resolve(own) });
+    this.#keep(url, { atMs: nowMs, response: Promise.resolve(own) });
     return sendResponse(reply, own);
   }
 
@@ -84,16 +84,16 @@ export class ResponseCache {
     const maxAgeSeconds = Number(/\bmax-age=(\d+)/.exec(request.headers['cache-control'] ?? '')?.[1] ?? 0);
     const nowMs = this.#forgetOld();
     const known = this.#entries.get(cacheKey);
-    if (known && nowMs - known.atMs < maxAgeSeconds * 1000) return known.answer;
-    const answer = buildResponse(make, known?.answer);
-    this.#keep(cacheKey, { atMs: nowMs, answer });
-    return answer;
+    if (known && nowMs - known.atMs < maxAgeSeconds * 1000) return known.response;
+    const response = buildResponse(make, known?.response);
+    this.#keep(cacheKey, { atMs: nowMs, response });
+    return response;
   }
 
   #keep(cacheKey: string, asked: CacheEntry): void {
     this.#entries.delete(cacheKey);
     this.#entries.set(cacheKey, asked);
-    asked.answer.then(
+    asked.response.then(
       ({ text, packed }) => {
         asked.bytes = text.length + packed.length;
       },

@@ -21,12 +21,12 @@ export async function withProgress<T>(
   work: () => Promise<T>,
 ): Promise<T> {
   const over = new AbortController();
-  const telling = showProgress(io, describe, { clock, signal: over.signal });
+  const reporting = showProgress(io, describe, { clock, signal: over.signal });
   try {
     return await work();
   } finally {
     over.abort();
-    await telling;
+    await reporting;
   }
 }
 
@@ -36,13 +36,13 @@ async function showProgress(
   { clock, signal }: { clock: Clock; signal: AbortSignal },
 ): Promise<void> {
   const isLive = io.progressIsTerminal === true;
-  let told = '';
+  let lastShown = '';
   await sleep(clock, quietMs, signal);
   while (!signal.aborted) {
     const text = printable(describe(), { isTerminal: true });
-    if (text !== told) styled<'err'>(io).err(isLive ? `${clearLine}${text}` : `${text}\n`);
-    told = text;
+    if (text !== lastShown) styled<'err'>(io).err(isLive ? `${clearLine}${text}` : `${text}\n`);
+    lastShown = text;
     await sleep(clock, isLive ? redrawMs : logMs, signal);
   }
-  if (isLive && told !== '') styled<'err'>(io).err(clearLine);
+  if (isLive && lastShown !== '') styled<'err'>(io).err(clearLine);
 }

@@ -27,10 +27,10 @@ export interface AllocationView {
   frameworks: ReadonlyMap<string, FrameworkView>;
   queues: ReadonlyMap<string, RolePolicy>;
   refusals: DeclineFilters;
-  patience: OfferThrottle;
+  throttle: OfferThrottle;
   random: Random;
   nowMs: number;
-  news: DemandChanges;
+  demandChanges: DemandChanges;
   /** The cluster's region. If undefined, nodes in all regions are treated alike. */
   region: string | undefined;
 }
@@ -78,8 +78,8 @@ class Allocation {
   constructor(view: AllocationView) {
     this.#view = view;
     const total: ResourceAmounts = {};
-    for (const { room } of view.nodes.values())
-      for (const name of offeredResources) total[name] = (total[name] ?? 0) + (room.total[name] ?? 0);
+    for (const { capacity } of view.nodes.values())
+      for (const name of offeredResources) total[name] = (total[name] ?? 0) + (capacity.total[name] ?? 0);
     this.#tree = new ShareTree(total, (role) => view.queues.get(role)?.weight ?? 1);
     this.#addCandidates();
   }
@@ -90,7 +90,7 @@ class Allocation {
     for (const name of queues.keys()) if (this.#isShort(name)) this.#short.add(name);
     for (const [name, node] of inOrder) if (this.#short.size > 0) this.#offerNode(name, node, true);
     for (const [name, node] of inOrder) this.#offerNode(name, node, false);
-    for (const [name, node] of inOrder) if (node.room.hasReserved) this.#offerReserved(name, node);
+    for (const [name, node] of inOrder) if (node.capacity.hasReserved) this.#offerReserved(name, node);
     return this.#offers;
   }
 
@@ -109,7 +109,7 @@ class Allocation {
       this.#tree.addUse(name, subtractAmounts(used, known.get(name)));
       this.#used.set(name, this.#tree.usedBy(name));
     }
-    this.#view.news.setLimits(this.#limits());
+    this.#view.demandChanges.setLimits(this.#limits());
   }
 
   #limits(): Map<string, Map<string, number>> {
@@ -125,7 +125,7 @@ class Allocation {
   }
 
   #addCandidate(framework: string, view: FrameworkView, role: string): void {
-    const { refusals, patience } = this.#view;
+    const { refusals, throttle } = this.#view;
     // Do not build this object with spread syntax. The object is read for every node, and objects built with
     // spread syntax are slow to read.
     const seat = {
@@ -137,7 +137,7 @@ class Allocation {
       refusals: refusals.of(framework, role),
       takesGpus: view.capabilities.has('GPU_RESOURCES'),
       takesRemote: view.capabilities.has('REGION_AWARE'),
-      most: patience.most(framework),
+      most: throttle.most(framework),
     };
     this.#tree.add(seat, view.roles.has(role) && !view.suppressed.has(role));
   }
@@ -152,11 +152,11 @@ class Allocation {
   #offerNode(name: string, node: NodeView, isGuaranteed: boolean): void {
     const left = node.left();
     for (let room = offerable(left); room; room = offerable(left)) {
-      const amounts = node.asBefore(room);
-      if (this.#unwantedOf(node, amounts)?.news === this.#view.news.count) return;
+      const amounts = node.intern(room);
+      if (this.#unwantedOf(node, amounts)?.demandSequence === this.#view.demandChanges.count) return;
       const choice = this.#next(name, node, { amounts, isGuaranteed });
       if (!choice) return;
-      if (node.room.hasReserved)
+      if (node.capacity.hasReserved)
         choice.amounts = { ...choice.amounts, ...reservedFor(choice.seat.role, left) };
       this.#offer(name, node, choice);
       addAmounts(left, choice.amounts, -1);
@@ -186,7 +186,7 @@ class Allocation {
     { owner, left }: { owner: string; left: ResourceAmounts },
   ): Choice | undefined {
     const { queues, refusals } = this.#view;
-    const hasGpus = (node.room.total[gpuMilli] ?? 0) > 0;
+    const hasGpus = (node.capacity.total[gpuMilli] ?? 0) > 0;
     let choice: Choice | undefined;
     const isTaken = (seat: Candidate): boolean => {
       if (!isRoleOrSubrole(owner, seat.role) || seat.view.offers.size >= seat.most) return false;
@@ -215,9 +215,9 @@ class Allocation {
   }
 
   #next(name: string, node: NodeView, { amounts, isGuaranteed }: OfferQuery): Choice | undefined {
-    const { queues, refusals, news, region = node.room.region } = this.#view;
-    const hasGpus = (node.room.total[gpuMilli] ?? 0) > 0;
-    const isRemote = node.room.region !== undefined && node.room.region !== region;
+    const { queues, refusals, demandChanges, region = node.capacity.region } = this.#view;
+    const hasGpus = (node.capacity.total[gpuMilli] ?? 0) > 0;
+    const isRemote = node.capacity.region !== undefined && node.capacity.region !== region;
     let choice: Choice | undefined;
     let choiceTurn = Number.POSITIVE_INFINITY;
     const unwanted = this.#unwantedOf(node, amounts);
@@ -225,23 +225,24 @@ class Allocation {
     let most: ResourceAmounts | undefined;
     let queueSequence = 0;
     const isTaken = (seat: Candidate): boolean => {
-      if (unwanted && Math.max(seat.view.news, queueSequence) <= unwanted.news) return false;
+      if (unwanted && Math.max(seat.view.demandSequence, queueSequence) <= unwanted.demandSequence)
+        return false;
       if ((hasGpus && !seat.takesGpus) || (isRemote && !seat.takesRemote)) return false;
       const refusedMs = seat.view.offers.size < seat.most ? refusals.untilMs(seat.refusals, name, most!) : 1;
       untilMs = Math.min(untilMs, refusedMs);
       if (refusedMs > 0) return false;
-      const turn = refusals.turn(seat.refusals, name, most!);
+      const turn = refusals.rank(seat.refusals, name, most!);
       if (turn < choiceTurn) [choice, choiceTurn] = [{ seat, amounts: most! }, turn];
       return turn === firstRank;
     };
     this.#tree.first(isTaken, (role) => {
       if (isGuaranteed && !this.#short.has(role)) return false;
       const queue = queues.get(role);
-      queueSequence = news.of(role);
+      queueSequence = demandChanges.of(role);
       most = queue ? withinLimit(amounts, queue, this.#used.get(role)!) : amounts;
       return most !== undefined;
     });
-    if (!choice && !isGuaranteed) node.unwanted = { amounts, untilMs, news: news.count };
+    if (!choice && !isGuaranteed) node.unwanted = { amounts, untilMs, demandSequence: demandChanges.count };
     // When offers are being made only to roles that are below their guaranteed quota, skip frameworks that
     // have repeatedly declined offers. Otherwise a role that does not use its quota would block offers to
     // other roles.
@@ -252,12 +253,12 @@ class Allocation {
     const { framework, role, view } = seat;
     // A node's free ports all go into one offer, so that no port is offered twice.
     const areTaken = node.offers.size > 0 && [...node.offers].some((other) => other.ports.length > 0);
-    const ports = areTaken ? [] : node.room.ports;
+    const ports = areTaken ? [] : node.capacity.ports;
     const offer = { framework, role, node: name, amounts, ports };
     node.offers.add(offer);
     view.offers.add(offer);
     view.made.set(role, (view.made.get(role) ?? 0) + 1);
-    this.#tree.offered(seat, node.room.hasReserved ? withoutReservations(amounts) : amounts);
+    this.#tree.offered(seat, node.capacity.hasReserved ? withoutReservations(amounts) : amounts);
     const queue = queueOf(role);
     if (this.#short.has(queue) && !this.#isShort(queue)) this.#short.delete(queue);
     this.#offers.push(offer);

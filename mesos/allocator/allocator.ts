@@ -79,7 +79,7 @@ export class Allocator {
     const view = this.#frameworks.get(id) ?? new FrameworkView();
     this.#frameworks.set(id, view);
     view.change(terms);
-    view.news = this.#demandChanges.add();
+    view.demandSequence = this.#demandChanges.add();
     for (const offer of view.offers) if (!view.roles.has(offer.role)) this.#rescind(offer);
   }
 
@@ -114,8 +114,8 @@ export class Allocator {
       frameworks: this.#frameworks,
       queues: this.#queues,
       refusals: this.#refusals,
-      patience: this.#throttle,
-      news: this.#demandChanges,
+      throttle: this.#throttle,
+      demandChanges: this.#demandChanges,
       random: this.#options.random,
       region: this.#options.region,
       nowMs: now,
@@ -135,7 +135,7 @@ export class Allocator {
    */
   giveBack(offer: OfferedResources, { refuseSeconds = 0 }: { refuseSeconds?: number } = {}): void {
     this.#forget(offer);
-    const free = this.#nodes.get(offer.node)?.room.free;
+    const free = this.#nodes.get(offer.node)?.capacity.free;
     if (!free || !this.#frameworks.has(offer.framework)) return;
     const isWhole = covers(free, offer.amounts);
     const left = isWhole ? offer.amounts : smallerAmounts(offer.amounts, free);
@@ -162,7 +162,7 @@ export class Allocator {
    */
   revive(framework: string, roles?: readonly string[]): void {
     const view = this.#frameworks.get(framework);
-    if (view) view.news = this.#demandChanges.add();
+    if (view) view.demandSequence = this.#demandChanges.add();
     for (const role of roles ?? view?.roles ?? []) {
       view?.suppressed.delete(role);
       this.#refusals.forget(framework, role);

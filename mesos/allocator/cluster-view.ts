@@ -13,34 +13,34 @@ import {
  * A cached result: no framework wants an offer of `amounts` (or less) from this node. It saves the allocator
  * from searching the frameworks again, and is valid until `untilMs`.
  *
- *  Every change that may increase a framework's demand gets a sequence number. The `news` field holds the latest sequence number at the time of the search. If a framework has changed since then, it must be checked again.
+ *  Every change that may increase a framework's demand gets a sequence number. The `demandSequence` field holds the latest sequence number at the time of the search. If a framework has changed since then, it must be checked again.
  */
 export interface Unwanted {
   amounts: ResourceAmounts;
   untilMs: number;
-  news: number;
+  demandSequence: number;
 }
 
 export class NodeView {
-  room: OfferedNode;
+  capacity: OfferedNode;
   unwanted: Unwanted | undefined;
   #amounts: ResourceAmounts = {};
   /** The node's outstanding offers, in creation order. */
   readonly offers = new Set<OfferedResources>();
 
   constructor(room: OfferedNode) {
-    this.room = room;
+    this.capacity = room;
   }
 
   change(room: OfferedNode): void {
-    const isAnother = (resource: string): boolean => room.total[resource] !== this.room.total[resource];
-    if (room.region !== this.room.region || isAnother(gpuMilli)) this.unwanted = undefined;
-    this.room = room;
+    const isAnother = (resource: string): boolean => room.total[resource] !== this.capacity.total[resource];
+    if (room.region !== this.capacity.region || isAnother(gpuMilli)) this.unwanted = undefined;
+    this.capacity = room;
   }
 
   /** Returns the resources that are free and not in an outstanding offer. */
   left(): ResourceAmounts {
-    const left = { ...this.room.free };
+    const left = { ...this.capacity.free };
     for (const { amounts } of this.offers) addAmounts(left, amounts, -1);
     return left;
   }
@@ -50,7 +50,7 @@ export class NodeView {
    * object. Otherwise returns `amounts` itself. Equal amounts then share one object, so the filters for
    * declined offers can compare them by reference.
    */
-  asBefore(amounts: ResourceAmounts): ResourceAmounts {
+  intern(amounts: ResourceAmounts): ResourceAmounts {
     const isSame = covers(this.#amounts, amounts) && covers(amounts, this.#amounts);
     if (!isSame) this.#amounts = amounts;
     return this.#amounts;
@@ -61,9 +61,9 @@ export class NodeView {
    * assigned to offers from oldest to newest, so newer offers are the first to stop fitting.
    */
   offersThatDoNotFit(): OfferedResources[] {
-    const left = { ...this.room.free };
+    const left = { ...this.capacity.free };
     return [...this.offers].filter(({ amounts, ports }) => {
-      const fits = covers(left, amounts) && containsAllPorts(this.room.ports, ports);
+      const fits = covers(left, amounts) && containsAllPorts(this.capacity.ports, ports);
       if (fits) addAmounts(left, amounts, -1);
       return !fits;
     });
@@ -85,7 +85,7 @@ export class FrameworkView {
    * The sequence number of the latest change that may make this framework want more resources (see
    * `DemandChanges`).
    */
-  news = 0;
+  demandSequence = 0;
 
   /** Applies the roles and capabilities that the framework's scheduler currently specifies. */
   change({ roles, suppressedRoles = [], capabilities = [] }: FrameworkOfferOptions): void {

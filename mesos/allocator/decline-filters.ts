@@ -110,7 +110,7 @@ export class DeclineFilters {
    * the framework's past declines, and lower ranks get offers first. The caller must first check that no
    * active decline filter prevents these resources from being offered to the framework.
    */
-  turn(nodes: ByNode, node: string, amounts: ResourceAmounts): OfferRank {
+  rank(nodes: ByNode, node: string, amounts: ResourceAmounts): OfferRank {
     const refused = nodes.get(node);
     return refused && refused.times > 1 && covers(refused.amounts, amounts) ? refused.cycle : firstRank;
   }

@@ -33,7 +33,11 @@ export class DemandChanges {
   setLimits(limits: ReadonlyMap<string, ReadonlyMap<string, number>>): void {
     for (const [queue, before] of this.#limits) {
       const now = limits.get(queue);
-      if ([...before].some(([resource, room]) => (now?.get(resource) ?? Number.POSITIVE_INFINITY) > room))
+      if (
+        [...before].some(
+          ([resource, headroom]) => (now?.get(resource) ?? Number.POSITIVE_INFINITY) > headroom,
+        )
+      )
         this.#ofQueues.set(queue, this.add());
     }
     this.#limits = limits;

@@ -38,9 +38,9 @@ export function withinLimit(
 ): ResourceAmounts | undefined {
   let within = amounts;
   for (const name in limit) {
-    const room = limit[name]! - (used[name] ?? 0);
-    if (room <= 0 && (essential.includes(name) || !offeredResources.includes(name))) return undefined;
-    if ((amounts[name] ?? 0) > room) within = { ...within, [name]: Math.max(0, room) };
+    const headroom = limit[name]! - (used[name] ?? 0);
+    if (headroom <= 0 && (essential.includes(name) || !offeredResources.includes(name))) return undefined;
+    if ((amounts[name] ?? 0) > headroom) within = { ...within, [name]: Math.max(0, headroom) };
   }
   return within === amounts || meetsMinimum(within) ? within : undefined;
 }

@@ -19,7 +19,7 @@ export interface ServerOptions {
   /** Authenticates a request and returns its principal. Throws MesosHttpError if access is denied. */
   admit: (headers: MesosRequest['headers']) => string | undefined;
   /** Handles a request. Never rejects. */
-  answer: (request: MesosRequest) => Promise<MesosResponse>;
+  handle: (request: MesosRequest) => Promise<MesosResponse>;
 }
 
 export interface MesosServer {
@@ -54,7 +54,7 @@ export async function listen(options: ServerOptions): Promise<MesosServer> {
   }
 }
 
-function serve(server: HttpServer, { admit, admitConnection, answer }: ServerOptions): void {
+function serve(server: HttpServer, { admit, admitConnection, handle }: ServerOptions): void {
   server.decorateRequest('principal', undefined);
   // This hook authenticates the request. It runs before the request body is read.
   server.addHook('onRequest', async (request) => {
@@ -81,7 +81,7 @@ function serve(server: HttpServer, { admit, admitConnection, answer }: ServerOpt
     const headers = headersOf(raw);
     return send(
       reply,
-      await answer({ method, path, query, headers, body, ...(principal ? { principal } : {}) }),
+      await handle({ method, path, query, headers, body, ...(principal ? { principal } : {}) }),
     );
   });
 }

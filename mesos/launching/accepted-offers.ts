@@ -8,24 +8,24 @@ import type { Offers } from '../master/offers.ts';
 import type { Session } from '../master/session.ts';
 
 export interface AcceptedOffers {
-  rooms: OfferedResources[];
+  offered: OfferedResources[];
   /**
    * The Mesos error message, set if the offers are invalid. The caller must still return the resources of
-   * invalid offers (the `rooms` field) to the allocator.
+   * invalid offers (the `offered` field) to the allocator.
    */
   problem?: string;
 }
 
 export function acceptOffers(offers: Offers, session: Session, ids: readonly Value[]): AcceptedOffers {
-  const rooms: OfferedResources[] = [];
+  const offered: OfferedResources[] = [];
   let problem: string | undefined;
   for (const { value: id } of ids) {
-    const room = offers.take(id, session.id);
-    if (room) rooms.push(room);
-    problem ??= room ? mixture(rooms) : `Offer ${id} is no longer valid`;
+    const offer = offers.take(id, session.id);
+    if (offer) offered.push(offer);
+    problem ??= offer ? mixture(offered) : `Offer ${id} is no longer valid`;
   }
   if (ids.length === 0) problem = 'No offers specified';
-  return problem === undefined ? { rooms } : { rooms, problem };
+  return problem === undefined ? { offered } : { offered, problem };
 }
 
 function mixture([first, ...others]: readonly OfferedResources[]): string | undefined {

@@ -25,7 +25,7 @@ import { QueuedTasks } from './queued-tasks.ts';
 import { bindTasks, findTask, isDefiniteFailure, objectKey } from './task-writes.ts';
 
 export interface LauncherOptions {
-  cell: ClusterCache;
+  cluster: ClusterCache;
   client: Client;
   clock: Clock;
   logger: Logger;
@@ -77,7 +77,7 @@ export class Launcher {
 
   /** Takes over the tasks that the previous master created but did not bind. */
   adopt(): void {
-    for (const task of this.#options.cell.tasks.cache.list())
+    for (const task of this.#options.cluster.tasks.cache.list())
       if (originOf(task) && isUnbound(task)) this.#open.set(keyOf(task), undefined);
   }
 
@@ -109,18 +109,18 @@ export class Launcher {
    * Determines the outcome of launches whose API requests got no response, then binds or drops their tasks.
    */
   async settle(): Promise<void> {
-    const { client, cell } = this.#options;
+    const { client, cluster } = this.#options;
     const unbound: Task[] = [];
     for (const [key, launch] of [...this.#open]) {
       if (launch && this.#inFlight.has(launch)) continue;
       const found = await findTask(client, key);
-      const task = found && trustedTask(found, cell.namespace);
+      const task = found && trustedTask(found, cluster.namespace);
       if (task && isUnbound(task)) {
         unbound.push(task);
         continue;
       }
       this.#open.delete(key);
-      if (task) cell.wrote(task);
+      if (task) cluster.wrote(task);
       else if (launch) {
         this.#givenUp.add(key);
         this.#options.onRefused(
@@ -134,7 +134,7 @@ export class Launcher {
     }
     await this.#bind(unbound);
     for (const key of this.#givenUp) {
-      const late = cell.tasks.cache.get(key);
+      const late = cluster.tasks.cache.get(key);
       if (late && isUnbound(late))
         await this.#drop(
           late,
@@ -159,7 +159,7 @@ export class Launcher {
   }
 
   async #make(launches: readonly Launch[]): Promise<Task[]> {
-    const { cell, onRefused } = this.#options;
+    const { cluster, onRefused } = this.#options;
     await Promise.all(launches.map((launch) => this.#deletePredecessor(launch)));
     const results = await this.#createAll(launches.map(({ draft }) => draft));
     return launches.flatMap((launch, at) => {
@@ -172,7 +172,7 @@ export class Launcher {
       this.#open.set(key, launch);
       if (result instanceof ApiError) return [];
       this.#givenUp.delete(key);
-      cell.wrote(result);
+      cluster.wrote(result);
       return [result];
     });
   }
@@ -199,7 +199,7 @@ export class Launcher {
    */
   async #deletePredecessor(launch: Launch): Promise<void> {
     const key = keyOfDraft(launch);
-    const before = this.#options.cell.tasks.cache.get(key);
+    const before = this.#options.cluster.tasks.cache.get(key);
     if (!before || originOf(before)?.framework !== launch.framework || !isSettled(before)) return;
     const preconditions = { uid: before.metadata.uid };
     try {
@@ -226,7 +226,7 @@ export class Launcher {
 
   #bound(task: Task): void {
     const bound = onItsNode(task);
-    this.#options.cell.wrote(bound);
+    this.#options.cluster.wrote(bound);
     this.#settled(bound);
   }
 
@@ -240,7 +240,7 @@ export class Launcher {
    * framework's scheduler acknowledges the status update.
    */
   async #drop(task: Task, message: string): Promise<void> {
-    const { client, cell, logger } = this.#options;
+    const { client, cluster, logger } = this.#options;
     const status = { phase: 'Failed', reason: droppedReason, message };
     // A bind request that got no response may have succeeded anyway. So use a precondition to mark the task
     // as failed only if it has not changed since the bind attempt.
@@ -248,7 +248,7 @@ export class Launcher {
     const body = { metadata: { uid, resourceVersion }, status };
     try {
       const key = objectKey(keyOf(task));
-      cell.wrote(await client.patch(Task, key, { type: 'merge', body }, { subresource: 'status' }));
+      cluster.wrote(await client.patch(Task, key, { type: 'merge', body }, { subresource: 'status' }));
       this.#open.delete(keyOf(task));
     } catch (error) {
       if (hasReason(error, 'NotFound')) this.#open.delete(keyOf(task));

@@ -38,7 +38,7 @@ interface OperationStep {
 
 export interface LaunchContext extends LaunchSettings {
   node: Node;
-  room: RemainingResources;
+  remaining: RemainingResources;
   /** The framework's custom executors that run on the node. */
   executors: Executors;
   /** Returns whether a task with this ID already exists or is being launched. */
@@ -83,7 +83,7 @@ function stepsOf(operation: Operation, terms: LaunchContext, reserved: ResourceA
   const { principal } = terms.framework.spec;
   if (!launch && !group) {
     const prepare = (): [] => {
-      addAmounts(reserved, convert(operation, { principal, role: terms.role }, terms.room));
+      addAmounts(reserved, convert(operation, { principal, role: terms.role }, terms.remaining));
       return [];
     };
     return [{ infos: [], operation, prepare }];
@@ -94,7 +94,10 @@ function stepsOf(operation: Operation, terms: LaunchContext, reserved: ResourceA
       prepare: () => {
         if (isCustom(info.executor)) return terms.executors.launch(info.executor, [info], terms);
         const draft = taskDraft(info, terms);
-        const problem = terms.room.take([...(info.resources ?? []), ...(info.executor?.resources ?? [])]);
+        const problem = terms.remaining.take([
+          ...(info.resources ?? []),
+          ...(info.executor?.resources ?? []),
+        ]);
         if (problem !== undefined) throw new LaunchError(`Task ${problem}`);
         return [{ infos: [info], draft: withReservedResources(draft, [info, info.executor], terms) }];
       },
@@ -105,7 +108,9 @@ function stepsOf(operation: Operation, terms: LaunchContext, reserved: ResourceA
     if (isCustom(group.executor))
       return terms.executors.launch(group.executor, infos, { ...terms, isGroup: true });
     const draft = groupDraft(group.executor, infos, terms);
-    const problem = terms.room.take([group.executor, ...infos].flatMap(({ resources = [] }) => resources));
+    const problem = terms.remaining.take(
+      [group.executor, ...infos].flatMap(({ resources = [] }) => resources),
+    );
     if (problem !== undefined) throw new LaunchError(`Task group ${problem}`, 'REASON_TASK_GROUP_INVALID');
     return [{ infos, draft: withReservedResources(draft, [group.executor, ...infos], terms) }];
   };

@@ -38,9 +38,9 @@ export class QueuedTasks {
    */
   readonly #waiting = new Map<string, PendingCreate[]>();
 
-  constructor({ client, cell }: { client: Client; cell: ClusterCache }) {
+  constructor({ client, cluster }: { client: Client; cluster: ClusterCache }) {
     this.#client = client;
-    this.#cluster = cell;
+    this.#cluster = cluster;
   }
 
   /**

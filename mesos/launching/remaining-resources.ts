@@ -18,9 +18,9 @@ export class RemainingResources {
   readonly #amounts: ResourceAmounts = {};
   #ports: Range[];
 
-  constructor(rooms: readonly Pick<OfferedResources, 'amounts' | 'ports'>[]) {
-    for (const { amounts } of rooms) addAmounts(this.#amounts, amounts);
-    this.#ports = rooms.flatMap(({ ports }) => ports);
+  constructor(offered: readonly Pick<OfferedResources, 'amounts' | 'ports'>[]) {
+    for (const { amounts } of offered) addAmounts(this.#amounts, amounts);
+    this.#ports = offered.flatMap(({ ports }) => ports);
   }
 
   /**

@@ -31,7 +31,7 @@ import { hasEnded, masterStatus, reportsOf } from './task-reports.ts';
 import type { Updates } from './updates.ts';
 
 export interface CallContext {
-  cell: ClusterCache;
+  cluster: ClusterCache;
   client: Client;
   clock: Clock;
   offers: Offers;
@@ -50,8 +50,8 @@ export const handlers: Readonly<Record<string, Handler>> = {
   ACCEPT: accept,
   DECLINE: ({ offers }, session, { decline }) => {
     for (const { value } of decline?.offer_ids ?? []) {
-      const room = offers.take(value, session.id);
-      if (room) offers.giveBack(room, refusedSeconds(decline));
+      const offered = offers.take(value, session.id);
+      if (offered) offers.giveBack(offered, refusedSeconds(decline));
     }
   },
   ACCEPT_INVERSE_OFFERS: ({ inverseOffers }, session, { accept_inverse_offers: answer }) =>
@@ -112,28 +112,28 @@ async function accept(
   session: Session,
   { accept: call }: SchedulerCall,
 ): Promise<void> {
-  const { cell, offers, launcher } = context;
+  const { cluster, offers, launcher } = context;
   const { offer_ids = [], operations = [] } = call ?? {};
-  const { rooms, problem } = acceptOffers(offers, session, offer_ids);
-  const [first] = rooms;
-  const node = first && cell.nodes.cache.get(first.node);
+  const { offered, problem } = acceptOffers(offers, session, offer_ids);
+  const [first] = offered;
+  const node = first && cluster.nodes.cache.get(first.node);
   const isUseless = problem ?? (node ? undefined : 'the agent has been removed');
   if (isUseless !== undefined || !first || !node) {
     const why = { state: dropped(session), reason: 'REASON_INVALID_OFFERS' };
     const message = `Task launched with invalid offers: ${isUseless}`;
     sendTaskUpdates(context, session, { infos: operations.flatMap(tasksOf), ...why, message });
-    const wrong = () => `Operation attempted with invalid offers: ${isUseless}`;
-    reportOperations(context, session, operations, { wrong });
-    for (const room of rooms) offers.giveBack(room, 0);
+    const validate = () => `Operation attempted with invalid offers: ${isUseless}`;
+    reportOperations(context, session, operations, { validate });
+    for (const room of offered) offers.giveBack(room, 0);
     return;
   }
   const { launches, refused, reserved } = launchesOf(operations, {
     framework: session.framework,
     node,
     role: first.role,
-    room: new RemainingResources(rooms),
-    executors: new Executors(cell.executorsOf(session.framework), (name) =>
-      cell.isNameTaken(session.framework, name),
+    remaining: new RemainingResources(offered),
+    executors: new Executors(cluster.executorsOf(session.framework), (name) =>
+      cluster.isNameTaken(session.framework, name),
     ),
     isTaken: (taskId) => isTaken(context, session, taskId),
   });
@@ -145,8 +145,9 @@ async function accept(
       context.logger.warn({ framework: session.framework.metadata.name }, `dropped an operation: ${message}`);
   }
   const failure = await changeReserved(context, node.metadata.name, reserved);
-  const wrong = (operation: Operation) => refused.find((one) => one.operation === operation)?.error.message;
-  reportOperations(context, session, operations, { wrong, failure, agent: node.metadata.name });
+  const validate = (operation: Operation) =>
+    refused.find((one) => one.operation === operation)?.error.message;
+  reportOperations(context, session, operations, { validate, failure, agent: node.metadata.name });
   const lost = failure === undefined ? [] : launches.filter(({ draft }) => usesReserved(draft));
   for (const { infos } of lost)
     sendTaskUpdates(context, session, {
@@ -156,7 +157,7 @@ async function accept(
       message: failure ?? '',
     });
   await launcher.launch(launches.filter((launch) => !lost.includes(launch)));
-  for (const room of rooms) offers.giveBack(room, refusedSeconds(call));
+  for (const room of offered) offers.giveBack(room, refusedSeconds(call));
 }
 
 interface Outcome {
@@ -164,7 +165,7 @@ interface Outcome {
    * Returns the validation error for an operation, or undefined if the operation is valid. Invalid operations
    * are never attempted.
    */
-  wrong: (operation: Operation) => string | undefined;
+  validate: (operation: Operation) => string | undefined;
   /** The error message if applying the valid operations failed. Unset otherwise. */
   failure?: string | undefined;
   agent?: string;
@@ -178,12 +179,12 @@ function reportOperations(
   context: CallContext,
   { id }: Session,
   operations: readonly Operation[],
-  { wrong, failure, agent = '' }: Outcome,
+  { validate, failure, agent = '' }: Outcome,
 ): void {
   for (const operation of operations) {
     const { id: operation_id, launch, launch_group } = operation;
     if (!operation_id || launch || launch_group) continue;
-    const message = wrong(operation);
+    const message = validate(operation);
     const tried = { operation_id, agent_id: { value: agent } };
     if (message !== undefined)
       context.operations.add(id, { operation_id, state: 'OPERATION_ERROR', message });
@@ -215,8 +216,8 @@ async function changeReserved(
 }
 
 /** Returns whether a task ID is in use. An ID can be reused once its task has terminated. */
-function isTaken({ cell, launcher }: CallContext, { id }: Session, taskId: string): boolean {
-  const task = cell.task(id, taskId);
+function isTaken({ cluster, launcher }: CallContext, { id }: Session, taskId: string): boolean {
+  const task = cluster.task(id, taskId);
   if (!task) return launcher.isOpen(id, taskId);
   return !reportsOf(task).some((status) => status.task_id.value === taskId && hasEnded(status));
 }
@@ -267,9 +268,9 @@ function dropped(session: Session): TaskState {
 }
 
 function reconciling(context: CallContext) {
-  const { cell, clock, launcher, updates } = context;
+  const { cluster, clock, launcher, updates } = context;
   return {
-    cell,
+    cluster,
     clock,
     isLaunching: launcher.isOpen.bind(launcher),
     endOf: updates.latestUnacknowledged.bind(updates),
@@ -282,7 +283,7 @@ function reconciling(context: CallContext) {
  */
 async function kill(context: CallContext, session: Session, { kill: call }: SchedulerCall): Promise<void> {
   if (!call) return;
-  const task = context.cell.task(session.id, call.task_id.value);
+  const task = context.cluster.task(session.id, call.task_id.value);
   const hasNothingToEnd = !task || reportsOf(task).every(hasEnded);
   if (hasNothingToEnd) return reconcile(session, [call], reconciling(context));
   const { namespace, name, uid } = task.metadata;

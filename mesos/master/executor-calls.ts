@@ -14,7 +14,7 @@ import type { ClusterCache } from './cluster-cache.ts';
 import type { Session } from './session.ts';
 
 interface Context {
-  cell: ClusterCache;
+  cluster: ClusterCache;
   client: Client;
 }
 
@@ -25,11 +25,11 @@ interface Address {
 
 /** Deletes the executor's task. The node agent then asks the executor to stop its tasks and exit. */
 export async function shutDownExecutor(
-  { cell, client }: Context,
+  { cluster, client }: Context,
   { framework }: Session,
   { shutdown }: SchedulerCall,
 ): Promise<void> {
-  const executor = shutdown && ownExecutor(cell, framework, shutdown);
+  const executor = shutdown && ownExecutor(cluster, framework, shutdown);
   if (!executor) return;
   const { namespace, name, uid } = executor.metadata;
   try {
@@ -41,11 +41,11 @@ export async function shutDownExecutor(
 
 /** Forwards a scheduler's message to its executor. Delivery is best effort. */
 export async function sendToExecutor(
-  { cell, client }: Context,
+  { cluster, client }: Context,
   { framework }: Session,
   { message }: SchedulerCall,
 ): Promise<void> {
-  const executor = message && ownExecutor(cell, framework, message);
+  const executor = message && ownExecutor(cluster, framework, message);
   if (!executor) return;
   await client.raw(messagesPath(executor.metadata), { method: 'POST', body: { data: message.data } });
 }
@@ -59,12 +59,12 @@ export function messagesPath({ namespace = '', name }: { namespace?: string; nam
  * framework can have the same name.
  */
 function ownExecutor(
-  cell: ClusterCache,
+  cluster: ClusterCache,
   framework: Session['framework'],
   { executor_id, agent_id }: Address,
 ): Task | undefined {
   const name = executorName(framework, executor_id.value, agent_id.value);
-  return cell.executorsOf(framework).find(({ metadata }) => metadata.name === name);
+  return cluster.executorsOf(framework).find(({ metadata }) => metadata.name === name);
 }
 
 /**

@@ -12,7 +12,7 @@ import { messagesPath } from './executor-calls.ts';
 import type { Session } from './session.ts';
 
 export interface ExecutorMessagesOptions {
-  cell: ClusterCache;
+  cluster: ClusterCache;
   client: Client;
   sessionOf: (framework: string) => Session | undefined;
   logger: Logger;
@@ -42,8 +42,8 @@ export class ExecutorMessages {
   }
 
   #executors(): Task[] {
-    const { cell, sessionOf } = this.#options;
-    return cell
+    const { cluster, sessionOf } = this.#options;
+    return cluster
       .executorsOf()
       .filter((task) => task.status.phase === 'Running' && sessionOf(originOf(task)?.framework ?? ''));
   }

@@ -14,7 +14,7 @@ import { executorDraft, executorName, executorTaskDraft } from '../tasks/executo
 import { type Launch, LaunchError } from '../tasks/launch.ts';
 
 interface ExecutorLaunchOptions extends Launch {
-  room: RemainingResources;
+  remaining: RemainingResources;
   /** Whether the tasks form a task group, which is launched atomically. */
   isGroup?: boolean;
 }
@@ -44,7 +44,7 @@ export class Executors {
    * invalid.
    */
   launch(executor: ExecutorInfo, infos: readonly TaskInfo[], terms: ExecutorLaunchOptions): ExecutorLaunch[] {
-    const { framework, node, room, isGroup = false } = terms;
+    const { framework, node, remaining, isGroup = false } = terms;
     const reason = isGroup ? 'REASON_TASK_GROUP_INVALID' : 'REASON_TASK_INVALID';
     const name = executorName(framework, executor.executor_id.value, node.metadata.name);
     // Each executor has its own Task object, and the executor's tasks refer to that object by name. Reject
@@ -77,7 +77,7 @@ export class Executors {
         terms,
       ),
     }));
-    const problem = room.take(
+    const problem = remaining.take(
       [...(known ? [] : [executor]), ...infos].flatMap(({ resources = [] }) => resources),
     );
     if (problem !== undefined) throw new LaunchError(`Task ${problem}`, reason);

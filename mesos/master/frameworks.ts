@@ -15,7 +15,7 @@ import type { ClusterCache } from './cluster-cache.ts';
 import { frameworkProblem, frameworkSpec } from './framework-draft.ts';
 
 export interface FrameworksOptions {
-  cell: ClusterCache;
+  cluster: ClusterCache;
   client: Client;
   clock: Clock;
   namespace: string;
@@ -82,9 +82,9 @@ export class Frameworks {
 
   /** Updates the status of every framework, and deletes those whose failover timeout has expired. */
   async keep(): Promise<void> {
-    const { cell } = this.#options;
-    for (const uid of this.#absences.keys()) if (!cell.framework(uid)) this.#absences.delete(uid);
-    for (const framework of cell.frameworks.cache.list()) {
+    const { cluster } = this.#options;
+    for (const uid of this.#absences.keys()) if (!cluster.framework(uid)) this.#absences.delete(uid);
+    for (const framework of cluster.frameworks.cache.list()) {
       if (framework.metadata.deletionTimestamp !== undefined) continue;
       if (this.#isOver(framework)) await this.remove(framework);
       else await this.#writeStatus(framework);
@@ -108,7 +108,7 @@ export class Frameworks {
    * yet.
    */
   async #find(uid: string): Promise<Framework | undefined> {
-    const known = this.#options.cell.framework(uid);
+    const known = this.#options.cluster.framework(uid);
     if (known) return known;
     const { items } = await this.#options.client.list(Framework, { namespace: this.#options.namespace });
     return items.find(({ metadata }) => metadata.uid === uid);
@@ -138,10 +138,10 @@ export class Frameworks {
   }
 
   async #writeStatus(framework: Framework): Promise<void> {
-    const { cell, client, clock, isListening } = this.#options;
+    const { cluster, client, clock, isListening } = this.#options;
     const { metadata, status } = framework;
     const connected = isListening(metadata.uid ?? '');
-    const tasks = cell.tasksOf(framework).filter((task) => !isTerminal(task.status.phase)).length;
+    const tasks = cluster.tasksOf(framework).filter((task) => !isTerminal(task.status.phase)).length;
     const now = timestamp(clock.now());
     const isNew = status.connected !== connected || (!connected && status.disconnectedTime === undefined);
     if (!isNew && status.tasks === tasks) return;

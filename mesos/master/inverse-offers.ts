@@ -14,7 +14,7 @@ import type { ClusterCache } from './cluster-cache.ts';
 import type { Session } from './session.ts';
 
 export interface InverseOffersOptions {
-  cell: ClusterCache;
+  cluster: ClusterCache;
   clock: Clock;
   masterId: string;
   sessionOf: (framework: string) => Session | undefined;
@@ -29,7 +29,7 @@ interface SentInverseOffer {
   /** The framework's latest response and its wall-clock time. */
   answer: { status: 'UNKNOWN' | 'ACCEPT' | 'DECLINE'; atMs: number };
   /** The monotonic time at which to send the inverse offer again. Set once the framework has responded. */
-  againMs?: number;
+  resendAtMs?: number;
 }
 
 type DesiredInverseOffer = Pick<SentInverseOffer, 'framework' | 'node' | 'unavailability'>;
@@ -48,17 +48,17 @@ export class InverseOffers {
 
   makeOffers(): void {
     const wanted = this.#wanted();
-    for (const [key, { framework, id, againMs, unavailability }] of this.#sent) {
+    for (const [key, { framework, id, resendAtMs, unavailability }] of this.#sent) {
       if (isDeepStrictEqual(wanted.get(key)?.unavailability, unavailability)) continue;
       this.#sent.delete(key);
       const rescind_inverse_offer = { inverse_offer_id: { value: id } };
-      if (againMs === undefined)
+      if (resendAtMs === undefined)
         this.#options.sessionOf(framework)?.send({ type: 'RESCIND_INVERSE_OFFER', rescind_inverse_offer });
     }
     const nowMs = this.#options.clock.monotonicMs();
     for (const [key, one] of wanted) {
       const asked = this.#sent.get(key);
-      if (asked && (asked.againMs === undefined || asked.againMs > nowMs)) continue;
+      if (asked && (asked.resendAtMs === undefined || asked.resendAtMs > nowMs)) continue;
       const id = `${this.#options.masterId}-I${this.#count++}`;
       const answer = asked?.answer ?? { status: 'UNKNOWN', atMs: this.#options.clock.now() };
       this.#sent.set(key, { ...one, id, answer });
@@ -85,7 +85,7 @@ export class InverseOffers {
     const given = new Set(ids.map(({ value }) => value));
     for (const asked of this.#sent.values()) {
       if (asked.framework !== id || !given.has(asked.id)) continue;
-      asked.againMs = clock.monotonicMs() + seconds * 1000;
+      asked.resendAtMs = clock.monotonicMs() + seconds * 1000;
       asked.answer = { status, atMs: clock.now() };
     }
   }
@@ -102,10 +102,10 @@ export class InverseOffers {
   }
 
   #wanted(): Map<string, DesiredInverseOffer> {
-    const { cell, sessionOf } = this.#options;
+    const { cluster, sessionOf } = this.#options;
     const wanted = new Map<string, DesiredInverseOffer>();
     for (const [node, unavailability] of this.#unavailable())
-      for (const task of cell.tasksOn(node)) {
+      for (const task of cluster.tasksOn(node)) {
         const framework = originOf(task)?.framework;
         if (framework === undefined || isTerminal(task.status.phase) || !sessionOf(framework)) continue;
         wanted.set(`${framework}/${node}`, { framework, node, unavailability });
@@ -118,8 +118,8 @@ export class InverseOffers {
    * maintenance schedule.
    */
   #unavailable(): Map<string, Unavailability> {
-    const { cell, clock } = this.#options;
-    const nodes = cell.nodes.cache.list();
+    const { cluster, clock } = this.#options;
+    const nodes = cluster.nodes.cache.list();
     const emptied = new Set(nodes.filter(isToBeEmptied).map(({ metadata }) => metadata.name));
     for (const node of this.#sinceMs.keys()) if (!emptied.has(node)) this.#sinceMs.delete(node);
     for (const node of emptied) if (!this.#sinceMs.has(node)) this.#sinceMs.set(node, clock.now());

@@ -30,7 +30,7 @@ import { TerminatedTaskCleanup } from './terminated-task-cleanup.ts';
 import { Updates } from './updates.ts';
 
 export interface MasterOptions {
-  cell: ClusterCache;
+  cluster: ClusterCache;
   /** A fenced client, whose writes succeed only while this master is the leader. */
   client: Client;
   clock: Clock;
@@ -78,17 +78,17 @@ export class Master {
   #gathering: Timer | undefined;
 
   constructor(options: MasterOptions) {
-    const { cell, client, clock, random, logger, region } = options;
+    const { cluster, client, clock, random, logger, region } = options;
     this.#options = options;
     this.#startedMs = clock.now();
     const sessionOf = (framework: string): Session | undefined => this.#sessions.get(framework);
-    const shared = { cell, client, clock, random, logger, sessionOf };
+    const shared = { cluster, client, clock, random, logger, sessionOf };
     const offers = new Offers({ ...shared, masterId: this.id, ...(region === undefined ? {} : { region }) });
     const objects = new OfferObjects({ ...shared, openOffers: () => offers.open });
     this.#ended = new TerminatedTaskCleanup(shared);
     const isListening = (framework: string): boolean => this.#sessions.has(framework);
     this.#context = {
-      cell,
+      cluster,
       client,
       clock,
       offers,
@@ -114,16 +114,16 @@ export class Master {
     const settling = loop('unconfirmed launches', () => this.#context.launcher.settle());
     const showing = loop('pending Offer objects', () => objects.keep());
     this.#messages = new ExecutorMessages(shared);
-    const hearing = loop('executor messages', async () => this.#messages.keep());
+    const messageLoop = loop('executor messages', async () => this.#messages.keep());
     const clearing = loop('terminated task cleanup', () => this.#ended.clear());
-    this.#loops = [this.#offering, this.#frameworkStatusLoop, settling, showing, hearing, clearing];
+    this.#loops = [this.#offering, this.#frameworkStatusLoop, settling, showing, messageLoop, clearing];
   }
 
   /** The state and components that the operator API reads and modifies. */
   get facts() {
-    const { cell, client, clock, info } = this.#options;
+    const { cluster, client, clock, info } = this.#options;
     return {
-      cell,
+      cluster,
       client,
       clock,
       info,
@@ -146,9 +146,9 @@ export class Master {
    * update.
    */
   get deliveredVersion(): string {
-    const { cell } = this.#options;
+    const { cluster } = this.#options;
     if (!this.#context.updates.hasUnacknowledgedDeletions)
-      this.#deliveredVersion = cell.tasks.resourceVersion ?? '';
+      this.#deliveredVersion = cluster.tasks.resourceVersion ?? '';
     return this.#deliveredVersion;
   }
 
@@ -165,11 +165,11 @@ export class Master {
     deliveredVersion: string | undefined;
   }): void {
     this.#deliveredVersion = deliveredVersion;
-    const { cell } = this.#options;
+    const { cluster } = this.#options;
     const { offers, updates, launcher } = this.#context;
     launcher.adopt();
     this.#unsubscribers.push(
-      cell.tasks.onChange((change) => {
+      cluster.tasks.onChange((change) => {
         offers.taskChanged(change);
         updates.taskChanged(change);
         this.#ended.taskChanged(change);
@@ -177,19 +177,19 @@ export class Master {
         if (failure) this.#sessions.get(originOf(change.object)?.framework ?? '')?.send(failure);
         this.#scheduleOffers();
       }),
-      cell.nodes.onChange((change) => {
+      cluster.nodes.onChange((change) => {
         offers.nodeChanged(change);
         this.#scheduleOffers();
       }),
-      cell.reservations.onChange(({ object }) => {
+      cluster.reservations.onChange(({ object }) => {
         offers.reservationChanged(object);
         this.#scheduleOffers();
       }),
-      cell.queues.onChange(() => {
+      cluster.queues.onChange(() => {
         offers.queuesChanged();
         this.#scheduleOffers();
       }),
-      cell.frameworks.onChange(({ type, object }) => {
+      cluster.frameworks.onChange(({ type, object }) => {
         if (type === 'deleted' || object.metadata.deletionTimestamp !== undefined) this.#removed(object);
       }),
     );
@@ -212,7 +212,7 @@ export class Master {
   /** Returns a framework's object and, if its scheduler is connected, its session. */
   speakerOf(id: string): { framework?: Framework | undefined; session?: Session | undefined } {
     const session = this.#sessions.get(id);
-    return { session, framework: session?.framework ?? this.#options.cell.framework(id) };
+    return { session, framework: session?.framework ?? this.#options.cluster.framework(id) };
   }
 
   /** Handles SUBSCRIBE. The result, including any error, is sent on the event stream. */

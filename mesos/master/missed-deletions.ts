@@ -29,17 +29,17 @@ const timeoutSeconds = 1;
  * empty list if `resourceVersion` is unset or has expired.
  */
 export async function missedDeletions(
-  { client, cell }: { client: Client; cell: ClusterCache },
+  { client, cluster }: { client: Client; cluster: ClusterCache },
   resourceVersion: string | undefined,
 ): Promise<Task[]> {
-  if (!resourceVersion || resourceVersion === cell.tasks.resourceVersion) return [];
+  if (!resourceVersion || resourceVersion === cluster.tasks.resourceVersion) return [];
   const missed: Task[] = [];
   try {
     for await (const event of client.watch(Task, { resourceVersion, timeoutSeconds })) {
       if (event.type !== 'DELETED') continue;
-      const task = trustedTask(event.object, cell.namespace);
+      const task = trustedTask(event.object, cluster.namespace);
       if (!originOf(task)) continue;
-      const now = cell.tasks.cache.get(keyOf(task));
+      const now = cluster.tasks.cache.get(keyOf(task));
       if (now?.metadata.uid !== task.metadata.uid) missed.push(task);
     }
   } catch (error) {

@@ -11,29 +11,32 @@ import { reservedResources } from '../reservations/reserved-resources.ts';
 
 interface Offered {
   id: string;
-  room: OfferedResources;
+  offered: OfferedResources;
   node: Node;
   framework: Framework;
   /** The IDs of the framework's executors on the node. */
   executors: readonly string[];
 }
 
-export function offerMessage({ id, room, node, framework, executors }: Offered): Offer {
+export function offerMessage({ id, offered, node, framework, executors }: Offered): Offer {
   const { metadata } = node;
   const address = addressOf(node);
-  const allocation = isMultiRole(framework) ? { allocation_info: { role: room.role } } : {};
+  const allocation = isMultiRole(framework) ? { allocation_info: { role: offered.role } } : {};
   const region = metadata.labels?.[regionLabel];
   const zone = metadata.labels?.[zoneLabel];
   const unavailability = maintenanceOf(node)?.unavailability;
   return {
     id: { value: id },
-    framework_id: { value: room.framework },
+    framework_id: { value: offered.framework },
     agent_id: { value: metadata.name },
     hostname: address.hostname,
     url: { scheme: 'https', address, path: '/' },
     resources: [
-      ...resourcesOf(room.amounts, room.ports).map((resource) => ({ ...resource, role: defaultMesosRole })),
-      ...reservedResources(room.amounts, { isRefined: isRefined(framework) }),
+      ...resourcesOf(offered.amounts, offered.ports).map((resource) => ({
+        ...resource,
+        role: defaultMesosRole,
+      })),
+      ...reservedResources(offered.amounts, { isRefined: isRefined(framework) }),
     ].map((resource) => ({ ...resource, ...allocation })),
     attributes: attributesOf(node),
     executor_ids: executors.map((value) => ({ value })),

@@ -50,7 +50,7 @@ export class OfferObjects {
     const waiting = new Map([...openOffers().values()].map((offer) => [nameOf(offer), offer]));
     for (const [name, metadata] of this.#shown) if (!waiting.has(name)) await this.#remove(name, metadata);
     for (const [name, offer] of waiting) {
-      const session = sessionOf(offer.room.framework);
+      const session = sessionOf(offer.offered.framework);
       if (!session || !isHeldTooLong(offer, session, nowMs) || this.#shown.has(name)) continue;
       // Check that the offer is still open. The framework may have responded to it while this loop was
       // creating the Offer objects for other offers.
@@ -75,12 +75,12 @@ export class OfferObjects {
   }
 }
 
-function isHeldTooLong({ madeMs }: OpenOffer, { answeredMs }: Session, nowMs: number): boolean {
-  return nowMs - Math.max(madeMs, answeredMs) >= shownAfterMs || nowMs - madeMs >= leftOutMs;
+function isHeldTooLong({ createdMs }: OpenOffer, { lastResponseMs }: Session, nowMs: number): boolean {
+  return nowMs - Math.max(createdMs, lastResponseMs) >= shownAfterMs || nowMs - createdMs >= leftOutMs;
 }
 
 function draftOf(offer: OpenOffer, { framework }: Session): Draft<Offer> {
-  const { node, role, amounts, ports } = offer.room;
+  const { node, role, amounts, ports } = offer.offered;
   const resources = Object.entries(withoutReservations(amounts)).map(([name, amount]) => [
     name,
     formatAmount(name, amount),

@@ -22,7 +22,7 @@ import { offerMessage } from './offer-message.ts';
 import type { Session } from './session.ts';
 
 export interface OffersOptions {
-  cell: ClusterCache;
+  cluster: ClusterCache;
   clock: Clock;
   random: Random;
   /** The prefix of every offer ID, which makes IDs unique across masters. */
@@ -33,9 +33,9 @@ export interface OffersOptions {
 
 export interface OpenOffer {
   id: string;
-  room: OfferedResources;
+  offered: OfferedResources;
   /** The offer's creation time on the monotonic clock. */
-  madeMs: number;
+  createdMs: number;
 }
 
 export class Offers {
@@ -52,7 +52,7 @@ export class Offers {
   constructor(options: OffersOptions) {
     this.#options = options;
     this.#allocator = new Allocator(options);
-    for (const { metadata } of options.cell.nodes.cache.list()) this.#changedNodes.add(metadata.name);
+    for (const { metadata } of options.cluster.nodes.cache.list()) this.#changedNodes.add(metadata.name);
   }
 
   nodeChanged(change: Change<Node>): void {
@@ -94,14 +94,14 @@ export class Offers {
   /** Rescinds offers that are no longer valid, then offers the free resources. */
   makeOffers(): void {
     this.#syncAllocator();
-    for (const room of this.#allocator.takeRescinded()) this.#rescind(room);
+    for (const offered of this.#allocator.takeRescinded()) this.#rescind(offered);
     const byFramework = new Map<string, Offer[]>();
-    for (const room of this.#allocator.allocate()) {
-      const offer = this.#offer(room);
+    for (const offered of this.#allocator.allocate()) {
+      const offer = this.#offer(offered);
       if (!offer) continue;
-      const offers = byFramework.get(room.framework);
+      const offers = byFramework.get(offered.framework);
       if (offers) offers.push(offer);
-      else byFramework.set(room.framework, [offer]);
+      else byFramework.set(offered.framework, [offer]);
     }
     for (const [framework, offers] of byFramework)
       this.#options.sessionOf(framework)?.send({ type: 'OFFERS', offers: { offers } });
@@ -112,12 +112,12 @@ export class Offers {
    * offered resources, or undefined if the framework has no outstanding offer with this ID.
    */
   take(id: string, framework: string): OfferedResources | undefined {
-    const room = this.#open.get(id)?.room;
-    if (room?.framework !== framework) return undefined;
-    this.#close(id, room);
+    const offered = this.#open.get(id)?.offered;
+    if (offered?.framework !== framework) return undefined;
+    this.#close(id, offered);
     const session = this.#options.sessionOf(framework);
-    if (session) session.answeredMs = this.#options.clock.monotonicMs();
-    return room;
+    if (session) session.lastResponseMs = this.#options.clock.monotonicMs();
+    return offered;
   }
 
   /** The outstanding offers, by ID. */
@@ -126,9 +126,9 @@ export class Offers {
   }
 
   /** Returns the unused part of an offer to the allocator. */
-  giveBack(room: OfferedResources, refuseSeconds: number): void {
+  giveBack(offered: OfferedResources, refuseSeconds: number): void {
     this.#syncAllocator();
-    this.#allocator.giveBack(room, { refuseSeconds });
+    this.#allocator.giveBack(offered, { refuseSeconds });
   }
 
   revive(framework: string, roles: readonly string[] | undefined): void {
@@ -139,41 +139,43 @@ export class Offers {
     this.#allocator.suppress(framework, roles);
   }
 
-  #offer(room: OfferedResources): Offer | undefined {
-    const { cell, masterId, sessionOf } = this.#options;
-    const [node, session] = [cell.nodes.cache.get(room.node), sessionOf(room.framework)];
+  #offer(offered: OfferedResources): Offer | undefined {
+    const { cluster, masterId, sessionOf } = this.#options;
+    const [node, session] = [cluster.nodes.cache.get(offered.node), sessionOf(offered.framework)];
     if (!node || !session) return undefined;
     const id = `${masterId}-O${this.#count++}`;
-    this.#open.set(id, { id, room, madeMs: this.#options.clock.monotonicMs() });
-    this.#ids.set(room, id);
-    const executors = cell.tasksOn(room.node).flatMap((task) => {
+    this.#open.set(id, { id, offered, createdMs: this.#options.clock.monotonicMs() });
+    this.#ids.set(offered, id);
+    const executors = cluster.tasksOn(offered.node).flatMap((task) => {
       const { framework, executor = '' } = originOf(task) ?? {};
-      return task.spec.executorOf && framework === room.framework && !isTerminal(task.status.phase)
+      return task.spec.executorOf && framework === offered.framework && !isTerminal(task.status.phase)
         ? [executor]
         : [];
     });
-    return offerMessage({ id, room, node, framework: session.framework, executors });
+    return offerMessage({ id, offered, node, framework: session.framework, executors });
   }
 
-  #close(id: string, room: OfferedResources): void {
+  #close(id: string, offered: OfferedResources): void {
     this.#open.delete(id);
-    this.#ids.delete(room);
+    this.#ids.delete(offered);
   }
 
-  #rescind(room: OfferedResources): void {
-    const id = this.#ids.get(room);
+  #rescind(offered: OfferedResources): void {
+    const id = this.#ids.get(offered);
     // If the offer has no ID, the master is already processing the framework's response to it. No RESCIND
     // event is needed in that case.
     if (id === undefined) return;
-    this.#close(id, room);
-    this.#options.sessionOf(room.framework)?.send({ type: 'RESCIND', rescind: { offer_id: { value: id } } });
+    this.#close(id, offered);
+    this.#options
+      .sessionOf(offered.framework)
+      ?.send({ type: 'RESCIND', rescind: { offer_id: { value: id } } });
   }
 
   #syncAllocator(): void {
-    const { cell } = this.#options;
+    const { cluster } = this.#options;
     for (const name of this.#changedNodes) {
-      const node = cell.nodes.cache.get(name);
-      if (node && isOffered(node)) this.#allocator.setNode(name, offeredNode(node, cell));
+      const node = cluster.nodes.cache.get(name);
+      if (node && isOffered(node)) this.#allocator.setNode(name, offeredNode(node, cluster));
       else this.#allocator.removeNode(name);
     }
     this.#changedNodes.clear();
@@ -182,7 +184,7 @@ export class Offers {
   }
 
   #syncQueues(): void {
-    const queues = this.#options.cell.queues.cache.list();
+    const queues = this.#options.cluster.queues.cache.list();
     this.#allocator.setQueues(
       queues.map(({ metadata, spec, status }) => ({
         name: metadata.name,
@@ -200,11 +202,11 @@ export class Offers {
   }
 }
 
-function offeredNode(node: Node, cell: ClusterCache): OfferedNode {
+function offeredNode(node: Node, cluster: ClusterCache): OfferedNode {
   const { name, labels } = node.metadata;
   const region = labels?.[regionLabel];
   return {
-    ...nodeResourcesOf(node, cell.tasksOn(name), cell.unusedReservedOn(name)),
+    ...nodeResourcesOf(node, cluster.tasksOn(name), cluster.unusedReservedOn(name)),
     ...(region === undefined ? {} : { region }),
   };
 }

@@ -36,15 +36,15 @@ export class OperationUpdates {
     this.#options = options;
   }
 
-  add(framework: string, told: OperationStatus): void {
-    if (told.state === 'OPERATION_ERROR') {
-      this.#send(framework, told);
+  add(framework: string, status: OperationStatus): void {
+    if (status.state === 'OPERATION_ERROR') {
+      this.#send(framework, status);
       return;
     }
     const uuid = { value: Buffer.from(randomUUID().replaceAll('-', ''), 'hex').toString('base64') };
-    const waiting = { status: { ...told, uuid }, dueMs: 0, pauseMs: retry.baseMs };
+    const waiting = { status: { ...status, uuid }, dueMs: 0, pauseMs: retry.baseMs };
     const own = this.#waiting.get(framework) ?? new Map<string, Waiting>();
-    this.#waiting.set(framework, own.set(told.operation_id.value, waiting));
+    this.#waiting.set(framework, own.set(status.operation_id.value, waiting));
     const [oldest = ''] = own.keys();
     if (own.size > mostWaiting) own.delete(oldest);
     this.#sendUpdate(framework, waiting);

@@ -10,7 +10,7 @@ import type { Session } from './session.ts';
 import { hasEnded, masterStatus, reportsOf } from './task-reports.ts';
 
 export interface ReconciliationOptions {
-  cell: ClusterCache;
+  cluster: ClusterCache;
   clock: Clock;
   /** Returns whether the task's launch is still in progress. */
   isLaunching: (framework: string, taskId: string) => boolean;
@@ -27,7 +27,7 @@ export function reconcile(
   const statuses =
     tasks.length > 0
       ? tasks.flatMap((task) => statusOf(session, task, options))
-      : options.cell
+      : options.cluster
           .tasksOf(session.framework)
           .flatMap((task) => reportsOf(task))
           .filter((status) => !hasEnded(status));
@@ -39,16 +39,16 @@ export function reconcile(
  * launched. That is safe, because Mesos schedulers repeat their reconciliation requests.
  */
 function statusOf(session: Session, wanted: TaskReference, options: ReconciliationOptions): TaskStatus[] {
-  const { cell, clock, isLaunching, endOf } = options;
+  const { cluster, clock, isLaunching, endOf } = options;
   const { task_id } = wanted;
-  const task: Task | undefined = cell.task(session.id, task_id.value);
+  const task: Task | undefined = cluster.task(session.id, task_id.value);
   if (task) return reportsOf(task).filter((status) => status.task_id.value === task_id.value);
   if (isLaunching(session.id, task_id.value)) return [];
   const end = endOf(session.id, task_id.value);
   if (end) return [end];
   return [
     masterStatus(wanted, {
-      state: unknownState(session, wanted, cell),
+      state: unknownState(session, wanted, cluster),
       reason: 'REASON_RECONCILIATION',
       message: 'Reconciliation: Task is unknown',
       nowMs: clock.now(),
@@ -56,9 +56,9 @@ function statusOf(session: Session, wanted: TaskReference, options: Reconciliati
   ];
 }
 
-function unknownState(session: Session, { agent_id }: TaskReference, cell: ClusterCache): TaskState {
+function unknownState(session: Session, { agent_id }: TaskReference, cluster: ClusterCache): TaskState {
   if (!session.can('PARTITION_AWARE')) return 'TASK_LOST';
-  return agent_id && cell.nodes.cache.get(agent_id.value) ? 'TASK_GONE' : 'TASK_UNKNOWN';
+  return agent_id && cluster.nodes.cache.get(agent_id.value) ? 'TASK_GONE' : 'TASK_UNKNOWN';
 }
 
 function asAnswer({ uuid: _uuid, ...status }: TaskStatus): TaskStatus {

@@ -26,7 +26,7 @@ export class Session {
   /** The monotonic time of the last event sent to the scheduler. */
   lastEventMs = 0;
   /** The monotonic time of the scheduler's last response to an offer. */
-  answeredMs = Number.NEGATIVE_INFINITY;
+  lastResponseMs = Number.NEGATIVE_INFINITY;
   readonly #clock: Clock;
   readonly #logger: Logger;
   /** Resolves when all calls so far have finished. */

@@ -16,7 +16,7 @@ import type { Session } from './session.ts';
 import { hasEnded, lastReportsOf, reportsOf } from './task-reports.ts';
 
 export interface UpdatesOptions {
-  cell: ClusterCache;
+  cluster: ClusterCache;
   client: Client;
   clock: Clock;
   logger: Logger;
@@ -30,7 +30,7 @@ export const retry = { baseMs: 10_000, maxMs: 600_000 };
 interface UpdateStream {
   waiting: TaskStatus[];
   /** The UUID of the last acknowledged update. */
-  told?: string | undefined;
+  acknowledgedUuid?: string | undefined;
   /**
    * When to resend the oldest unacknowledged update, on the monotonic clock. `pauseMs` is the delay between
    * that retry and the following one.
@@ -66,7 +66,7 @@ export class Updates {
 
   /** Immediately resends the unacknowledged updates to a scheduler that has subscribed. */
   join(session: Session): void {
-    for (const task of this.#options.cell.tasksOf(session.framework))
+    for (const task of this.#options.cluster.tasksOf(session.framework))
       this.taskChanged({ type: 'added', object: task });
     for (const stream of this.#streams.get(session.id)?.values() ?? []) {
       stream.pauseMs = retry.baseMs;
@@ -81,10 +81,10 @@ export class Updates {
 
   /** Whether any deleted task has unacknowledged updates. Such updates exist only in this master's memory. */
   get hasUnacknowledgedDeletions(): boolean {
-    const { cell } = this.#options;
+    const { cluster } = this.#options;
     for (const [framework, streams] of this.#streams)
       for (const [taskId, { waiting }] of streams)
-        if (waiting.length > 0 && !cell.task(framework, taskId)) return true;
+        if (waiting.length > 0 && !cluster.task(framework, taskId)) return true;
     return false;
   }
 
@@ -113,7 +113,7 @@ export class Updates {
     const [status] = stream?.waiting ?? [];
     if (!stream || status?.uuid !== uuid) return;
     stream.waiting.shift();
-    stream.told = uuid;
+    stream.acknowledgedUuid = uuid;
     stream.pauseMs = retry.baseMs;
     if (stream.waiting.length > 0) this.#sendNext(session, stream);
     else if (hasEnded(status)) await this.#note(session, taskId);
@@ -125,14 +125,14 @@ export class Updates {
     const taskId = status.task_id.value;
     const stream = streams.get(taskId) ?? { waiting: [], dueMs: 0, pauseMs: retry.baseMs };
     streams.set(taskId, stream);
-    if (status.uuid === (stream.waiting.at(-1)?.uuid ?? stream.told)) return;
+    if (status.uuid === (stream.waiting.at(-1)?.uuid ?? stream.acknowledgedUuid)) return;
     stream.waiting.push(status);
     const session = this.#options.sessionOf(framework);
     if (session && stream.waiting.length === 1) this.#sendNext(session, stream);
   }
 
   #isNodeGone({ spec }: Task): boolean {
-    return spec.nodeName !== undefined && !this.#options.cell.nodes.cache.get(spec.nodeName);
+    return spec.nodeName !== undefined && !this.#options.cluster.nodes.cache.get(spec.nodeName);
   }
 
   #forgetAcknowledged(framework: string, task: Task): void {
@@ -151,7 +151,7 @@ export class Updates {
 
   /** Records the acknowledgement on the task, so that no later master resends the update. */
   async #note(session: Session, taskId: string): Promise<void> {
-    const task = this.#options.cell.task(session.id, taskId);
+    const task = this.#options.cluster.task(session.id, taskId);
     if (task) await this.#notes.add({ task, taskId });
     else this.#streams.get(session.id)?.delete(taskId);
   }

@@ -8,8 +8,8 @@ import type { MasterView } from './master-view.ts';
 
 /** Deletes a framework, which also terminates its tasks. */
 export async function teardown(master: MasterView, id: string): Promise<undefined> {
-  const { cell, client } = master.facts;
-  const framework = cell.framework(id);
+  const { cluster, client } = master.facts;
+  const framework = cluster.framework(id);
   if (!framework || !master.canAccess(framework))
     throw new ApiError('BadRequest', `No framework found with ID ${id}`);
   const options = { propagationPolicy: 'Background', preconditions: { uid: id } } as const;
@@ -22,8 +22,8 @@ export async function teardown(master: MasterView, id: string): Promise<undefine
  */
 export async function drain(master: MasterView, agent: string): Promise<undefined> {
   await cordon(master, agent, true);
-  const { cell, client } = master.facts;
-  const tasks = cell.tasksOn(agent).filter((task) => originOf(task) && !isTerminal(task.status.phase));
+  const { cluster, client } = master.facts;
+  const tasks = cluster.tasksOn(agent).filter((task) => originOf(task) && !isTerminal(task.status.phase));
   let refusal: unknown;
   for (const task of tasks) {
     const preconditions = { uid: task.metadata.uid };
@@ -37,10 +37,10 @@ export async function drain(master: MasterView, agent: string): Promise<undefine
 }
 
 export async function cordon(master: MasterView, agent: string, unschedulable: boolean): Promise<undefined> {
-  const { cell, client } = master.facts;
+  const { cluster, client } = master.facts;
   // The agent ID is used as the node name in an API request path. Check first that a node with this name
   // exists.
-  if (!cell.nodes.cache.get(agent))
+  if (!cluster.nodes.cache.get(agent))
     throw new ApiError('NotFound', `No agent found with ID ${JSON.stringify(agent)}`);
   await client.patch(Node, { name: agent }, { type: 'merge', body: { spec: { unschedulable } } });
 }

@@ -44,7 +44,7 @@ export interface FrameworkState {
   framework: Framework;
   isConnected: boolean;
   tasks: TaskState[];
-  offers: { id: string; room: OfferedResources; hostname: string }[];
+  offers: { id: string; offered: OfferedResources; hostname: string }[];
   used: ResourceAmounts;
   offered: ResourceAmounts;
 }
@@ -66,47 +66,47 @@ export interface ClusterState {
 }
 
 export function stateOf(master: MasterView): ClusterState {
-  const { cell, offers } = master.facts;
+  const { cluster, offers } = master.facts;
   const open = [...offers.open.values()].map((offer) => {
-    const node = cell.nodes.cache.get(offer.room.node);
-    return { ...offer, hostname: node ? addressOf(node).hostname : offer.room.node };
+    const node = cluster.nodes.cache.get(offer.offered.node);
+    return { ...offer, hostname: node ? addressOf(node).hostname : offer.offered.node };
   });
-  const frameworks = cell.frameworks.cache
+  const frameworks = cluster.frameworks.cache
     .list()
     .filter(master.canAccess)
     .map((framework): FrameworkState => {
       const { uid = '' } = framework.metadata;
-      const tasks = cell.tasksOf(framework).flatMap(tasksOf);
-      const own = open.filter(({ room }) => room.framework === uid);
+      const tasks = cluster.tasksOf(framework).flatMap(tasksOf);
+      const own = open.filter(({ offered }) => offered.framework === uid);
       return {
         framework,
         tasks,
         offers: own,
         isConnected: master.speakerOf(uid).session !== undefined,
         used: sumOf(tasks.filter(({ isOver }) => !isOver).map(({ amounts }) => amounts)),
-        offered: sumOf(own.map(({ room }) => room.amounts)),
+        offered: sumOf(own.map(({ offered }) => offered.amounts)),
       };
     });
-  const agents = cell.nodes.cache.list().map((node): AgentState => {
+  const agents = cluster.nodes.cache.list().map((node): AgentState => {
     const { name } = node.metadata;
-    const room = nodeResourcesOf(node, cell.tasksOn(name), cell.unusedReservedOn(name));
-    const there = open.filter((offer) => offer.room.node === node.metadata.name);
+    const room = nodeResourcesOf(node, cluster.tasksOn(name), cluster.unusedReservedOn(name));
+    const there = open.filter((offer) => offer.offered.node === node.metadata.name);
     const used: ResourceAmounts = {};
     for (const name in room.total) used[name] = room.total[name]! - room.free[name]!;
     return {
       node,
       room,
       used,
-      reserved: cell.reservedOn(name),
-      offered: sumOf(there.map((offer) => offer.room.amounts)),
+      reserved: cluster.reservedOn(name),
+      offered: sumOf(there.map((offer) => offer.offered.amounts)),
       isActive: isOffered(node),
     };
   });
   const tasks = frameworks.flatMap((one) => one.tasks);
   const executors = frameworks
-    .flatMap(({ framework }) => cell.executorsOf(framework))
+    .flatMap(({ framework }) => cluster.executorsOf(framework))
     .filter(({ status }) => !isTerminal(status.phase));
-  return { frameworks, agents, tasks, executors, roles: rolesOf(frameworks, cell.queues.cache.list()) };
+  return { frameworks, agents, tasks, executors, roles: rolesOf(frameworks, cluster.queues.cache.list()) };
 }
 
 /** Returns the Mesos tasks of a Task object. A task group has several. */

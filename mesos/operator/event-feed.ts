@@ -34,7 +34,7 @@ export class EventFeed implements ResponseStream {
   connect(connection: Connection): void {
     const send = (event: object): void =>
       connection.write(encodeRecord(encodeMessage('master.Event', this.#coding, event)));
-    const { cell, onStop } = this.#master.facts;
+    const { cluster, onStop } = this.#master.facts;
     const state = stateOf(this.#master);
     for (const task of state.tasks) this.#lastSent.set(keyOf(task), task.status.state);
     for (const { node } of state.agents) this.#agents.add(node.metadata.name);
@@ -44,13 +44,13 @@ export class EventFeed implements ResponseStream {
     send({ type: 'SUBSCRIBED', subscribed });
     this.#beat(send);
     const cleanups = [
-      cell.tasks.onChange(({ object }) => {
+      cluster.tasks.onChange(({ object }) => {
         for (const task of tasksOf(object)) if (this.#canSee(task)) this.#sendTaskEvent(task, send);
       }),
-      cell.nodes.onChange(({ type, object }) =>
+      cluster.nodes.onChange(({ type, object }) =>
         this.#sendAgentEvent(object.metadata.name, type === 'deleted', send),
       ),
-      cell.frameworks.onChange(({ type, object }) =>
+      cluster.frameworks.onChange(({ type, object }) =>
         this.#sendFrameworkEvent(object, type === 'deleted', send),
       ),
       onStop(() => connection.end()),

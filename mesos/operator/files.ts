@@ -75,8 +75,8 @@ export async function wholeFile(master: MasterView, path: string): Promise<Buffe
  */
 export async function sizeOfFile(master: MasterView, path: string): Promise<number> {
   const file = fileAt(master, path);
-  const known = sizes.get(master.facts.cell) ?? new Map<string, number>();
-  sizes.set(master.facts.cell, known);
+  const known = sizes.get(master.facts.cluster) ?? new Map<string, number>();
+  sizes.set(master.facts.cluster, known);
   const key = `${file.task.object.metadata.uid} ${file.task.member.container} ${file.stream}`;
   let size = known.get(key) ?? 0;
   for await (const chunk of textOf(master, file, { offsetBytes: size })) size += chunk.length;

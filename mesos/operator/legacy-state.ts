@@ -55,7 +55,7 @@ export function agentJson({ node, room, used, offered, reserved, isActive }: Age
 
 export function taskJson({ member, framework, agent, executor, status, role, ...rest }: TaskState): Json {
   const { state, timestamp = 0, labels, container_status, healthy } = status;
-  const told = {
+  const fields = {
     state,
     timestamp,
     ...(labels ? { labels: labels.labels } : {}),
@@ -71,7 +71,7 @@ export function taskJson({ member, framework, agent, executor, status, role, ...
     state,
     resources: resourcesJson(rest.amounts, rest.ports),
     role,
-    statuses: [told],
+    statuses: [fields],
     labels: member.labels?.labels ?? [],
     ...(member.discovery ? { discovery: member.discovery } : {}),
   };
@@ -115,11 +115,11 @@ export function frameworkJson(state: FrameworkState): Json {
     completed_tasks: tasks.filter(({ isOver }) => isOver).map(taskJson),
     unreachable_tasks: [],
     executors: [],
-    offers: offers.map(({ id, room }) => ({
+    offers: offers.map(({ id, offered }) => ({
       id,
-      framework_id: room.framework,
-      slave_id: room.node,
-      resources: resourcesJson(room.amounts, room.ports),
+      framework_id: offered.framework,
+      slave_id: offered.node,
+      resources: resourcesJson(offered.amounts, offered.ports),
     })),
   };
 }

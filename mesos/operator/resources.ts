@@ -21,11 +21,15 @@ export async function changeResources(
   type: 'RESERVE' | 'UNRESERVE' | 'CREATE' | 'DESTROY',
   { agent_id, resources = [], volumes = [] }: ResourcesCall = {},
 ): Promise<undefined> {
-  const { cell, reservations } = master.facts;
+  const { cluster, reservations } = master.facts;
   const agent = agent_id?.value ?? '';
-  const node = cell.nodes.cache.get(agent);
+  const node = cluster.nodes.cache.get(agent);
   if (!node) throw new ApiError('BadRequest', `No agent found with specified ID ${JSON.stringify(agent)}`);
-  const { free: amounts, ports } = nodeResourcesOf(node, cell.tasksOn(agent), cell.unusedReservedOn(agent));
+  const { free: amounts, ports } = nodeResourcesOf(
+    node,
+    cluster.tasksOn(agent),
+    cluster.unusedReservedOn(agent),
+  );
   const operation: Operation = {
     type,
     reserve: { resources },

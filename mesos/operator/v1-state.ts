@@ -69,12 +69,12 @@ export function frameworkMessage(state: FrameworkState): Message {
     ...timeMessage('registered_time', status.registeredTime),
     ...timeMessage('reregistered_time', status.reregisteredTime),
     ...(state.isConnected ? {} : timeMessage('unregistered_time', status.disconnectedTime)),
-    offers: state.offers.map(({ id, room, hostname }) => ({
+    offers: state.offers.map(({ id, offered, hostname }) => ({
       id: { value: id },
-      framework_id: { value: room.framework },
-      agent_id: { value: room.node },
+      framework_id: { value: offered.framework },
+      agent_id: { value: offered.node },
       hostname,
-      resources: resourcesMessage(room.amounts, room.ports, room.role),
+      resources: resourcesMessage(offered.amounts, offered.ports, offered.role),
     })),
     inverse_offers: [],
     allocated_resources: resourcesMessage(state.used),

@@ -42,19 +42,19 @@ const readings: Readonly<Record<string, Reading | undefined>> = {
 };
 
 /**
- * Applies a resource operation, such as RESERVE, to the available resources in `room`. Returns the resulting
- * change in reserved resources. If the operation fails, throws OperationError and leaves `room` unchanged.
+ * Applies a resource operation, such as RESERVE, to the available resources in `remaining`. Returns the resulting
+ * change in reserved resources. If the operation fails, throws OperationError and leaves `remaining` unchanged.
  */
 export function convert(
   operation: Operation,
   asking: OperationRequester,
-  room: RemainingResources,
+  remaining: RemainingResources,
 ): ResourceAmounts {
   const { taken, given } = conversionOf(operation, asking);
-  const problem = room.take(taken);
+  const problem = remaining.take(taken);
   if (problem !== undefined)
     throw new OperationError(`Invalid ${operation.type} operation: ${problem}`, 'Conflict');
-  room.give(given);
+  remaining.give(given);
   const change = reservedPart(encodeResources(given));
   addAmounts(change, reservedPart(encodeResources(taken)), -1);
   return change;

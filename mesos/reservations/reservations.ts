@@ -22,7 +22,7 @@ import {
 } from './stored-reservation.ts';
 
 export interface ReservationsOptions {
-  cell: ClusterCache;
+  cluster: ClusterCache;
   client: Client;
   clock: Clock;
   /** The namespace of the frameworks and their tasks. */
@@ -126,12 +126,12 @@ export class Reservations {
    * by creating or resizing a placeholder task. Returns false on timeout.
    */
   #waitUntilHeld(agent: string, reservation: Reservation): Promise<boolean> {
-    const { cell } = this.#options;
+    const { cluster } = this.#options;
     return this.#pollUntil(() => {
-      const seen = cell.reservations.cache.get(
+      const seen = cluster.reservations.cache.get(
         `${reservation.metadata.namespace}/${reservation.metadata.name}`,
       );
-      return seen?.metadata.uid === reservation.metadata.uid && isHeld(reservation, cell.tasksOn(agent));
+      return seen?.metadata.uid === reservation.metadata.uid && isHeld(reservation, cluster.tasksOn(agent));
     });
   }
 

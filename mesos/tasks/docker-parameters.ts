@@ -77,8 +77,8 @@ const containerParameters: Readonly<Record<string, ContainerParameter>> = {
 export function applyTaskParameters(info: TaskInfo): TaskInfo {
   return parametersOf(info).reduce((changed, { key, value, path }) => {
     if (meaningless.has(key) || Object.hasOwn(containerParameters, key)) return changed;
-    const say = Object.hasOwn(taskParameters, key) ? taskParameters[key] : undefined;
-    if (say) return say(changed, value);
+    const convert = Object.hasOwn(taskParameters, key) ? taskParameters[key] : undefined;
+    if (convert) return convert(changed, value);
     throw new LaunchError(
       `${path}.key: the Docker option --${key} is not supported, because nodes do not run Docker`,
     );

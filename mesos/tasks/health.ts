@@ -8,7 +8,7 @@ import { containerOf } from './task-state.ts';
 export interface Health {
   /** The time at which the task's readiness last changed. */
   since: string | undefined;
-  told: Pick<TaskStatus, 'healthy' | 'reason' | 'check_status'>;
+  statusFields: Pick<TaskStatus, 'healthy' | 'reason' | 'check_status'>;
 }
 
 /**
@@ -17,17 +17,18 @@ export interface Health {
  */
 export function healthOf(task: Task, member: Member): Health {
   const { isHealthChecked, check } = member;
-  if (!isHealthChecked && !check) return { since: undefined, told: {} };
+  if (!isHealthChecked && !check) return { since: undefined, statusFields: {} };
   const passes = passesOf(task, member);
   const since =
     passes === undefined ? undefined : conditionOf(task.status.conditions, 'Ready')?.lastTransitionTime;
   const checked = check
     ? { check_status: { type: check, ...resultOf(check, isHealthChecked ? undefined : passes) } }
     : {};
-  if (passes === undefined) return { since, told: checked };
-  if (!isHealthChecked) return { since, told: { ...checked, reason: 'REASON_TASK_CHECK_STATUS_UPDATED' } };
+  if (passes === undefined) return { since, statusFields: checked };
+  if (!isHealthChecked)
+    return { since, statusFields: { ...checked, reason: 'REASON_TASK_CHECK_STATUS_UPDATED' } };
   const reason = 'REASON_TASK_HEALTH_CHECK_STATUS_UPDATED';
-  return { since, told: { ...checked, healthy: passes, reason } };
+  return { since, statusFields: { ...checked, healthy: passes, reason } };
 }
 
 /**

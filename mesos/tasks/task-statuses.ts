@@ -50,15 +50,15 @@ export function needsTermination(task: Task): boolean {
 
 function statusesBy(
   task: Task,
-  judge: (task: Task, member: Member, origin: Origin) => TaskStateInfo,
+  deriveState: (task: Task, member: Member, origin: Origin) => TaskStateInfo,
 ): TaskStatus[] {
   const origin = originOf(task);
   if (!origin) return [];
   return origin.tasks.map((member) => {
     const reported = executorStatusOf(task, member, origin);
     // For a deleted task, use the executor's status only if it is terminal.
-    const counts = judge === taskStateInfoOf || (reported !== undefined && isFinal(reported.state));
-    return reported && counts ? reported : statusOf(task, member, { origin, judge });
+    const counts = deriveState === taskStateInfoOf || (reported !== undefined && isFinal(reported.state));
+    return reported && counts ? reported : statusOf(task, member, { origin, deriveState });
   });
 }
 
@@ -86,16 +86,16 @@ function stateOfDeleted({ metadata, status }: Task, origin: Origin, isNodeGone: 
 function statusOf(
   task: Task,
   member: Member,
-  { origin, judge }: { origin: Origin; judge: typeof taskStateInfoOf },
+  { origin, deriveState }: { origin: Origin; deriveState: typeof taskStateInfoOf },
 ): TaskStatus {
-  const verdict = judge(task, member, origin);
+  const verdict = deriveState(task, member, origin);
   const isRunning = verdict.state === 'TASK_RUNNING';
-  const told = { ...verdict, ...(isRunning ? healthOf(task, member).told : {}) };
-  const timestamp = timeOf(task, member, told.state);
-  const { state } = told;
+  const statusFields = { ...verdict, ...(isRunning ? healthOf(task, member).statusFields : {}) };
+  const timestamp = timeOf(task, member, statusFields.state);
+  const { state } = statusFields;
   return {
     task_id: { value: member.id },
-    ...told,
+    ...statusFields,
     agent_id: { value: origin.agent },
     executor_id: { value: origin.executor ?? member.id },
     ...(timestamp === undefined ? {} : { timestamp }),
@@ -103,7 +103,7 @@ function statusOf(
     // a UUID would take most of that time.
     ...(state === 'TASK_STAGING'
       ? {}
-      : { uuid: uuidOf(statusIdentity(task, member, { ...told, timestamp })) }),
+      : { uuid: uuidOf(statusIdentity(task, member, { ...statusFields, timestamp })) }),
     ...(member.labels ? { labels: member.labels } : {}),
     ...containerStatusOf(task, member),
     ...(state === 'TASK_UNREACHABLE' ? { unreachable_time: { nanoseconds: (timestamp ?? 0) * 1e9 } } : {}),
@@ -163,8 +163,8 @@ function statusIdentity(
   // For a terminal state, leave the reason, health and timestamp out of the values that identify the status
   // update. Otherwise, a later change to one of those fields would produce a second update for the same
   // terminal state.
-  const news = isFinal(state) ? [] : [reason, `${healthy}`, `${timestamp}`];
-  return [metadata.uid ?? '', id, state, ...news];
+  const changingFields = isFinal(state) ? [] : [reason, `${healthy}`, `${timestamp}`];
+  return [metadata.uid ?? '', id, state, ...changingFields];
 }
 
 /** Derives a UUID from the values, so that every master generates the same UUID for the same status. */

@@ -42,7 +42,8 @@ export async function answerMessage(
   const question = query?.questions?.[0];
   if (!query || !question || query.questions?.length !== 1) return errorResponse(message, codes.FORMERR);
   const answer = answerFromZone(zone, question);
-  if (!answer) return (await forwarder.ask(message, transport)) ?? encodeAnswer(query, failure, transport);
+  if (!answer)
+    return (await forwarder.forward(message, transport)) ?? encodeAnswer(query, failure, transport);
   return encodeAnswer(query, await withAliases(answer, question.type, { zone, forwarder }), transport);
 }
 
@@ -102,7 +103,7 @@ async function queryUpstream(forwarder: Forwarder, { type, name }: ZoneQuestion)
     questions: [{ type: type as Question['type'], name, class: 'IN' }],
   });
   for (const transport of ['udp', 'tcp'] as const) {
-    const reply = await forwarder.ask(query, transport);
+    const reply = await forwarder.forward(query, transport);
     const packet = reply && readQuery(reply);
     if (packet?.flag_tc) continue;
     const code = reply && codeNames.get(reply[3]! & 0xf);

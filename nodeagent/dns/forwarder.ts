@@ -44,7 +44,7 @@ export class Forwarder {
    * Returns the first upstream response that is not a server error, or else the last error response. Returns
    * undefined if no resolver responds.
    */
-  async ask(query: Buffer, transport: Transport): Promise<Buffer | undefined> {
+  async forward(query: Buffer, transport: Transport): Promise<Buffer | undefined> {
     if (this.#inFlight >= maxInFlight) return undefined;
     this.#inFlight++;
     try {
@@ -74,12 +74,12 @@ export class Forwarder {
         if (answer) query.copy(answer, 0, 0, 2);
         resolve(answer);
       };
-      const onAnswer = (answer: Buffer): void => {
+      const onResponse = (answer: Buffer): void => {
         if (isAnswerTo(asked, answer)) finish(answer);
       };
       const timer = clock.after(timeoutMs, () => finish(undefined));
       const exchange = transport === 'udp' ? askByUdp : askByTcp;
-      const close = exchange(asked, resolver, { onAnswer, onError: () => finish(undefined) });
+      const close = exchange(asked, resolver, { onResponse, onError: () => finish(undefined) });
     });
   }
 }
@@ -97,7 +97,7 @@ function isServerError(answer: Buffer): boolean {
 }
 
 interface ResponseHandlers {
-  onAnswer: (answer: Buffer) => void;
+  onResponse: (answer: Buffer) => void;
   onError: () => void;
 }
 
@@ -108,11 +108,11 @@ interface ResponseHandlers {
 function askByUdp(
   query: Buffer,
   { address, port }: Resolver,
-  { onAnswer, onError }: ResponseHandlers,
+  { onResponse, onError }: ResponseHandlers,
 ): () => void {
   const socket = createSocket(address.includes(':') ? 'udp6' : 'udp4');
   let isOpen = true;
-  socket.on('message', onAnswer);
+  socket.on('message', onResponse);
   socket.on('error', onError);
   // Use the event, not the callback of `connect`: the callback also runs on failure and suppresses the error
   // event.
@@ -129,13 +129,13 @@ function askByUdp(
 function askByTcp(
   query: Buffer,
   { address, port }: Resolver,
-  { onAnswer, onError }: ResponseHandlers,
+  { onResponse, onError }: ResponseHandlers,
 ): () => void {
   const socket = connect(port, address);
   const frames = new FrameReader();
   socket.on('connect', () => socket.write(framed(query)));
   socket.on('data', (chunk) => {
-    for (const answer of frames.read(chunk)) onAnswer(answer);
+    for (const answer of frames.read(chunk)) onResponse(answer);
   });
   socket.on('error', onError);
   socket.on('close', onError);

@@ -34,7 +34,7 @@ export interface Candidate {
   /** Whether the task is already terminating and within its grace period. */
   isEnding?: boolean;
   /** Whether the task runs on reclaimed resources, which other tasks have reserved but are not using. */
-  isLent?: boolean;
+  usesReclaimed?: boolean;
 }
 
 /** The state carried from one eviction check to the next. */
@@ -163,7 +163,7 @@ export function rank(tasks: readonly Candidate[], signal: Signal): Candidate[] {
   const over = (task: Candidate): number => used(task) - requested(task);
   return [...tasks].sort(
     (a, b) =>
-      Number(b.isLent ?? false) - Number(a.isLent ?? false) ||
+      Number(b.usesReclaimed ?? false) - Number(a.usesReclaimed ?? false) ||
       bandRank(b.priority) - bandRank(a.priority) ||
       Number(over(b) > 0) - Number(over(a) > 0) ||
       a.priority - b.priority ||

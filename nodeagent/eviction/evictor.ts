@@ -75,7 +75,7 @@ export class Evictor {
       clock: this.#clock,
       logger,
       intervalMs,
-      step: () => this.turn(),
+      step: () => this.runOnce(),
     });
     options.usage.onDisk(() => this.#enforceLimits());
   }
@@ -98,7 +98,7 @@ export class Evictor {
     });
   }
 
-  async turn(): Promise<void> {
+  async runOnce(): Promise<void> {
     const { observe, thresholds, transitionMs, usage } = this.#options;
     const nowMs = this.#clock.monotonicMs();
     const view = {
@@ -202,6 +202,6 @@ function candidate({ record, measured, disk }: TaskUsage): Candidate {
     inodes: disk?.inodes ?? 0,
     processes: measured.usage.pids,
     isEnding: record.stop !== undefined,
-    isLent: spec.lent ?? false,
+    usesReclaimed: spec.lent ?? false,
   };
 }

@@ -17,13 +17,13 @@ import {
 export type Step =
   /** Launches one task, or all tasks of a task group together. */
   | { do: 'launch'; executor: string; tasks: DelegatedTask[] }
-  | { do: 'kill'; executor: string; handed: DelegatedTask; within: number }
-  | { do: 'end'; handed: DelegatedTask; verdict: Pick<TaskStatus, 'state' | 'reason' | 'message'> }
+  | { do: 'kill'; executor: string; delegated: DelegatedTask; within: number }
+  | { do: 'end'; delegated: DelegatedTask; verdict: Pick<TaskStatus, 'state' | 'reason' | 'message'> }
   | { do: 'wait' };
 
 export interface ExecutorsState {
   /** All tasks on the node that Mesos executors run. */
-  handed: readonly DelegatedTask[];
+  delegated: readonly DelegatedTask[];
   /**
    * The agent's on-disk records of the tasks that run in containers. The Mesos executors themselves are among
    * these tasks.
@@ -44,48 +44,48 @@ export interface ExecutorsState {
 export const executorArrivalTimeoutMs = 30_000;
 
 export function decideDelegated(situation: ExecutorsState): Step[] {
-  return situation.handed.filter((each) => !isEnded(each)).map((each) => decideOne(each, situation));
+  return situation.delegated.filter((each) => !isEnded(each)).map((each) => decideOne(each, situation));
 }
 
-function decideOne(handed: DelegatedTask, situation: ExecutorsState): Step {
+function decideOne(delegated: DelegatedTask, situation: ExecutorsState): Step {
   const { records, isListening, nowMs } = situation;
-  const executor = executorOf(handed, records);
+  const executor = executorOf(delegated, records);
   if (!executor) {
-    const isLost = handed.handedTo !== undefined || nowMs - handed.sinceMs >= executorArrivalTimeoutMs;
-    if (isLost) return { do: 'end', handed, verdict: executorMissing };
-    return handed.stopWithin === undefined
+    const isLost = delegated.handedTo !== undefined || nowMs - delegated.sinceMs >= executorArrivalTimeoutMs;
+    if (isLost) return { do: 'end', delegated, verdict: executorMissing };
+    return delegated.stopWithin === undefined
       ? { do: 'wait' }
-      : { do: 'end', handed, verdict: killedBeforeLaunch };
+      : { do: 'end', delegated, verdict: killedBeforeLaunch };
   }
   if (allContainersTerminated(executor))
-    return { do: 'end', handed, verdict: afterExecutor(executor, handed) };
-  if (handed.handedTo === undefined && executor.stop)
-    return { do: 'end', handed, verdict: executorShuttingDown };
-  if (handed.handedTo === undefined) return decideLaunch(handed, executor, situation);
-  const { stopWithin: within, killedWithin = Number.POSITIVE_INFINITY } = handed;
+    return { do: 'end', delegated, verdict: afterExecutor(executor, delegated) };
+  if (delegated.handedTo === undefined && executor.stop)
+    return { do: 'end', delegated, verdict: executorShuttingDown };
+  if (delegated.handedTo === undefined) return decideLaunch(delegated, executor, situation);
+  const { stopWithin: within, killedWithin = Number.POSITIVE_INFINITY } = delegated;
   if (within === undefined || within >= killedWithin || !isListening(executor.uid)) return { do: 'wait' };
-  return { do: 'kill', executor: executor.uid, handed, within };
+  return { do: 'kill', executor: executor.uid, delegated, within };
 }
 
-function decideLaunch(handed: DelegatedTask, executor: TaskRecord, situation: ExecutorsState): Step {
-  const tasks = groupOf(handed, situation.handed);
+function decideLaunch(delegated: DelegatedTask, executor: TaskRecord, situation: ExecutorsState): Step {
+  const tasks = groupOf(delegated, situation.delegated);
   if (tasks.some(({ stopWithin, said }) => stopWithin !== undefined || said.length > 0))
-    return { do: 'end', handed, verdict: killedBeforeLaunch };
-  const { size = 1 } = handed.task.spec.executor?.group ?? {};
+    return { do: 'end', delegated, verdict: killedBeforeLaunch };
+  const { size = 1 } = delegated.task.spec.executor?.group ?? {};
   // All tasks of a Mesos task group are launched together, so launch the group only when handling its first
   // task.
-  const isComplete = tasks.length >= size && tasks[0] === handed;
+  const isComplete = tasks.length >= size && tasks[0] === delegated;
   const canRun = situation.isListening(executor.uid) && isResized(executor);
   return isComplete && canRun ? { do: 'launch', executor: executor.uid, tasks } : { do: 'wait' };
 }
 
-function groupOf(handed: DelegatedTask, all: readonly DelegatedTask[]): DelegatedTask[] {
-  const { task: executor, group } = handed.task.spec.executor ?? {};
-  if (!group) return [handed];
+function groupOf(delegated: DelegatedTask, all: readonly DelegatedTask[]): DelegatedTask[] {
+  const { task: executor, group } = delegated.task.spec.executor ?? {};
+  if (!group) return [delegated];
   return all.filter(({ task }) => {
     const other = task.spec.executor;
     return (
-      task.metadata.namespace === handed.task.metadata.namespace &&
+      task.metadata.namespace === delegated.task.metadata.namespace &&
       other?.task === executor &&
       other?.group?.name === group.name
     );

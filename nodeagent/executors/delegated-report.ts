@@ -22,24 +22,28 @@ export interface Report extends Addresses {
  * server can now remove it.
  */
 export async function reportDelegated(
-  executors: Pick<Executors, 'get' | 'told'>,
+  executors: Pick<Executors, 'get' | 'markReported'>,
   task: Task,
   report: Report,
 ): Promise<boolean> {
-  const handed = executors.get(task.metadata.uid ?? '');
-  if (handed) {
-    let known = await patchStatus(handed, task, report);
-    while (handed.said.length > 1) {
-      executors.told(handed);
-      known = await patchStatus(handed, known, report);
+  const delegated = executors.get(task.metadata.uid ?? '');
+  if (delegated) {
+    let known = await patchStatus(delegated, task, report);
+    while (delegated.said.length > 1) {
+      executors.markReported(delegated);
+      known = await patchStatus(delegated, known, report);
     }
   }
-  return task.metadata.deletionTimestamp !== undefined && (!handed || isEnded(handed));
+  return task.metadata.deletionTimestamp !== undefined && (!delegated || isEnded(delegated));
 }
 
 /** Writes the oldest queued status to the API server and returns the updated Task. */
-async function patchStatus(handed: DelegatedTask, known: Task, { client, ...facts }: Report): Promise<Task> {
-  const changes = statusPatch(known.status, delegatedStatus(handed, known.status, facts));
+async function patchStatus(
+  delegated: DelegatedTask,
+  known: Task,
+  { client, ...facts }: Report,
+): Promise<Task> {
+  const changes = statusPatch(known.status, delegatedStatus(delegated, known.status, facts));
   if (!changes || isTerminal(known.status.phase)) return known;
   const { namespace = '', name } = known.metadata;
   const patch = { type: 'merge' as const, body: { status: changes } };

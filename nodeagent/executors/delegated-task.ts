@@ -63,9 +63,12 @@ export function isEnded({ said }: Pick<DelegatedTask, 'said'>): boolean {
 }
 
 /** Queues a status update. Ignores duplicates and updates that arrive after a terminal status. */
-export function queueStatusUpdate(handed: Pick<DelegatedTask, 'said' | 'uuids'>, status: TaskStatus): void {
+export function queueStatusUpdate(
+  delegated: Pick<DelegatedTask, 'said' | 'uuids'>,
+  status: TaskStatus,
+): void {
   const { uuid } = status;
-  if (isEnded(handed) || (uuid !== undefined && handed.uuids.includes(uuid))) return;
-  handed.said.push(status);
-  if (uuid !== undefined) handed.uuids = [...handed.uuids, uuid].slice(-rememberedUuids);
+  if (isEnded(delegated) || (uuid !== undefined && delegated.uuids.includes(uuid))) return;
+  delegated.said.push(status);
+  if (uuid !== undefined) delegated.uuids = [...delegated.uuids, uuid].slice(-rememberedUuids);
 }

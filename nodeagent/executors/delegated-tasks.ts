@@ -25,8 +25,8 @@ export class DelegatedTasks {
     for (const name of readdirSync(this.#directory).filter((each) => each.endsWith(suffix))) {
       const path = join(this.#directory, name);
       try {
-        const handed: DelegatedTask = JSON.parse(readFileSync(path, 'utf8'));
-        this.#known.set(handed.uid, handed);
+        const delegated: DelegatedTask = JSON.parse(readFileSync(path, 'utf8'));
+        this.#known.set(delegated.uid, delegated);
       } catch (error) {
         this.#logger.warn(
           { path, err: error },
@@ -49,11 +49,11 @@ export class DelegatedTasks {
    * Saves the task's state to disk. Throws if the disk is full. The caller must then not report the unsaved
    * change of state.
    */
-  save(handed: DelegatedTask): void {
-    const path = this.#pathOf(handed.uid);
-    writeFileSync(`${path}.part`, JSON.stringify(handed), { mode: 0o600 });
+  save(delegated: DelegatedTask): void {
+    const path = this.#pathOf(delegated.uid);
+    writeFileSync(`${path}.part`, JSON.stringify(delegated), { mode: 0o600 });
     renameSync(`${path}.part`, path);
-    this.#known.set(handed.uid, handed);
+    this.#known.set(delegated.uid, delegated);
   }
 
   forget(uid: string): void {

@@ -105,12 +105,12 @@ export class Executors {
    * returned executor has its resources increased to fit the tasks that it runs.
    */
   follow(tasks: readonly Task[]): Task[] {
-    const handed = tasks.filter(({ spec }) => spec.executor);
+    const delegated = tasks.filter(({ spec }) => spec.executor);
     const held = this.#tasks
       .list()
       .map((each) => ({ uid: each.uid, task: each.task, cleaned: isEnded(each) }));
-    for (const action of decideNode(handed, held)) this.#follow(action);
-    if (handed.length + held.length > 0) this.wake();
+    for (const action of decideNode(delegated, held)) this.#follow(action);
+    if (delegated.length + held.length > 0) this.wake();
     return tasks.filter(({ spec }) => !spec.executor).map((task) => this.#withResources(task));
   }
 
@@ -124,9 +124,9 @@ export class Executors {
   }
 
   /** Removes the task's oldest queued status update, after it has reached the API server. */
-  told(handed: DelegatedTask): void {
-    handed.said.shift();
-    this.#tasks.save(handed);
+  markReported(delegated: DelegatedTask): void {
+    delegated.said.shift();
+    this.#tasks.save(delegated);
   }
 
   /**
@@ -200,28 +200,28 @@ export class Executors {
   }
 
   #act(action: Action): void {
-    const handed = this.#tasks.get('uid' in action ? action.uid : (action.task.metadata.uid ?? ''));
+    const delegated = this.#tasks.get('uid' in action ? action.uid : (action.task.metadata.uid ?? ''));
     if (action.do === 'run') this.#tasks.save(newDelegatedTask(action.task, this.#options.clock.now()));
     if (action.do === 'forget') this.#tasks.forget(action.uid);
     if (action.do === 'confirm') this.#listener.onChange(action.task.metadata.uid ?? '');
-    if (!handed) return;
+    if (!delegated) return;
     if (action.do === 'update') {
-      handed.task = action.task;
-      this.#listener.onChange(handed.uid);
+      delegated.task = action.task;
+      this.#listener.onChange(delegated.uid);
     }
     if (action.do !== 'stop') return;
-    const before = handed.stopWithin ?? Number.POSITIVE_INFINITY;
+    const before = delegated.stopWithin ?? Number.POSITIVE_INFINITY;
     if (action.graceSeconds >= before) return;
-    handed.stopWithin = action.graceSeconds;
-    this.#tasks.save(handed);
+    delegated.stopWithin = action.graceSeconds;
+    this.#tasks.save(delegated);
   }
 
   async #reconcile(): Promise<number> {
     const records = this.#options.records();
     const isOpen = await this.#syncEndpoints(records);
     const isListening = (uid: string): boolean => this.#running.get(uid)?.isListening ?? false;
-    const handed = this.#tasks.list();
-    for (const step of decideDelegated({ handed, records, isListening, nowMs: this.#options.clock.now() }))
+    const delegated = this.#tasks.list();
+    for (const step of decideDelegated({ delegated, records, isListening, nowMs: this.#options.clock.now() }))
       this.#do(step);
     return isOpen ? checkMs : openAgainMs;
   }
@@ -255,7 +255,7 @@ export class Executors {
         });
       const executor = this.#running.get(uid);
       executor?.beat();
-      if ((executor?.silentMs ?? 0) < subscribeTimeoutMs) continue;
+      if ((executor?.disconnectedMs ?? 0) < subscribeTimeoutMs) continue;
       const message = `the executor has not subscribed to its agent for ${subscribeTimeoutMs / 1000} s`;
       this.#options.evict(uid, { reason: 'ExecutorSilent', message, isOwnFault: true });
     }
@@ -264,22 +264,22 @@ export class Executors {
 
   #do(step: Step): void {
     if (step.do === 'launch') this.#launch(step);
-    if (step.do === 'end') this.#end(step.handed, step.verdict);
+    if (step.do === 'end') this.#end(step.delegated, step.verdict);
     if (step.do !== 'kill') return;
-    const { handed, within } = step;
-    this.#write(handed, { killedWithin: within });
-    const isOther = within !== handed.task.spec.terminationGracePeriodSeconds;
+    const { delegated, within } = step;
+    this.#write(delegated, { killedWithin: within });
+    const isOther = within !== delegated.task.spec.terminationGracePeriodSeconds;
     this.#running.get(step.executor)?.send({
       type: 'KILL',
       kill: {
-        task_id: { value: handed.taskId },
+        task_id: { value: delegated.taskId },
         ...(isOther ? { kill_policy: { grace_period: { nanoseconds: within * 1e9 } } } : {}),
       },
     });
   }
 
   #launch({ executor, tasks }: Extract<Step, { do: 'launch' }>): void {
-    for (const handed of tasks) this.#write(handed, { handedTo: executor });
+    for (const delegated of tasks) this.#write(delegated, { handedTo: executor });
     const infos = tasks.map(({ task }) => taskInfoOf(task) as TaskInfo);
     const isGroup = tasks[0]?.task.spec.executor?.group !== undefined;
     for (const event of isGroup
@@ -288,10 +288,10 @@ export class Executors {
       this.#running.get(executor)?.send(event);
   }
 
-  #end(handed: DelegatedTask, verdict: Pick<TaskStatus, 'state' | 'reason' | 'message'>): void {
-    this.#recordStatus(handed, {
+  #end(delegated: DelegatedTask, verdict: Pick<TaskStatus, 'state' | 'reason' | 'message'>): void {
+    this.#recordStatus(delegated, {
       ...verdict,
-      task_id: { value: handed.taskId },
+      task_id: { value: delegated.taskId },
       source: 'SOURCE_AGENT',
       uuid: randomBytes(16).toString('base64'),
     });
@@ -304,23 +304,23 @@ export class Executors {
   }
 
   #subscribe(uid: string, executor: RunningExecutor, known: ExecutorCall['subscribe']): void {
-    executor.welcome();
+    executor.sendSubscribed();
     for (const { status } of known?.unacknowledged_updates ?? []) this.#update(uid, executor, status);
     const received = new Set(known?.unacknowledged_tasks?.map(({ task_id: id }) => id.value));
-    for (const handed of this.#tasks.list().filter((each) => each.handedTo === uid && !isEnded(each))) {
+    for (const delegated of this.#tasks.list().filter((each) => each.handedTo === uid && !isEnded(each))) {
       // A KILL sent on the previous connection may have been lost, so send it again.
-      delete handed.killedWithin;
-      if (handed.said.length > 0 || received.has(handed.taskId)) continue;
-      if (known) delete handed.handedTo;
-      else this.#end(handed, launchUnconfirmed);
+      delete delegated.killedWithin;
+      if (delegated.said.length > 0 || received.has(delegated.taskId)) continue;
+      if (known) delete delegated.handedTo;
+      else this.#end(delegated, launchUnconfirmed);
     }
     this.wake();
   }
 
   #update(uid: string, executor: RunningExecutor, status: TaskStatus): void {
     const { task_id: id, uuid = '' } = status;
-    const handed = this.#tasks.list().find((each) => each.handedTo === uid && each.taskId === id.value);
-    if (handed) this.#recordStatus(handed, status);
+    const delegated = this.#tasks.list().find((each) => each.handedTo === uid && each.taskId === id.value);
+    if (delegated) this.#recordStatus(delegated, status);
     else
       this.#options.logger.info(
         { task: id.value },
@@ -330,25 +330,25 @@ export class Executors {
   }
 
   /** Stores a status update and notifies the agent. If it cannot be saved, throws and discards the update. */
-  #recordStatus(handed: DelegatedTask, status: TaskStatus): void {
-    const { said, uuids } = handed;
+  #recordStatus(delegated: DelegatedTask, status: TaskStatus): void {
+    const { said, uuids } = delegated;
     const next = { said: [...said], uuids };
     queueStatusUpdate(next, { timestamp: this.#options.clock.now() / 1000, ...status });
-    this.#write(handed, next);
-    this.#listener.onChange(handed.uid);
-    if (isEnded(handed)) this.#listener.onEnd();
+    this.#write(delegated, next);
+    this.#listener.onChange(delegated.uid);
+    if (isEnded(delegated)) this.#listener.onEnd();
   }
 
   /**
    * Applies the changes and saves them. If saving fails, for example on a full disk, reverts them and throws.
    */
-  #write(handed: DelegatedTask, changes: Partial<DelegatedTask>): void {
-    const before = { ...handed };
-    Object.assign(handed, changes);
+  #write(delegated: DelegatedTask, changes: Partial<DelegatedTask>): void {
+    const before = { ...delegated };
+    Object.assign(delegated, changes);
     try {
-      this.#tasks.save(handed);
+      this.#tasks.save(delegated);
     } catch (error) {
-      Object.assign(handed, { handedTo: undefined, killedWithin: undefined }, before);
+      Object.assign(delegated, { handedTo: undefined, killedWithin: undefined }, before);
       throw new Error(`failed to save the state of a Mesos executor task to disk: ${messageOf(error)}`);
     }
   }

@@ -73,7 +73,7 @@ export class RunningExecutor {
    * How long the executor has been running without being connected (subscribed) to the agent. 0 if it is
    * connected or not running.
    */
-  get silentMs(): number {
+  get disconnectedMs(): number {
     const { record, clock } = this.#options;
     const starts = record.containers.flatMap(({ life }) =>
       life.state === 'running' ? [life.startedAtMs] : [],
@@ -86,7 +86,7 @@ export class RunningExecutor {
     this.#server.send(event);
   }
 
-  welcome(): void {
+  sendSubscribed(): void {
     const { record, endpoint, node, clock } = this.#options;
     const { info, framework } = record.task.spec.executorOf ?? {};
     const [cid] = record.containers.flatMap((container) => liveCid(container) ?? []);

@@ -12,13 +12,13 @@ export interface FetchOptions {
    */
   cached?: (from: string) => Promise<string>;
   /** Receives progress messages, and warnings about skipped archive entries. */
-  tell: (message: string) => void;
+  onMessage: (message: string) => void;
 }
 
 /** Fetches each file. Throws an Error with the source that failed and the cause. */
 export async function fetchFiles(
   requests: readonly FetchRequest[],
-  { directory, cached, tell }: FetchOptions,
+  { directory, cached, onMessage }: FetchOptions,
 ): Promise<void> {
   for (const request of requests) {
     const path = join(directory, request.to);
@@ -29,9 +29,9 @@ export async function fetchFiles(
     // If an archive comes from the download cache, extract it directly from the cache, as Mesos does. The
     // archive itself is not copied to the target directory.
     else if (!isExtracted) await place(copy, path);
-    if (isExtracted) await unpack(copy ?? path, request.to, { directory, onSkip: tell });
+    if (isExtracted) await unpack(copy ?? path, request.to, { directory, onSkip: onMessage });
     if (request.executable) await chmod(path, 0o755);
-    tell(`fetched ${request.to}`);
+    onMessage(`fetched ${request.to}`);
   }
 }
 

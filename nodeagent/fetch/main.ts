@@ -13,7 +13,7 @@ import { cachedCopy } from './file-cache.ts';
 const maxCacheBytes = 2 * 1024 ** 3;
 const terminationLog = '/dev/termination-log';
 
-const tell = (message: string): void => void process.stderr.write(`${message}\n`);
+const onMessage = (message: string): void => void process.stderr.write(`${message}\n`);
 
 try {
   const cache = process.env['GANTRY_FETCH_CACHE'];
@@ -21,10 +21,10 @@ try {
   await fetchFiles(parseFetchRequests(process.argv.slice(2)), {
     directory: process.cwd(),
     ...(cache ? { cached: (from) => cachedCopy(from, randomUUID(), options) } : {}),
-    tell,
+    onMessage,
   });
 } catch (error) {
-  tell(messageOf(error));
+  onMessage(messageOf(error));
   // Write the termination message only if the container has a termination log file.
   await writeFile(terminationLog, messageOf(error), { flag: 'r+' }).catch(() => {});
   process.exitCode = 1;

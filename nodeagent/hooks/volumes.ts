@@ -54,9 +54,9 @@ async function showSandbox(
       message: 'cannot mount volumes on this node, which runs tasks as plain processes (--driver=unconfined)',
     };
   const [{ source } = { source: '' }] = await volumes.mount(cid, mounts);
-  const told = `=${sandboxPath}`;
+  const suffix = `=${sandboxPath}`;
   spec.env = (spec.env ?? []).map((entry) =>
-    entry.endsWith(told) ? `${entry.slice(0, -told.length)}=${source}` : entry,
+    entry.endsWith(suffix) ? `${entry.slice(0, -suffix.length)}=${source}` : entry,
   );
   if (spec.workingDir === sandboxPath) spec.workingDir = source;
   const output = join(source, 'stdout');

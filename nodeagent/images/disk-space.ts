@@ -10,10 +10,10 @@ export type FreeDiskSpace = (bytes: number) => Promise<unknown>;
 export async function requireSpace(
   directory: string,
   bytes: number,
-  makeRoom?: FreeDiskSpace,
+  freeDiskSpace?: FreeDiskSpace,
 ): Promise<void> {
   if ((await freeBytes(directory)) >= bytes) return;
-  await makeRoom?.(bytes);
+  await freeDiskSpace?.(bytes);
   const free = await freeBytes(directory);
   if (free < bytes) throw noSpace(bytes, free);
 }

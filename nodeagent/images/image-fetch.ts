@@ -31,7 +31,7 @@ export interface FetchOptions {
    */
   fromPeers?: PeerFetch;
   /** Tries to free disk space for the image. */
-  makeRoom?: FreeDiskSpace;
+  freeDiskSpace?: FreeDiskSpace;
   /**
    * The blobs that are stored on this node only as part of other tenants' private images. This pull may not
    * reuse them, and must download them itself.
@@ -64,7 +64,7 @@ export async function fetchImage(
   const { config, layers } = parseManifest(manifest.bytes);
   const find = () => missing([config, ...layers], options);
   const bytes = sizeOf(await find()) * diskPerDownload;
-  await requireSpace(directory, bytes, options.makeRoom);
+  await requireSpace(directory, bytes, options.freeDiskSpace);
   // Recheck which blobs are present: freeing disk space may have deleted blobs that this image shares with an
   // older image.
   const wanted = await find();

@@ -26,9 +26,9 @@ export interface PullOptions {
   registries?: Registries;
   /** The path of a Docker config file with the node's registry credentials. It is read on every pull. */
   authFile?: string;
-  makeRoom?: FreeDiskSpace;
+  freeDiskSpace?: FreeDiskSpace;
   /** Peer nodes that may have the image. If unset, only registries are used. */
-  peers?: Pick<ImagePeers, 'having'>;
+  peers?: Pick<ImagePeers, 'fetcherFor'>;
 }
 
 export interface PullParams {
@@ -156,17 +156,17 @@ export class ImagePulls {
     manifest: FoundManifest,
     { signal, print, report }: FetchParams,
   ): Promise<void> {
-    const { directory, makeRoom, peers } = this.#options;
+    const { directory, freeDiskSpace, peers } = this.#options;
     // Download from peer nodes only if the image is public, because nodes do not serve private images to each
     // other.
-    const fromPeers = print === undefined ? await peers?.having(manifest.digest, signal) : undefined;
+    const fromPeers = print === undefined ? await peers?.fetcherFor(manifest.digest, signal) : undefined;
     await fetchImage(image, manifest, {
       directory,
       signal,
       report,
       user: print ?? 'everybody',
       foreign: await foreignBlobs(directory, print),
-      ...(makeRoom ? { makeRoom } : {}),
+      ...(freeDiskSpace ? { freeDiskSpace } : {}),
       ...(fromPeers ? { fromPeers } : {}),
     });
   }

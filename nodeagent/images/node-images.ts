@@ -56,7 +56,7 @@ export class NodeImages {
       minAgeMs: options.imageGcMinAgeSeconds * 1000,
     });
     const { collector } = this;
-    this.puller = new ImagePuller({ ...pulling, makeRoom: (bytes) => collector.freeSpace(bytes) });
+    this.puller = new ImagePuller({ ...pulling, freeDiskSpace: (bytes) => collector.freeSpace(bytes) });
     this.uploads = new BlobUploads(directory);
     this.requests = new ImageRequests({ directory, puller: this.puller, collector, uses, onChange, clock });
   }

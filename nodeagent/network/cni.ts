@@ -56,8 +56,8 @@ export async function runPlugin(
   const answer = parse(stdout);
   if (exitCode === 0) return answer as CniResult | undefined;
   const { msg = '', details = '' } = (answer ?? {}) as { msg?: string; details?: string };
-  const said = [msg, details].filter(Boolean).join(': ') || stderr.trim() || `exit ${exitCode}`;
-  throw new ApiError('ServiceUnavailable', `CNI plugin ${config.type} ${command}: ${said}`);
+  const detail = [msg, details].filter(Boolean).join(': ') || stderr.trim() || `exit ${exitCode}`;
+  throw new ApiError('ServiceUnavailable', `CNI plugin ${config.type} ${command}: ${detail}`);
 }
 
 function parse(text: string): unknown {

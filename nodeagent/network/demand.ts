@@ -60,7 +60,7 @@ export class Demand {
   /**
    * Tells the API server that these scale-to-zero jobs must be running. Ignores jobs that have been deleted.
    */
-  async tell(jobs: readonly string[]): Promise<void> {
+  async report(jobs: readonly string[]): Promise<void> {
     for (const key of jobs) {
       try {
         await this.#client.raw(objectPath(Job, splitKey(key), 'demand'), { method: 'POST', body: {} });
@@ -80,6 +80,6 @@ export class Demand {
     const before = this.#packets;
     this.#packets = packets;
     const used = [...packets].filter(([key, count]) => count > 0 && count !== before.get(key));
-    await this.tell([...new Set(used.flatMap(([key]) => this.#jobs.get(key) ?? []))]);
+    await this.report([...new Set(used.flatMap(([key]) => this.#jobs.get(key) ?? []))]);
   }
 }

@@ -69,7 +69,7 @@ export class NodeNetwork {
   #resolution: TaskResolution | undefined;
   readonly #proxy: ServiceProxy | undefined;
   /** The layer 2 announcer for load balancer IPs. Undefined if the service proxy is disabled. */
-  readonly answered: L2Announcer | undefined;
+  readonly announcer: L2Announcer | undefined;
   /** Enforces network policies. Undefined if the node has no task network. */
   readonly policies: NodePolicies | undefined;
   /** Prevents tasks from spoofing source addresses. Undefined if the node has no task network. */
@@ -105,7 +105,7 @@ export class NodeNetwork {
       });
     }
     if (options.serviceProxy === 'nft') {
-      this.answered = new L2Announcer({ data: this.data, node, logger, clock });
+      this.announcer = new L2Announcer({ data: this.data, node, logger, clock });
       this.#proxy = new ServiceProxy({
         data: this.data,
         client,
@@ -177,7 +177,7 @@ export class NodeNetwork {
       ...this.#dns.map((dns) => dns.close()),
       this.sources?.stop(),
       this.#proxy?.stop(),
-      this.answered?.stop(),
+      this.announcer?.stop(),
     ]);
   }
 
@@ -226,7 +226,7 @@ export class NodeNetwork {
   }
 
   get #routeProblem(): string | undefined {
-    const mistaken = this.#ranges?.mistaken;
+    const mistaken = this.#ranges?.conflictingCidr;
     return mistaken === undefined
       ? this.#routes.find(({ problem }) => problem !== undefined)?.problem
       : `the Node object has the task CIDR ${mistaken}, which differs from --task-cidr; to change it, delete the Node and restart the agent`;
@@ -246,7 +246,7 @@ export class NodeNetwork {
       await proxy.start();
       this.onChange(() => proxy.wake());
       // Announce load balancer IPs only if this node can forward their traffic.
-      await this.answered?.start();
+      await this.announcer?.start();
       this.#proxyProblem = undefined;
     } catch (error) {
       this.#proxyProblem = `the service proxy failed to start, so Service names resolve directly to endpoints: ${(error as Error).message}`;

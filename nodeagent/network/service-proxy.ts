@@ -91,7 +91,7 @@ export class ServiceProxy {
       known: undefined,
     }));
     this.#demand = new Demand({ client, clock, logger });
-    const demand = (jobs: readonly string[]) => this.#demand.tell(jobs);
+    const demand = (jobs: readonly string[]) => this.#demand.report(jobs);
     this.#waker = new Waker({ nodeAddresses, demand, isAllowed, clock, logger });
     this.#healthCheckServers = nodeAddresses.map(
       (nodeAddress) => new HealthCheckServers({ ...options, nodeAddress }),
@@ -128,7 +128,7 @@ export class ServiceProxy {
   async stop(): Promise<void> {
     await Promise.all([this.#loop.stop(), this.#routes.stop(), this.#demand.stop()]);
     this.#waker.stop();
-    for (const doors of this.#healthCheckServers) doors.stop();
+    for (const servers of this.#healthCheckServers) servers.stop();
   }
 
   async #apply(): Promise<void> {
@@ -161,7 +161,7 @@ export class ServiceProxy {
         );
       }
     }
-    for (const doors of this.#healthCheckServers) await doors.follow(services, slicesOf);
+    for (const servers of this.#healthCheckServers) await servers.follow(services, slicesOf);
   }
 
   async #follow(

@@ -37,7 +37,7 @@ export interface NodeLeaseOptions {
    * The component that announces load balancer IPs through ARP and NDP. The agent renews the node's lease
    * more often while at least one IP is being announced.
    */
-  answered?: Pick<L2Announcer, 'links' | 'isAnswering' | 'onChange' | 'heard'> | undefined;
+  announcer?: Pick<L2Announcer, 'links' | 'isAnnouncing' | 'onChange' | 'recordApiContact'> | undefined;
   /**
    * Called before each renewal is sent. The function that it returns is called after the renewal succeeds.
    */
@@ -95,9 +95,9 @@ export class NodeLease {
     });
     // Renew four times per lease duration. Each attempt times out when the next one is due.
     const intervalMs = (leaseDurationSeconds * 1000) / 4;
-    const { answered } = options;
+    const { announcer } = options;
     const step = async (): Promise<number> => {
-      const pauseMs = answered?.isAnswering ? Math.min(answeringMs, intervalMs) : intervalMs;
+      const pauseMs = announcer?.isAnnouncing ? Math.min(answeringMs, intervalMs) : intervalMs;
       const late = new AbortController();
       const deadline = clock.after(pauseMs, () => late.abort());
       await this.#tryRenew(late.signal).finally(() => deadline.cancel());
@@ -105,7 +105,7 @@ export class NodeLease {
     };
     const backoff = { baseMs: 200, maxMs: 2000 };
     this.#loop = new Loop({ name: 'node-lease', step, intervalMs, backoff, clock, logger });
-    answered?.onChange(() => this.#loop.wake());
+    announcer?.onChange(() => this.#loop.wake());
   }
 
   start(): this {
@@ -163,17 +163,17 @@ export class NodeLease {
   }
 
   #annotationsOf(known: Lease | undefined): Record<string, string> {
-    const { answered } = this.#options;
+    const { announcer } = this.#options;
     const {
       [linksAnnotation]: _links,
       [announcingAnnotation]: _answers,
       ...others
     } = known?.metadata.annotations ?? {};
-    if (!answered?.links) return others;
+    if (!announcer?.links) return others;
     return {
       ...others,
-      [linksAnnotation]: answered.links,
-      ...(answered.isAnswering ? { [announcingAnnotation]: 'true' } : {}),
+      [linksAnnotation]: announcer.links,
+      ...(announcer.isAnnouncing ? { [announcingAnnotation]: 'true' } : {}),
     };
   }
 
@@ -187,7 +187,7 @@ export class NodeLease {
     this.#lease = known
       ? await client.update(Lease, { ...known, metadata, spec }, { signal })
       : await client.create(Lease, { metadata, spec }, { signal });
-    this.#options.answered?.heard();
+    this.#options.announcer?.recordApiContact();
     await confirmed?.();
   }
 }

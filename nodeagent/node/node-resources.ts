@@ -61,7 +61,7 @@ export interface NodeResources {
    * Offers requested but unused resources to other tasks (overcommit). Unset with `--lending off`, and when
    * tasks run as plain processes (the `unconfined` driver).
    */
-  lender?: OvercommitManager;
+  overcommit?: OvercommitManager;
   start(): void;
   stop(): Promise<void>;
 }
@@ -83,12 +83,12 @@ export async function nodeResources(options: NodeResourcesOptions): Promise<Node
   });
   const usage = usageSampler(options);
   const evictor = createEvictor(options, usage, limits);
-  const lender = flags.lending === 'on' ? await createLender(options, usage, limits) : undefined;
-  const parts = [usage, evictor, ...(lender ? [lender] : [])];
+  const overcommit = flags.lending === 'on' ? await createLender(options, usage, limits) : undefined;
+  const parts = [usage, evictor, ...(overcommit ? [overcommit] : [])];
   return {
     usage,
     evictor,
-    ...(lender ? { lender } : {}),
+    ...(overcommit ? { overcommit } : {}),
     start() {
       for (const part of parts) part.start();
     },
@@ -123,7 +123,7 @@ function createLender(
     cgroupParent: flags.cgroupParent,
     directory: flags.rootDirectory,
     halfLifeMs: flags.lendingHalfLifeSeconds * 1000,
-    endsPerDay: flags.lendingEndsPerDay,
+    evictionsPerDay: flags.lendingEndsPerDay,
   });
 }
 

@@ -50,17 +50,19 @@ export function evictionForMemory(
   now: MemoryView,
   {
     before,
-    guests,
+    overcommitted,
     reserveBytes,
-  }: { before?: MemoryView; guests: readonly OvercommitTask[]; reserveBytes: number },
+  }: { before?: MemoryView; overcommitted: readonly OvercommitTask[]; reserveBytes: number },
 ): ReclaimEviction | undefined {
-  const coming = guests.filter(({ isEnding }) => isEnding).reduce((sum, one) => sum + one.memoryBytes, 0);
+  const coming = overcommitted
+    .filter(({ isEnding }) => isEnding)
+    .reduce((sum, one) => sum + one.memoryBytes, 0);
   // Assume that the regular (not overcommitted) tasks grow only up to their memory requests. Any further
   // growth must fit in `reserveBytes`, the memory that the node keeps free.
   const owed = Math.max(0, now.requestedBytes - now.ownersBytes);
   const growing = Math.min(owed, growthOf(now, before) * endingSeconds);
   const lackBytes = reserveBytes + growing - now.leftBytes - coming;
-  const [first] = lackBytes > 0 ? ranked(guests, lackBytes) : [];
+  const [first] = lackBytes > 0 ? ranked(overcommitted, lackBytes) : [];
   if (!first) return undefined;
   const left = formatMebibytes(Math.max(0, now.leftBytes));
   return {
@@ -122,10 +124,10 @@ export function starvingSince(now: CpuView, since: number | undefined): number |
 
 export function evictionForCpu(
   now: CpuView,
-  { since, guests }: { since: number | undefined; guests: readonly OvercommitTask[] },
+  { since, overcommitted }: { since: number | undefined; overcommitted: readonly OvercommitTask[] },
 ): ReclaimEviction | undefined {
   if (since === undefined || now.atMs - since < starvingMs) return undefined;
-  const [first] = ranked(guests, 0);
+  const [first] = ranked(overcommitted, 0);
   if (!first) return undefined;
   const left = formatMilliCpu(Math.max(0, Math.round(now.leftMilli)));
   const message = `the task ran on CPU that other tasks had reserved but were not using, and they are now using it; almost no spare CPU was available for ${starvingMs / 60_000} minutes (currently ${left})`;

@@ -57,14 +57,14 @@ export function newMargin(atMs: number): Margin {
  */
 export function marginAfterTime(
   before: Margin,
-  { atMs, guests, budget }: { atMs: number; guests: number; budget: number },
+  { atMs, overcommitted, budget }: { atMs: number; overcommitted: number; budget: number },
 ): Margin {
   const days = Math.max(0, atMs - before.atMs) / dayMs;
   const kept = 2 ** (-days / memoryDays);
   const next = {
     ...before,
     ends: before.ends * kept,
-    taskDays: before.taskDays * kept + guests * days,
+    taskDays: before.taskDays * kept + overcommitted * days,
     atMs,
   };
   const shrinks = next.ends <= next.taskDays * budget;

@@ -51,7 +51,7 @@ export interface OvercommitOptions {
    */
   halfLifeMs: number;
   /** The target eviction rate for overcommitted tasks, in evictions per day of task run time. */
-  endsPerDay: number;
+  evictionsPerDay: number;
   /** The node's allocatable CPU and memory. */
   allocatable: Amounts;
   /**
@@ -156,7 +156,7 @@ export class OvercommitManager {
       bound = () => [],
       allocatable,
       halfLifeMs,
-      endsPerDay: budget,
+      evictionsPerDay: budget,
       onChange,
     } = this.#options;
     const atMs = this.#clock.monotonicMs() + this.#offsetMs;
@@ -164,9 +164,9 @@ export class OvercommitManager {
     const live = records().filter((record) => !allContainersTerminated(record));
     const owners = live.filter(isOwner).map((record) => ownerOf(record, measured.get(record.uid)));
     const guests = guestsOf(live, measured);
-    const fading = { ...defaultForecastDecay, peakHalfLifeMs: halfLifeMs };
-    const margin = marginAfterTime(this.#state.margin, { atMs, guests: guests.length, budget });
-    const forecasts = updatedForecasts(this.#state.forecasts, owners, { atMs, fading });
+    const decay = { ...defaultForecastDecay, peakHalfLifeMs: halfLifeMs };
+    const margin = marginAfterTime(this.#state.margin, { atMs, overcommitted: guests.length, budget });
+    const forecasts = updatedForecasts(this.#state.forecasts, owners, { atMs, decay });
     const caution = { ...defaultForecastSafety, margin: forecastMargin, surging: margin.surging };
     const before = this.#state.told;
     const [idle, kept] = [reclaimable(forecasts, owners, caution), unusedUnits(bound())];
@@ -183,7 +183,7 @@ export class OvercommitManager {
   #returnCpu(
     live: readonly TaskRecord[],
     measured: ReadonlyMap<string, TaskUsage>,
-    guests: readonly OvercommitTask[],
+    overcommitted: readonly OvercommitTask[],
   ): void {
     const usedMilli = live
       .filter((record) => !isLent(record))
@@ -194,7 +194,7 @@ export class OvercommitManager {
       requestedMilli: requestsOf(live)[reclaimedResourceNames.cpu] ?? 0,
     };
     this.#starvingSince = starvingSince(now, this.#starvingSince);
-    const back = evictionForCpu(now, { since: this.#starvingSince, guests });
+    const back = evictionForCpu(now, { since: this.#starvingSince, overcommitted });
     if (!back) return;
     this.#starvingSince = now.atMs;
     this.#end(back);
@@ -210,16 +210,18 @@ export class OvercommitManager {
     }
     const available = await availableBytes();
     const used = cgroups.usage(cgroupParent).workingSetBytes;
-    const guests = lent.map((record) => guestOf(record, cgroups.usage(`${cgroupParent}/${record.uid}`)));
+    const overcommitted = lent.map((record) =>
+      guestOf(record, cgroups.usage(`${cgroupParent}/${record.uid}`)),
+    );
     const left = memoryBytes - used;
     const now: MemoryView = {
       atMs: this.#clock.monotonicMs(),
       leftBytes: Math.min(left, available ?? left),
-      ownersBytes: used - guests.reduce((sum, guest) => sum + guest.memoryBytes, 0),
+      ownersBytes: used - overcommitted.reduce((sum, guest) => sum + guest.memoryBytes, 0),
       requestedBytes: requestsOf(live)['memory'] ?? 0,
     };
     const back = evictionForMemory(now, {
-      guests,
+      overcommitted,
       reserveBytes,
       ...(this.#before ? { before: this.#before } : {}),
     });
@@ -242,9 +244,9 @@ export class OvercommitManager {
   }
 
   #end({ uid, graceSeconds, message }: ReclaimEviction): void {
-    const { evict, endsPerDay, logger } = this.#options;
+    const { evict, evictionsPerDay, logger } = this.#options;
     logger.info({ uid, message }, 'evicting a task that runs on reclaimed resources');
-    this.#state = { ...this.#state, margin: marginAfterEviction(this.#state.margin, endsPerDay) };
+    this.#state = { ...this.#state, margin: marginAfterEviction(this.#state.margin, evictionsPerDay) };
     evict(uid, { reason: 'RoomReclaimed', message }, graceSeconds);
   }
 

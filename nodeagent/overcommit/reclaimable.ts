@@ -37,12 +37,12 @@ const parts = ['cpuMilli', 'memoryBytes'] as const;
 export function updatedForecasts(
   known: Forecasts,
   owners: readonly Owner[],
-  { atMs, fading }: { atMs: number; fading: ForecastDecay },
+  { atMs, decay }: { atMs: number; decay: ForecastDecay },
 ): Forecasts {
   const next = owners.map(({ uid, requests, used }) => {
     const one = (part: keyof Amounts): UsageForecast => {
       const before = known[uid]?.[part] ?? initialForecast(requests[part], atMs);
-      return used ? withObservation(before, { amount: used[part], atMs }, fading) : before;
+      return used ? withObservation(before, { amount: used[part], atMs }, decay) : before;
     };
     return [uid, { cpuMilli: one('cpuMilli'), memoryBytes: one('memoryBytes') }] as const;
   });

@@ -16,7 +16,7 @@ import type { Runtime } from '../runtime/runtime.ts';
 import { dial, type Peer } from './dial.ts';
 
 export interface Outcome {
-  good: boolean;
+  isSuccess: boolean;
   /** A human-readable reason for a failure, or a warning about a success. */
   message: string;
   /**
@@ -61,12 +61,12 @@ export async function runHandler(
   try {
     if (handler.sleep) {
       await pause(clock, handler.sleep.seconds * 1000, ended.signal);
-      return { good: true, message: '' };
+      return { isSuccess: true, message: '' };
     }
     return await attempt(handler, target, ended.signal);
   } catch (error) {
-    if (ended.signal.aborted) return { good: false, message: `timed out after ${timeoutMs / 1000} s` };
-    return { good: false, message: messageOf(error) };
+    if (ended.signal.aborted) return { isSuccess: false, message: `timed out after ${timeoutMs / 1000} s` };
+    return { isSuccess: false, message: messageOf(error) };
   } finally {
     timer.cancel();
     signal?.removeEventListener('abort', end);
@@ -86,7 +86,7 @@ async function attempt(handler: Handler, target: HandlerTarget, signal: AbortSig
   if (httpGet) return getHttp(httpGet, target, signal);
   if (tcpSocket) return connectTcp(peerOf(tcpSocket, target), target, signal);
   if (grpc) return askGrpc(grpc, target, signal);
-  return { good: true, message: '' };
+  return { isSuccess: true, message: '' };
 }
 
 async function askGrpc(
@@ -98,7 +98,7 @@ async function askGrpc(
   const address = `${hostOf(target)}:${portNumber(port, target)}`;
   const status = await checkGrpcHealth({ address, service }, signal);
   const of = service === '' ? 'the server' : `service ${service}`;
-  return { good: status === 'SERVING', message: status === 'SERVING' ? '' : `${of} is ${status}` };
+  return { isSuccess: status === 'SERVING', message: status === 'SERVING' ? '' : `${of} is ${status}` };
 }
 
 /** Formats the address for a URL, with brackets around an IPv6 address. */
@@ -136,11 +136,11 @@ async function runCommandInside(
 ): Promise<Outcome> {
   const { exitCode, output } = await runtime.run(cid, command, signal);
   if (signal.aborted) throw new Error('the command was aborted');
-  if (exitCode === 0) return { good: true, message: '' };
-  const said = output.trim();
+  if (exitCode === 0) return { isSuccess: true, message: '' };
+  const trimmed = output.trim();
   if (exitCode === undefined)
-    return { good: false, isUnknown: true, message: `the command could not be run: ${said}` };
-  return { good: false, message: `exit code ${exitCode}${said === '' ? '' : `: ${said}`}` };
+    return { isSuccess: false, isUnknown: true, message: `the command could not be run: ${trimmed}` };
+  return { isSuccess: false, message: `exit code ${exitCode}${trimmed === '' ? '' : `: ${trimmed}`}` };
 }
 
 async function connectTcp(
@@ -149,7 +149,7 @@ async function connectTcp(
   signal: AbortSignal,
 ): Promise<Outcome> {
   (await dial(peer, signal, peer.isOther ? network : undefined)).destroy();
-  return { good: true, message: '' };
+  return { isSuccess: true, message: '' };
 }
 
 async function getHttp(httpGet: HttpGet, target: HandlerTarget, signal: AbortSignal): Promise<Outcome> {
@@ -164,15 +164,15 @@ async function getHttp(httpGet: HttpGet, target: HandlerTarget, signal: AbortSig
       signal,
       ...(await connectionOptions(url, peer, { target, signal })),
     });
-    if (status < 200 || status >= 400) return { good: false, message: `HTTP ${status}: ${body.trim()}` };
+    if (status < 200 || status >= 400) return { isSuccess: false, message: `HTTP ${status}: ${body.trim()}` };
     const next = status >= 300 && location !== undefined ? redirection(location, url) : undefined;
-    if (!next) return { good: true, message: '' };
+    if (!next) return { isSuccess: true, message: '' };
     // Treat a redirect to another host as success. That host's response would say nothing about this task.
     if (next.host !== url.host)
-      return { good: true, message: `the redirect to another host (${next.host}) was not followed` };
+      return { isSuccess: true, message: `the redirect to another host (${next.host}) was not followed` };
     url = next;
   }
-  return { good: false, message: `more than ${maxRedirects} redirects` };
+  return { isSuccess: false, message: `more than ${maxRedirects} redirects` };
 }
 
 function redirection(location: string, from: URL): URL | undefined {

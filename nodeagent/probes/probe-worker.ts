@@ -86,13 +86,13 @@ export class ProbeWorker {
     const { clock, attempt, container, onChange, onFailure, onWarning } = this.#options;
     const delayMs = this.#startedMs + probe.initialDelaySeconds * 1000 - clock.monotonicMs();
     if (delayMs > 0) return delayMs;
-    const { good, message, isUnknown } = await attempt(probe, signal);
+    const { isSuccess, message, isUnknown } = await attempt(probe, signal);
     // Discard the result if the loop was stopped while the probe ran.
     if (signal.aborted) return undefined;
-    if (!good && !isUnknown) onFailure(kind, message);
+    if (!isSuccess && !isUnknown) onFailure(kind, message);
     else if (message !== '') onWarning(kind, message);
     if (isUnknown) return undefined;
-    const { tally, verdict } = countOutcome(probe, this.#tallies.get(kind) ?? noOutcomes, good);
+    const { tally, verdict } = countOutcome(probe, this.#tallies.get(kind) ?? noOutcomes, isSuccess);
     this.#tallies.set(kind, tally);
     const health = healthAfter(container, this.health, kind, verdict);
     const hasChanged = health !== this.health;

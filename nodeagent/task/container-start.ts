@@ -76,10 +76,10 @@ export class ContainerStart {
     try {
       refusal = await runtime.create(prepared.spec);
     } catch (error) {
-      return this.unmake(container, cid, { reason: 'CreateContainerError', message: messageOf(error) });
+      return this.discard(container, cid, { reason: 'CreateContainerError', message: messageOf(error) });
     }
     if (refusal) return this.#cannotRun(container, cid, refusal);
-    if (isEnding(this.#record, container)) return this.unmake(container, cid, taskStopping);
+    if (isEnding(this.#record, container)) return this.discard(container, cid, taskStopping);
     if (this.#isTooLate()) return this.#cannotRun(container, cid, leaseExpiredFailure);
     const { node, onEvent } = this.#options;
     const limit = (): Promise<string | undefined> => limitDisk(node, this.#record, start.container, cid);
@@ -126,7 +126,7 @@ export class ContainerStart {
    * Removes a partially created container and schedules another attempt. It never ran, so it does not count
    * as a restart.
    */
-  async unmake(container: ContainerRecord, cid: string, why: Postponement): Promise<void> {
+  async discard(container: ContainerRecord, cid: string, why: Postponement): Promise<void> {
     if (container.last) container.restartCount--;
     await this.#postpone(container, why);
     await this.#options.end.remove(cid);

@@ -72,7 +72,7 @@ export class Resizer {
     this.#options = options;
   }
 
-  async attend(): Promise<void> {
+  async sync(): Promise<void> {
     const open = this.#record.containers.flatMap((container) => {
       const { life } = container;
       // Return early if the container has no pending resize. This avoids reading the container's memory

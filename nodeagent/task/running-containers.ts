@@ -1,6 +1,6 @@
 /**
  * Manages a task's running containers. This covers postStart and preStop hooks, probes, in-place resizes and
- * checking the task's network. This module is called from the task's sync loop. Only `attend` and
+ * checking the task's network. This module is called from the task's sync loop. Only `sync` and
  * `prepareEnd` change the task's record (the agent's on-disk state of the task). Background work never
  * changes it.
  */
@@ -74,14 +74,14 @@ export class RunningContainers {
     this.#hooks = new LifecycleHooks({ runtime, place, variablesOf, clock, onEnd: wake });
   }
 
-  async attend(): Promise<void> {
+  async sync(): Promise<void> {
     const { containers } = this.#record;
     this.#hooks.keepOnly(new Set(containers.flatMap((container) => liveCid(container) ?? [])));
-    await this.#sandbox.attend();
+    await this.#sandbox.sync();
     await allDone(containers.map((container) => this.#runPostStart(container)));
     await allDone(containers.map((container) => this.#applyHealth(container)));
     await this.#renewImages();
-    await this.#resizer.attend();
+    await this.#resizer.sync();
     this.#probes.follow(this.#record);
     this.#outputs.follow();
   }
@@ -98,7 +98,7 @@ export class RunningContainers {
     const outcome = this.#hooks.run('postStart', life.cid, { container: spec, timeoutMs: maxPostStartMs });
     if (!outcome) return;
     life.isBeginning = false;
-    if (!outcome.good) {
+    if (!outcome.isSuccess) {
       const message = `postStart hook failed: ${outcome.message}`;
       const graceSeconds = this.#record.task.spec.terminationGracePeriodSeconds;
       this.#options.onEvent('Warning', 'FailedPostStartHook', `container ${container.name}: ${message}`);
@@ -115,7 +115,7 @@ export class RunningContainers {
     const timeoutMs = untilMs - this.#options.clock.now();
     const outcome = this.#hooks.run('preStop', life.cid, { container: spec, timeoutMs });
     if (!outcome) return;
-    if (!outcome.good)
+    if (!outcome.isSuccess)
       this.#options.onEvent(
         'Warning',
         'FailedPreStopHook',

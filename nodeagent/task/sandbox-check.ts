@@ -32,7 +32,7 @@ export class SandboxCheck {
     this.#options = options;
   }
 
-  async attend(): Promise<void> {
+  async sync(): Promise<void> {
     if (this.#isDue) {
       this.#isDue = false;
       await this.#check();

@@ -44,7 +44,7 @@ export interface RunnerContext extends RecordWriterOptions {
   tasks: () => readonly TaskRecord[];
   /** Limits concurrent container starts across all tasks, because each start spawns several processes. */
   startSlots: InFlightLimit;
-  onEvent: (task: Task, happening: Happening) => void;
+  onEvent: (task: Task, event: Happening) => void;
   clock?: Clock;
 }
 
@@ -192,7 +192,7 @@ export class TaskRunner {
     if (fence?.hasPassed()) this.#fence(fence.message);
     const deadlineMs = this.#enforceDeadline();
     await allDone(this.record.containers.map((container) => this.#observe(container)));
-    await this.#runningContainers.attend();
+    await this.#runningContainers.sync();
     if (this.record.containers.some((container) => liveCid(container))) this.#volumes.refresh();
     // Check again for a system clock change, because the steps above may have taken a while.
     this.#clockChanges.follow();
@@ -238,7 +238,7 @@ export class TaskRunner {
       await this.#end.settle(container, exited(cid, state));
     } else if (container.life.state === 'starting') {
       const message = 'the node agent restarted while the container was being created';
-      await this.#begin.unmake(container, cid, { reason: 'ContainerCreating', message, retryAtMs: 0 });
+      await this.#begin.discard(container, cid, { reason: 'ContainerCreating', message, retryAtMs: 0 });
     } else if (!this.record.lost && !this.#isMissingForLong(cid)) {
       this.#checkSoon = true;
     } else {

@@ -67,7 +67,7 @@ export interface TokenOptions {
 interface CachedToken {
   token: Promise<string>;
   /** Requests a new token with the same audience and lifetime. */
-  ask: () => Promise<string>;
+  requestToken: () => Promise<string>;
   renewMs: number;
 }
 
@@ -117,7 +117,7 @@ export class ApiAccess {
   async renewTokens(): Promise<void> {
     for (const [key, held] of [...this.#held]) {
       try {
-        held.token = Promise.resolve(await held.ask());
+        held.token = Promise.resolve(await held.requestToken());
       } catch (error) {
         // These errors mean that the task or its service account no longer exists, so drop the cached token.
         if (!hasReason(error, 'NotFound', 'Conflict', 'Forbidden')) throw error;
@@ -136,9 +136,9 @@ export class ApiAccess {
     const key = JSON.stringify([uid, tokenOptions.audience, tokenOptions.expirationSeconds]);
     const known = this.#held.get(key);
     if (known) return known.token;
-    const ask = (): Promise<string> => this.#requestToken(task, tokenOptions);
-    const token = ask();
-    this.#held.set(key, { token, ask, renewMs: nowMs + tokenOptions.expirationSeconds * 800 });
+    const requestToken = (): Promise<string> => this.#requestToken(task, tokenOptions);
+    const token = requestToken();
+    this.#held.set(key, { token, requestToken, renewMs: nowMs + tokenOptions.expirationSeconds * 800 });
     token.catch(() => this.#held.delete(key));
     return token;
   }

@@ -31,7 +31,7 @@ export function parseAllowedPaths(text: string): AllowedPath[] | undefined {
 interface Expected {
   is: (stats: Stats) => boolean;
   /** What to create if the path does not exist. */
-  makes?: 'directory' | 'file';
+  creates?: 'directory' | 'file';
 }
 
 const isDirectory = (stats: Stats): boolean => stats.isDirectory();
@@ -40,9 +40,9 @@ const isFile = (stats: Stats): boolean => stats.isFile();
 const expectations: Record<HostPathType, Expected> = {
   '': { is: () => true },
   Directory: { is: isDirectory },
-  DirectoryOrCreate: { is: isDirectory, makes: 'directory' },
+  DirectoryOrCreate: { is: isDirectory, creates: 'directory' },
   File: { is: isFile },
-  FileOrCreate: { is: isFile, makes: 'file' },
+  FileOrCreate: { is: isFile, creates: 'file' },
   Socket: { is: (stats) => stats.isSocket() },
   CharDevice: { is: (stats) => stats.isCharacterDevice() },
   BlockDevice: { is: (stats) => stats.isBlockDevice() },
@@ -64,8 +64,8 @@ export async function openHostPath(
   { path, type = '', subPath = '', readOnly }: HostPathRequest,
   allowed: readonly AllowedPath[],
 ): Promise<FileHandle> {
-  const { is, makes } = expectations[type];
-  if (makes) await makeMissing(path, makes, allowed);
+  const { is, creates } = expectations[type];
+  if (creates) await makeMissing(path, creates, allowed);
   const handle = await openBelow('/', await allowedRealPath(path, readOnly, allowed));
   const isRight = is(await handle.stat());
   if (isRight && subPath === '') return handle;
@@ -86,8 +86,8 @@ async function makeMissing(
   what: 'directory' | 'file',
   allowed: readonly AllowedPath[],
 ): Promise<void> {
-  const { real, isThere } = await resolveRealPath(path);
-  if (isThere || !(await findEntry(real, allowed))?.writable) return;
+  const { real, exists } = await resolveRealPath(path);
+  if (exists || !(await findEntry(real, allowed))?.writable) return;
   const parent = await openBelow('/', what === 'file' ? dirname(real) : real, {
     create: what === 'directory',
   });
@@ -110,9 +110,9 @@ export async function allowedRealPath(
   readOnly: boolean,
   allowed: readonly AllowedPath[],
 ): Promise<string> {
-  const { real, isThere } = await resolveRealPath(path);
+  const { real, exists } = await resolveRealPath(path);
   // Use one error for missing and forbidden paths, so that users cannot probe for files on the node.
-  const entry = isThere ? await findEntry(real, allowed) : undefined;
+  const entry = exists ? await findEntry(real, allowed) : undefined;
   if (!entry)
     throw new Error(
       `hostPath ${path} does not exist or is not allowed on this node; allow it with 'gantry up --mount ${path}' or with the node agent's --allow-host-path flag`,
@@ -134,11 +134,11 @@ async function findEntry(real: string, allowed: readonly AllowedPath[]): Promise
 }
 
 /** Resolves the symlinks in a path, even if its last components do not exist. */
-async function resolveRealPath(path: string): Promise<{ real: string; isThere: boolean }> {
+async function resolveRealPath(path: string): Promise<{ real: string; exists: boolean }> {
   const real = await realpath(path).catch(() => undefined);
-  if (real !== undefined || path === '/') return { real: real ?? path, isThere: true };
+  if (real !== undefined || path === '/') return { real: real ?? path, exists: true };
   const parent = await resolveRealPath(dirname(path));
-  return { real: join(parent.real, basename(path)), isThere: false };
+  return { real: join(parent.real, basename(path)), exists: false };
 }
 
 function isWithin(path: string, root: string): boolean {

@@ -29,7 +29,7 @@ export interface TaskCertificateOptions {
 
 interface CachedCertificate {
   issued: Promise<IssuedCertificate>;
-  askedMs: number;
+  requestedMs: number;
   renewMs: number;
   /** The certificate's DNS names. Unset until it has been issued. */
   names?: readonly string[];
@@ -70,7 +70,7 @@ export class TaskCertificates {
     for (const [other, { renewMs }] of this.#held) if (renewMs < nowMs - rootLifeMs) this.#held.delete(other);
     const held: CachedCertificate = {
       issued: this.#request(task, requested),
-      askedMs: nowMs,
+      requestedMs: nowMs,
       renewMs: Number.POSITIVE_INFINITY,
     };
     this.#held.set(key, held);
@@ -124,9 +124,9 @@ export class TaskCertificates {
     held.renewMs = clock.monotonicMs() + renewalMs(validityOf(certificate)) - clock.now();
   }
 
-  #lacksName({ names, askedMs }: CachedCertificate, task: TaskRecord['task']): boolean {
+  #lacksName({ names, requestedMs }: CachedCertificate, task: TaskRecord['task']): boolean {
     const { clock, services } = this.#options;
-    if (!names || clock.monotonicMs() < askedMs + pauseMs) return false;
+    if (!names || clock.monotonicMs() < requestedMs + pauseMs) return false;
     return serviceHosts(task, services(task.metadata.namespace ?? '')).some((host) => !names.includes(host));
   }
 }

@@ -16,7 +16,7 @@ export async function applyManifestObjects(
     const [first] = group;
     // A resource without verbs did not come from API discovery. It is defined by a CustomResourceDefinition
     // that this command has just applied. Wait until the API server serves the new kind.
-    if (first?.resource.verbs.length === 0 && !settings.pretend && !settings.parameters.dryRun)
+    if (first?.resource.verbs.length === 0 && !settings.clientDryRun && !settings.parameters.dryRun)
       await untilServed(client, first.resource, clock);
     return await applyTogether(client, group, settings);
   } catch (error) {

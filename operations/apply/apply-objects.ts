@@ -53,7 +53,7 @@ interface Step extends Applied {
 export interface ApplySettings {
   parameters: WriteParameters;
   /** Client-side dry run: report the actions without sending any write. */
-  pretend: boolean;
+  clientDryRun: boolean;
   /** If set, use server-side apply for all objects, not only for those that require it. */
   serverSide?: ServerSide;
 }
@@ -71,7 +71,7 @@ export async function applyTogether(
     try {
       const steps: Step[] = [];
       for (const wanted of group) steps.push(await decideStep(client, wanted, settings.serverSide));
-      return settings.pretend ? steps : await executeSteps(client, steps, settings.parameters);
+      return settings.clientDryRun ? steps : await executeSteps(client, steps, settings.parameters);
     } catch (error) {
       if (attempt === maxTries || !hasReason(error, 'Conflict', 'AlreadyExists')) throw error;
     }

@@ -56,7 +56,7 @@ export async function undoChange(client: Client, located: Located, toRevision?: 
   const { name, namespace, labels, ownerReferences } = metadata;
   const back = isJob(located) ? await planSettingsRestore(client, wanted) : undefined;
   const annotations = back ? { ...metadata.annotations, ...back.annotations } : metadata.annotations;
-  const settings = back?.told ?? [];
+  const settings = back?.descriptions ?? [];
   const { resource } = located;
   if (!now) {
     // Do not restore finalizers, because the saved version may date from when the object was being deleted.

@@ -92,7 +92,7 @@ export interface SettingsRestore {
    * A description of each ConfigMap or Secret that is restored. The description also names the other jobs
    * that use the object.
    */
-  told: string[];
+  descriptions: string[];
 }
 
 /**
@@ -102,7 +102,7 @@ export interface SettingsRestore {
 export async function planSettingsRestore(client: Client, job: AnyObject): Promise<SettingsRestore> {
   const { template } = job['spec'] as Job['spec'];
   const pins = parseConfigPins(template.metadata);
-  const back: SettingsRestore = { annotations: {}, writes: [], told: [] };
+  const back: SettingsRestore = { annotations: {}, writes: [], descriptions: [] };
   if (pins.size === 0) return back;
   back.annotations[followedAnnotation] = formatConfigPins(pins);
   const { namespace, name: own } = job.metadata;
@@ -112,7 +112,7 @@ export async function planSettingsRestore(client: Client, job: AnyObject): Promi
     back.writes.push(write);
     const others = await usersOf(client, { name, namespace, own });
     const shared = others.length === 0 ? '' : ` (also used by ${others.join(', ')})`;
-    back.told.push(`${name} as of ${formatLocalTime(time)}${shared}`);
+    back.descriptions.push(`${name} as of ${formatLocalTime(time)}${shared}`);
   }
   return back;
 }

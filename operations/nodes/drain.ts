@@ -252,8 +252,8 @@ class Drain {
       this.#context.onEvent({ type: 'replacing', task: nameOf(task), band: this.#band.name });
       return;
     }
-    const trouble = await replacementProblem(this.#context.client, task);
-    if (trouble !== undefined) this.#refused(task, trouble);
+    const problem = await replacementProblem(this.#context.client, task);
+    if (problem !== undefined) this.#refused(task, problem);
   }
 
   #refused(task: Task, why: string): void {

@@ -70,10 +70,10 @@ export class Discovery {
   }
 
   async #find<T>(
-    look: (resources: readonly ApiResource[]) => T | undefined,
+    search: (resources: readonly ApiResource[]) => T | undefined,
     notFound: (resources: readonly ApiResource[]) => Error,
   ): Promise<T> {
-    const found = look(await this.all()) ?? look(await this.refresh());
+    const found = search(await this.all()) ?? search(await this.refresh());
     if (found === undefined) throw notFound(await this.all());
     return found;
   }

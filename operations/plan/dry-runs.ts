@@ -43,7 +43,7 @@ export class DryRuns {
     try {
       if (this.#namespaces.has(object.metadata.namespace ?? ''))
         return { verb: 'created', object: (await this.create(resource, object)) as AnyObject };
-      const settings = { parameters, pretend: false };
+      const settings = { parameters, clientDryRun: false };
       const [applied] = await applyTogether(
         this.#client,
         [{ ...wanted, object: this.#without(object) }],

@@ -91,17 +91,17 @@ function summaryOf(
   result: SimResult,
   { trials, profile }: { trials: number; profile: Profile },
 ): SimSummary {
-  const { fates, samples, utilisation, decisionHash } = result;
-  const placed = fates.filter(({ placedAt }) => placedAt !== undefined);
+  const { histories, samples, utilisation, decisionHash } = result;
+  const placed = histories.filter(({ placedAt }) => placedAt !== undefined);
   const waits = placed.map(({ placedAt = 0, arrival }) => placedAt - arrival);
   waits.sort((left, right) => left - right);
   const fragmentation = samples.map((sample) => sample.fragmentation);
   return {
     nodes: nodes.length,
-    tasks: fates.length,
+    tasks: histories.length,
     placed: placed.length,
-    neverPlaced: fates.length - placed.length,
-    preemptions: preemptionsOf(fates),
+    neverPlaced: histories.length - placed.length,
+    preemptions: preemptionsOf(histories),
     utilisation,
     fragmentation: {
       mean: fragmentation.reduce((sum, value) => sum + value, 0) / fragmentation.length,
@@ -110,7 +110,7 @@ function summaryOf(
     waitingSeconds: { p50: quantile(waits, 0.5), p99: quantile(waits, 0.99), max: waits.at(-1) ?? 0 },
     ...(trials > 0
       ? {
-          compaction: compactCluster(nodes, runningAt(fates, result.peakAt), {
+          compaction: compactCluster(nodes, runningAt(histories, result.peakAt), {
             trials,
             profile,
             seed: compactionSeed,

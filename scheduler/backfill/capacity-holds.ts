@@ -34,7 +34,7 @@ export class CapacityHolds {
   /**
    * The deadline of each job, at which its remaining tasks are terminated, in milliseconds since the epoch.
    */
-  readonly jobEnds = new Map<string, number>();
+  readonly jobDeadlines = new Map<string, number>();
   readonly #table: NodeTable;
   readonly #residents: Residents;
   readonly #placed: ReadonlyMap<string, PlacedTask>;
@@ -54,8 +54,8 @@ export class CapacityHolds {
     return this.#holds.get(uid);
   }
 
-  set(uid: string, room: CapacityHold): void {
-    this.#holds.set(uid, room);
+  set(uid: string, hold: CapacityHold): void {
+    this.#holds.set(uid, hold);
   }
 
   delete(uid: string): void {
@@ -68,8 +68,8 @@ export class CapacityHolds {
    * any resource. This check ignores capacity that is held for lower-priority tasks.
    */
   isReady(uid: string): boolean {
-    const room = this.#holds.get(uid);
-    return room !== undefined && this.#fitsWithout(room, this.lowerPriorityThan(uid));
+    const hold = this.#holds.get(uid);
+    return hold !== undefined && this.#fitsWithout(hold, this.lowerPriorityThan(uid));
   }
 
   /**
@@ -77,10 +77,10 @@ export class CapacityHolds {
    * priority first.
    */
   lowerPriorityThan(uid: string): readonly Resident[] {
-    const room = this.#holds.get(uid);
-    if (!room) return [];
-    const lesser = this.#lowerPriorityHolds(room);
-    const count = lesser.findIndex((_, at) => this.#fitsWithout(room, lesser.slice(0, at)));
+    const hold = this.#holds.get(uid);
+    if (!hold) return [];
+    const lesser = this.#lowerPriorityHolds(hold);
+    const count = lesser.findIndex((_, at) => this.#fitsWithout(hold, lesser.slice(0, at)));
     return count < 0 ? lesser : lesser.slice(0, count);
   }
 
@@ -110,9 +110,9 @@ export class CapacityHolds {
    * should keep waiting only if some tasks on that node are still expected to terminate, and their
    * termination will free enough resources.
    */
-  isAwaiting(room: CapacityHold): boolean {
-    const leaving = room.endsByMs === undefined ? this.#terminatingVictims(room) : this.#endingBy(room);
-    return leaving.length > 0 && this.#fitsWithout(room, [...leaving, ...this.#lowerPriorityHolds(room)]);
+  isAwaiting(hold: CapacityHold): boolean {
+    const leaving = hold.endsByMs === undefined ? this.#terminatingVictims(hold) : this.#endingBy(hold);
+    return leaving.length > 0 && this.#fitsWithout(hold, [...leaving, ...this.#lowerPriorityHolds(hold)]);
   }
 
   #terminatingVictims({ node, awaited }: CapacityHold): PlacedTask[] {
@@ -137,7 +137,7 @@ export class CapacityHolds {
   }
 
   endIfStarted({ lastsMs = Number.POSITIVE_INFINITY, job = '' }: Footprint, startedMs: number): number {
-    return Math.min(startedMs + lastsMs, this.jobEnds.get(job) ?? Number.POSITIVE_INFINITY);
+    return Math.min(startedMs + lastsMs, this.jobDeadlines.get(job) ?? Number.POSITIVE_INFINITY);
   }
 
   /**

@@ -43,9 +43,9 @@ export interface Candidate {
  * task has been placed ahead of this task, because the task is then not starving.
  */
 export function holdUntilDeadlines(tools: SimulationContext, task: SchedulingTask): Preemption | undefined {
-  const { rooms, snapshot } = tools.state;
-  if (rooms.nowMs === undefined || !rooms.isOvertaken(task)) return undefined;
-  if (!task.gang && rooms.awaitingDeadlines().length >= maxHolds) return undefined;
+  const { holds, snapshot } = tools.state;
+  if (holds.nowMs === undefined || !holds.isOvertaken(task)) return undefined;
+  if (!task.gang && holds.awaitingDeadlines().length >= maxHolds) return undefined;
   const soonest = soonestFreeNode(tools, task);
   if (!soonest) return undefined;
   const { slot, endsByMs } = soonest;
@@ -84,7 +84,7 @@ function candidateOn(state: ClusterState, task: SchedulingTask, slot: number): C
   const timed = residents
     .on(slot)
     .flatMap(({ uid }) => state.placedTask(uid) ?? [])
-    .map((placed) => ({ placed, endMs: state.rooms.endOf(placed) }))
+    .map((placed) => ({ placed, endMs: state.holds.endOf(placed) }))
     .filter(({ endMs }) => Number.isFinite(endMs))
     .sort((left, right) => left.endMs - right.endMs);
   const leaving: PlacedTask[] = [];
@@ -101,19 +101,19 @@ function candidateOn(state: ClusterState, task: SchedulingTask, slot: number): C
  * will finish before the other task needs the capacity.
  */
 export function backfill({ state, schedule }: SimulationContext, task: SchedulingTask): Decision | undefined {
-  const { nowMs } = state.rooms;
+  const { nowMs } = state.holds;
   if (nowMs === undefined) return undefined;
-  const endMs = state.rooms.endIfStarted(task, nowMs + startMs);
+  const endMs = state.holds.endIfStarted(task, nowMs + startMs);
   if (!Number.isFinite(endMs)) return undefined;
-  for (const room of state.rooms.awaitingDeadlines()) {
-    if (room.endsByMs! < endMs) continue;
+  for (const hold of state.holds.awaitingDeadlines()) {
+    if (hold.endsByMs! < endMs) continue;
     let decision: Decision | undefined;
     state.attempt(() => {
-      state.takeHold(room.task.uid);
+      state.takeHold(hold.task.uid);
       decision = schedule(task);
       return false;
     });
-    if (decision?.node === room.node) return decision;
+    if (decision?.node === hold.node) return decision;
   }
   return undefined;
 }

@@ -141,13 +141,13 @@ export class AutoscalerLoop {
       poolOf(pool, {
         nodes,
         withData,
-        told: this.#lastDecisions.get(pool.metadata.name),
+        lastDecision: this.#lastDecisions.get(pool.metadata.name),
         nowMs,
         monotonicMs,
       }),
     );
     const tasks = [...waiting()];
-    const { decisions, served } = scaler.look({ pools, waiting: tasks, nowMs: monotonicMs });
+    const { decisions, served } = scaler.evaluate({ pools, waiting: tasks, nowMs: monotonicMs });
     const tookMs = clock.monotonicMs() - monotonicMs;
     await Promise.all(objects.map((pool) => this.#writeStatus(pool, decisions.get(pool.metadata.name)!)));
     this.#announce(tasks, served);

@@ -57,7 +57,7 @@ export function machinesFor(
   { supplies, limits }: { supplies: readonly Supply[]; limits: ReadonlyMap<string, number> },
 ): number[] {
   const kinds = supplies.map(({ machine, cost, atMost }) => ({
-    room: { pods: Number.POSITIVE_INFINITY, ...machine.allocatable },
+    allocatable: { pods: Number.POSITIVE_INFINITY, ...machine.allocatable },
     cost,
     atMost,
   }));

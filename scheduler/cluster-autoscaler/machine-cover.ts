@@ -8,7 +8,7 @@ import type { ResourceAmounts } from '../../api/meta/quantity.ts';
 /** A machine type that can be provisioned. */
 export interface MachineKind {
   /** The allocatable resources of one machine. */
-  room: ResourceAmounts;
+  allocatable: ResourceAmounts;
   /** The cost of one machine. Positive, and in the same unit for all machine types. */
   cost: number;
   atMost: number;
@@ -30,7 +30,7 @@ interface Sized extends Demand {
    * The cost of running one task on its cheapest machine type. It is the machine's cost multiplied by the
    * fraction of the machine that the task uses.
    */
-  worth: number;
+  taskCost: number;
   allowed: ReadonlySet<number>;
 }
 
@@ -39,7 +39,7 @@ interface Fill {
   /** The number of tasks from each group of equivalent tasks (`Demand`) that are packed onto one machine. */
   counts: readonly (readonly [demand: number, count: number])[];
   /**
-   * The packing efficiency: the summed value (`worth`) of the tasks on the machine, divided by the machine's
+   * The packing efficiency: the summed value (`taskCost`) of the tasks on the machine, divided by the machine's
    * cost.
    */
   yield: number;
@@ -63,10 +63,10 @@ export function coverOf(kinds: readonly MachineKind[], demands: readonly Demand[
       ...demand,
       allowed: new Set(demand.kinds),
       amounts: Object.entries(demand.requests),
-      worth: Math.min(...demand.kinds.map((kind) => kinds[kind]!.cost * shareOf(demand, kinds[kind]!))),
+      taskCost: Math.min(...demand.kinds.map((kind) => kinds[kind]!.cost * shareOf(demand, kinds[kind]!))),
     }))
-    .filter(({ worth }) => Number.isFinite(worth))
-    .sort((left, right) => right.worth - left.worth);
+    .filter(({ taskCost }) => Number.isFinite(taskCost))
+    .sort((left, right) => right.taskCost - left.taskCost);
   const all = kinds.map((_, kind) => kind);
   const left = sized.map(({ count }) => count);
   const alone = all
@@ -93,10 +93,10 @@ export function isBetter(one: Cover, other: Cover): boolean {
  * Returns the fraction of a machine that one task uses, by its dominant resource, or infinity if the task
  * does not fit.
  */
-function shareOf({ requests }: Demand, { room }: MachineKind): number {
+function shareOf({ requests }: Demand, { allocatable }: MachineKind): number {
   let share = 0;
   for (const resource in requests) {
-    const part = (requests[resource] ?? 0) / (room[resource] ?? 0);
+    const part = (requests[resource] ?? 0) / (allocatable[resource] ?? 0);
     share = Math.max(share, part > 1 || Number.isNaN(part) ? Number.POSITIVE_INFINITY : part);
   }
   return share;
@@ -140,14 +140,14 @@ function cover(kinds: readonly MachineKind[], demands: readonly Sized[], choice:
 
 /** Packs one machine, starting with the largest tasks. */
 function fillOf(
-  { room, cost }: MachineKind,
+  { allocatable, cost }: MachineKind,
   { kind, demands, left }: { kind: number; demands: readonly Sized[]; left: readonly number[] },
 ): Fill {
-  const free = { ...room };
+  const free = { ...allocatable };
   let worth = 0;
   const counts: [number, number][] = [];
   for (let at = 0; at < demands.length; at++) {
-    const { allowed, perMachine, amounts, worth: each } = demands[at]!;
+    const { allowed, perMachine, amounts, taskCost: each } = demands[at]!;
     if (left[at] === 0 || !allowed.has(kind)) continue;
     let count = Math.min(left[at]!, perMachine);
     for (const [resource, amount] of amounts)

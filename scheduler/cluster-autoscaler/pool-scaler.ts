@@ -54,23 +54,23 @@ export class PoolScaler {
     this.#trial = new PlacementSimulation(fork.state, profile);
   }
 
-  look({ pools, waiting, nowMs }: ScalingInput): ScalingOutcome {
+  evaluate({ pools, waiting, nowMs }: ScalingInput): ScalingOutcome {
     this.#arrivals.forgetAllBut(new Set(pools.map(({ name }) => name)));
     const emptying = new DrainSimulation(this.#fork, this.#trial);
     /** The node pool of each machine that has not joined yet, by simulated node name. */
-    const coming = new Map<string, string>();
+    const provisioning = new Map<string, string>();
     try {
       for (const pool of pools) {
         for (const name of pool.leaving) emptying.close(name);
         this.#arrivals.update(pool, Math.max(0, pool.wanted - membersOf(pool).length), nowMs);
       }
-      const growth = this.#grow({ pools, waiting, nowMs }, coming);
+      const growth = this.#grow({ pools, waiting, nowMs }, provisioning);
       const served = new Map<string, string>();
       for (const [uid, node] of this.#trial.places) {
-        const pool = coming.get(node);
+        const pool = provisioning.get(node);
         if (pool !== undefined) served.set(uid, pool);
       }
-      const decisions = this.#decide(pools, { coming, emptying, growth, nowMs });
+      const decisions = this.#decide(pools, { provisioning, emptying, growth, nowMs });
       const unserved = new Map(
         growth.unserved.map(({ task, explanation }) => [task.uid, explanation.message]),
       );
@@ -78,7 +78,7 @@ export class PoolScaler {
     } finally {
       this.#trial.takeBack();
       emptying.undo();
-      for (const name of coming.keys()) this.#fork.state.removeNode(name);
+      for (const name of provisioning.keys()) this.#fork.state.removeNode(name);
     }
   }
 
@@ -155,15 +155,17 @@ export class PoolScaler {
 
   #decide(
     pools: readonly Pool[],
-    { coming, emptying, growth, nowMs }: DecisionContext,
+    { provisioning, emptying, growth, nowMs }: DecisionContext,
   ): Map<string, PoolDecision> {
-    const going = this.#unneeded.find(pools, { fork: this.#fork, trial: this.#trial, emptying, nowMs });
+    const scaleDowns = this.#unneeded.find(pools, { fork: this.#fork, trial: this.#trial, emptying, nowMs });
     const decisions = new Map<string, PoolDecision>();
     for (const pool of pools) {
       const { name, min, max, warm } = pool;
-      const own = going.get(name) ?? { leaving: [], empty: 0 };
+      const own = scaleDowns.get(name) ?? { leaving: [], empty: 0 };
       const there = membersOf(pool).length - own.leaving.length + this.#arrivals.count(name);
-      const emptyToCome = [...coming].filter(([one, of]) => of === name && !this.#trial.isUsed(one)).length;
+      const emptyToCome = [...provisioning].filter(
+        ([one, of]) => of === name && !this.#trial.isUsed(one),
+      ).length;
       const reserve = Math.max(0, warm - own.empty - emptyToCome);
       const more = Math.max(0, Math.min(max - there, Math.max(min - there, reserve)));
       this.#arrivals.expect(name, more, nowMs);
@@ -171,7 +173,7 @@ export class PoolScaler {
       const reason = reasonOf({
         fetched,
         more,
-        going: own.leaving.length,
+        removing: own.leaving.length,
         late: this.#arrivals.lateOf(name),
       });
       decisions.set(name, {
@@ -186,7 +188,7 @@ export class PoolScaler {
 
 interface DecisionContext {
   /** The node pool of each machine that has not joined yet, by simulated node name. */
-  coming: ReadonlyMap<string, string>;
+  provisioning: ReadonlyMap<string, string>;
   emptying: DrainSimulation;
   growth: ScaleUpPlan;
   nowMs: number;
@@ -195,12 +197,12 @@ interface DecisionContext {
 function reasonOf({
   fetched,
   more,
-  going,
+  removing,
   late,
 }: {
   fetched: number;
   more: number;
-  going: number;
+  removing: number;
   late: string | undefined;
 }): string {
   return [
@@ -210,7 +212,7 @@ function reasonOf({
     ...(more > 0
       ? [`adding ${more} ${more === 1 ? 'machine' : 'machines'} to satisfy spec.min and spec.warm`]
       : []),
-    ...(going > 0 ? [`removing ${going} unneeded ${going === 1 ? 'machine' : 'machines'}`] : []),
+    ...(removing > 0 ? [`removing ${removing} unneeded ${removing === 1 ? 'machine' : 'machines'}`] : []),
     ...(late === undefined ? [] : [late]),
   ].join('; ');
 }

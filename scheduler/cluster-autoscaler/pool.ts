@@ -65,17 +65,20 @@ export interface PoolObservation {
   /** The names of the nodes that hold the only copy of a volume. */
   withData?: ReadonlySet<string>;
   /** The autoscaler's last decision for this pool. It may not have been written to the API server yet. */
-  told: PoolDecision | undefined;
+  lastDecision: PoolDecision | undefined;
   /** The current wall-clock time. `monotonicMs` is the same instant on the monotonic clock. */
   nowMs: number;
   monotonicMs: number;
 }
 
-export function poolOf(pool: NodePool, { nodes, withData, told, nowMs, monotonicMs }: PoolObservation): Pool {
+export function poolOf(
+  pool: NodePool,
+  { nodes, withData, lastDecision, nowMs, monotonicMs }: PoolObservation,
+): Pool {
   const { metadata, spec, status } = pool;
   // Do not remove a node that holds volume data. A volume may have been provisioned on the node after it was
   // chosen for removal.
-  const leaving = (told?.leaving ?? status.leaving ?? []).filter((name) => !withData?.has(name));
+  const leaving = (lastDecision?.leaving ?? status.leaving ?? []).filter((name) => !withData?.has(name));
   const given = new Set(
     (status.machines ?? []).flatMap((one) => (one.phase === 'Returning' ? one.node : [])),
   );
@@ -94,7 +97,7 @@ export function poolOf(pool: NodePool, { nodes, withData, told, nowMs, monotonic
     idleAfterMs: durationMs(spec.idleAfter) ?? 0,
     arrivesWithinMs: durationMs(spec.arrivesWithin) ?? 0,
     ...(spec.balancedBy === undefined ? {} : { balancedBy: spec.balancedBy }),
-    wanted: told?.wanted ?? status.wanted ?? spec.min,
+    wanted: lastDecision?.wanted ?? status.wanted ?? spec.min,
     leaving,
     nodes: own.map(({ metadata: { name, creationTimestamp } }) => ({
       name,

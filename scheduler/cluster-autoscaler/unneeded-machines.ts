@@ -38,12 +38,12 @@ export class UnneededMachines {
   /** Returns the machines to remove from each node pool, by pool name. */
   find(pools: readonly Pool[], context: ScaleDownContext): Map<string, PoolScaleDown> {
     const { emptying, trial, fork, nowMs } = context;
-    const going = new Map<string, PoolScaleDown>();
+    const scaleDowns = new Map<string, PoolScaleDown>();
     const unneeded = new Set<string>();
     const held: Candidate[] = [];
     for (const pool of pools) {
       const own: PoolScaleDown = { leaving: [], empty: 0 };
-      going.set(pool.name, own);
+      scaleDowns.set(pool.name, own);
       const there = pool.nodes
         .filter(({ name }) => !pool.leaving.includes(name) && fork.facts(name)?.ready)
         .map((node) => ({ ...node, pool, tasks: emptying.heldBy(node.name) }));
@@ -66,13 +66,13 @@ export class UnneededMachines {
     for (const name of this.#emptied(held, { ...context, pools, idle: unneeded })) unneeded.add(name);
     this.#remember(unneeded, nowMs);
     for (const pool of pools) {
-      const own = going.get(pool.name)!;
+      const own = scaleDowns.get(pool.name)!;
       own.leaving = pool.nodes
         .map(({ name }) => name)
         .filter((name) => nowMs - (this.#sinceMs.get(name) ?? Number.POSITIVE_INFINITY) >= pool.idleAfterMs);
       own.empty -= own.leaving.filter((name) => emptying.heldBy(name).length === 0).length;
     }
-    return going;
+    return scaleDowns;
   }
 
   /**

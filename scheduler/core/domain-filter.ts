@@ -3,7 +3,7 @@
  * tasks are removed. These filters depend on task counts in whole topology domains, so this class wraps a
  * filter and adjusts the counts. It corresponds to kube-scheduler's PreFilterExtensions.
  *
- * Invariant: no other code uses the wrapper's counts. A caller that removes a task with `takeOff` must
+ * Invariant: no other code uses the wrapper's counts. A caller that removes a task with `removeResident` must
  * restore it with `putBack`.
  */
 
@@ -46,7 +46,7 @@ export class DomainFilter {
     return this.#plugin.admits(this.#state, this.#snapshot, slot);
   }
 
-  takeOff(slot: number, { identity, ending }: Resident): void {
+  removeResident(slot: number, { identity, ending }: Resident): void {
     this.#ledger.add(slot, identity, { count: -1, ending: ending ? -1 : 0 });
   }
 

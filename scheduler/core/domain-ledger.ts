@@ -61,7 +61,7 @@ export class DomainLedger {
 
   #read(): void {
     const snapshot = this.#snapshot;
-    for (const { identity, places } of snapshot.tasksAlike()) {
+    for (const { identity, places } of snapshot.tasksByIdentity()) {
       if (!this.#amountsOf(identity)) continue;
       for (const [slot, presence] of places) this.add(slot, identity, presence);
     }

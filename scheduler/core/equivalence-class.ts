@@ -134,8 +134,8 @@ export class EquivalenceClass {
     );
     if (this.#ledgers.length + domains.length > 0) {
       const keyOf = partKeys(this.#ledgers, domains);
-      const judge: GroupRules['judge'] = (slots, raises) => this.#evaluate(slots, raises);
-      this.#parts = new GroupRanking(capacity, { keyOf, judge });
+      const evaluate: GroupRules['evaluate'] = (slots, raises) => this.#evaluate(slots, raises);
+      this.#parts = new GroupRanking(capacity, { keyOf, evaluate });
     }
     this.#ranking = this.#parts ?? new ScoreTree(capacity);
     this.#factTotals = new Int32Array(capacity);

@@ -45,7 +45,7 @@ const maxTries = 16;
  */
 export function gangDomains(snapshot: Snapshot, task: SchedulingTask, count: number): (Domain | undefined)[] {
   const fitting = (key: string): Domain[] => {
-    const capacities = [...capacitiesIn(snapshot, task, { key, room: freeOn(snapshot) })];
+    const capacities = [...capacitiesIn(snapshot, task, { key, available: freeOn(snapshot) })];
     return capacities
       .filter(([, capacity]) => capacity >= count)
       .sort(([left, small], [right, large]) => small - large || (left < right ? -1 : 1))
@@ -62,18 +62,18 @@ export function gangDomains(snapshot: Snapshot, task: SchedulingTask, count: num
  * first.
  */
 export function clearableDomains(
-  cell: Pick<PreemptionState, 'snapshot' | 'residents'>,
+  cluster: Pick<PreemptionState, 'snapshot' | 'residents'>,
   task: SchedulingTask,
   count: number,
 ): Domain[] {
-  const { snapshot } = cell;
+  const { snapshot } = cluster;
   const key = task.gang?.topologyKey;
   if (key === undefined) return [];
-  const free = capacitiesIn(snapshot, task, { key, room: freeOn(snapshot) });
+  const free = capacitiesIn(snapshot, task, { key, available: freeOn(snapshot) });
   const freeOf = (value: string): number => free.get(value) ?? 0;
   const limit = victimLimit(task.priority);
-  const room: AvailableAmount = (resource, slot) => clearable(cell, { resource, slot, limit });
-  return [...capacitiesIn(snapshot, task, { key, room })]
+  const available: AvailableAmount = (resource, slot) => clearable(cluster, { resource, slot, limit });
+  return [...capacitiesIn(snapshot, task, { key, available })]
     .filter(([, capacity]) => capacity >= count)
     .map(([value]) => ({ key, value }))
     .sort((left, right) => freeOf(right.value) - freeOf(left.value) || (left.value < right.value ? -1 : 1));
@@ -108,7 +108,7 @@ export function emptyClusterCapacity(snapshot: Snapshot, task: SchedulingTask): 
 function capacitiesIn(
   snapshot: Snapshot,
   task: SchedulingTask,
-  { key, room }: { key: string; room: AvailableAmount },
+  { key, available }: { key: string; available: AvailableAmount },
 ): Map<string, number> {
   const capacities = new Map<string, number>();
   const isTolerated = admitsByTaints(task, snapshot);
@@ -118,7 +118,7 @@ function capacitiesIn(
     const value = snapshot.labels[slot]?.[key];
     if (value === undefined || snapshot.unschedulable[slot] === 1 || snapshot.ready[slot] === 0) continue;
     if (!isTolerated(slot) || !isWanted(slot)) continue;
-    const capacity = Math.min(most, capacityOf(task, slot, room));
+    const capacity = Math.min(most, capacityOf(task, slot, available));
     capacities.set(value, (capacities.get(value) ?? 0) + capacity);
   }
   return capacities;

@@ -13,7 +13,7 @@ import { infeasible, type Ranking, type ScorePenalty } from './score-tree.ts';
 
 export interface GroupRules {
   /**
-   * Returns the node's grouping key. The `judge` callback, which filters and scores groups, must treat nodes
+   * Returns the node's grouping key. The `evaluate` callback, which filters and scores groups, must treat nodes
    * with the same key identically.
    */
   keyOf(slot: number): string | number;
@@ -23,7 +23,7 @@ export interface GroupRules {
    * sets the entry to the special value `closed` instead. A group whose entry is already `closed` has no
    * representative node, and must be skipped.
    */
-  judge(slots: readonly number[], raises: number[]): void;
+  evaluate(slots: readonly number[], raises: number[]): void;
 }
 
 interface Group {
@@ -99,7 +99,7 @@ export class GroupRanking implements Ranking {
     const tops = this.#tops;
     const raises = this.#raises;
     for (let at = 0; at < firsts.length; at++) raises[at] = firsts[at] === unset ? closed : 0;
-    this.#rules.judge(firsts, raises);
+    this.#rules.evaluate(firsts, raises);
     const start = this.#mostPromising();
     let best = unset;
     let bestValue = closed;

@@ -37,7 +37,7 @@ export function mayBecomeSchedulable(
  */
 export function mayEnablePreemption(
   { filters }: Profile,
-  cell: Pick<PreemptionState, 'snapshot' | 'residents'>,
+  cluster: Pick<PreemptionState, 'snapshot' | 'residents'>,
   { event, task: { priority, requests }, refusedBy }: HintQuery,
 ): boolean {
   if (event.type === 'ClaimChanged' || event.type === 'TaskPlaced' || event.type === 'NodeRemoved')
@@ -49,6 +49,6 @@ export function mayEnablePreemption(
   if (!filters.some(({ name, cleared }) => cleared && refusedBy.has(name))) return false;
   const { slot } = event;
   for (const resource in requests)
-    if (clearable(cell, { resource, slot, limit }) < requests[resource]!) return false;
+    if (clearable(cluster, { resource, slot, limit }) < requests[resource]!) return false;
   return true;
 }

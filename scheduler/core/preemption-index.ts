@@ -46,7 +46,7 @@ interface PreemptorClass {
   budgetChanges: number;
   cursor: number;
   /** The filters whose result for a node stays the same, whichever tasks are evicted. */
-  lasting: { plugin: SlotFilter; state: unknown }[];
+  unresolvableFilters: { plugin: SlotFilter; state: unknown }[];
   /** The topology filters whose results may change if tasks on the node are evicted. */
   domainFilters: readonly DomainFilter[];
   candidates: (PreemptionCandidate | undefined)[];
@@ -70,9 +70,9 @@ export class PreemptionIndex {
   readonly #classes = new Map<string, PreemptorClass>();
   readonly #wholeGangs = new Map<string, PreemptionCandidate>();
 
-  constructor(profile: Profile, cell: PreemptionState) {
+  constructor(profile: Profile, cluster: PreemptionState) {
     this.#profile = profile;
-    this.#state = cell;
+    this.#state = cluster;
   }
 
   /**
@@ -135,21 +135,21 @@ export class PreemptionIndex {
   #classFor(task: SchedulingTask): PreemptorClass {
     const { snapshot } = this.#state;
     const filters = this.#profile.slotForms?.filters ?? [];
-    const lasting = this.#unresolvableFiltersFor(task);
+    const unresolvableFilters = this.#unresolvableFiltersFor(task);
     const domainFilters = DomainFilter.of(filters, task, snapshot);
     const budgetChanges = this.#state.budgets.changes;
     return {
       layout: snapshot.layout,
       budgetChanges,
       cursor: 0,
-      lasting,
+      unresolvableFilters,
       domainFilters,
       candidates: [],
       leaders: [],
     };
   }
 
-  #unresolvableFiltersFor(task: SchedulingTask): PreemptorClass['lasting'] {
+  #unresolvableFiltersFor(task: SchedulingTask): PreemptorClass['unresolvableFilters'] {
     const { snapshot } = this.#state;
     return (this.#profile.slotForms?.filters ?? []).flatMap((plugin) => {
       const initialState = plugin.ledgerOf ? undefined : plugin.preFilter(task, snapshot);
@@ -160,24 +160,24 @@ export class PreemptionIndex {
   }
 
   #read(known: PreemptorClass, task: SchedulingTask, slot: number): void {
-    const { candidates, leaders, lasting, domainFilters } = known;
+    const { candidates, leaders, unresolvableFilters, domainFilters } = known;
     const { snapshot, residents, gangs, budgets } = this.#state;
     const wholeGangs = this.#wholeGangs;
     leaders[Math.floor(slot / groupSize)] = undefined;
-    candidates[slot] = isOpen(lasting, snapshot, slot)
+    candidates[slot] = isOpen(unresolvableFilters, snapshot, slot)
       ? candidateOn(task, slot, { snapshot, residents, gangs, budgets, domainFilters, wholeGangs })
       : undefined;
   }
 }
 
-function isOpen(lasting: PreemptorClass['lasting'], snapshot: Snapshot, slot: number): boolean {
+function isOpen(lasting: PreemptorClass['unresolvableFilters'], snapshot: Snapshot, slot: number): boolean {
   return (
     snapshot.present[slot] === 1 && lasting.every(({ plugin, state }) => plugin.admits(state, snapshot, slot))
   );
 }
 
-function readsOtherNodes({ lasting, domainFilters }: PreemptorClass): boolean {
-  return domainFilters.length > 0 || lasting.some(({ plugin }) => plugin.readsOtherNodes);
+function readsOtherNodes({ unresolvableFilters, domainFilters }: PreemptorClass): boolean {
+  return domainFilters.length > 0 || unresolvableFilters.some(({ plugin }) => plugin.readsOtherNodes);
 }
 
 /**

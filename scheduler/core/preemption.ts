@@ -101,41 +101,41 @@ export function clearable(
 export function candidateOn(
   task: SchedulingTask,
   slot: number,
-  cell: PreemptionState,
+  cluster: PreemptionState,
 ): PreemptionCandidate | undefined {
-  const room = new PreemptorFit(task, slot, cell);
-  const victims = victimsOn(slot, { room, limit: victimLimit(task.priority) }, cell);
-  room.restore();
-  return victims && withGangs(task, victims, cell);
+  const fit = new PreemptorFit(task, slot, cluster);
+  const victims = victimsOn(slot, { fit, limit: victimLimit(task.priority) }, cluster);
+  fit.restore();
+  return victims && withGangs(task, victims, cluster);
 }
 
 /** Computes the cost of evicting all of these victims, which may be on different nodes. */
 export function candidateOf(
   { created }: SchedulingTask,
   victims: readonly Resident[],
-  cell: PreemptionState,
+  cluster: PreemptionState,
 ): PreemptionCandidate {
-  return costOf([...victims].sort(byImportance), cell, hourOf(created) * 3_600_000);
+  return costOf([...victims].sort(byImportance), cluster, hourOf(created) * 3_600_000);
 }
 
 function victimsOn(
   slot: number,
-  { room, limit }: { room: PreemptorFit; limit: number },
-  cell: PreemptionState,
+  { fit, limit }: { fit: PreemptorFit; limit: number },
+  cluster: PreemptionState,
 ): Resident[] | undefined {
-  const { residents } = cell;
+  const { residents } = cluster;
   const possibleVictims: Resident[] = [];
   for (const resident of residents.on(slot)) {
     if (!resident.ending && resident.priority >= limit) {
-      if (room.conflictsWith(resident)) return undefined;
+      if (fit.conflictsWith(resident)) return undefined;
       continue;
     }
-    room.release(resident);
+    fit.release(resident);
     if (!resident.ending) possibleVictims.push(resident);
   }
-  if (!room.fits) return undefined;
-  const { protectedOnes, others } = byProtection(possibleVictims.sort(byImportance), cell);
-  return [...protectedOnes, ...others].filter((resident) => !room.takeBack(resident));
+  if (!fit.fits) return undefined;
+  const { protectedOnes, others } = byProtection(possibleVictims.sort(byImportance), cluster);
+  return [...protectedOnes, ...others].filter((resident) => !fit.takeBack(resident));
 }
 
 /**
@@ -162,9 +162,9 @@ function byProtection(
 function withGangs(
   task: SchedulingTask,
   victims: readonly Resident[],
-  cell: PreemptionState,
+  cluster: PreemptionState,
 ): PreemptionCandidate {
-  const { residents, gangs, wholeGangs } = cell;
+  const { residents, gangs, wholeGangs } = cluster;
   const [first, second] = victims;
   const key = first?.gang && !second ? `${first.job} ${first.gang.minMember}` : '';
   const known = wholeGangs?.get(key);
@@ -176,7 +176,7 @@ function withGangs(
     if (rest.length + gangs.count(job).succeeded >= gang.minMember) continue;
     for (const member of rest) all.set(member.uid, member);
   }
-  const candidate = candidateOf(task, [...all.values()], cell);
+  const candidate = candidateOf(task, [...all.values()], cluster);
   if (key !== '' && all.size > 1) wholeGangs?.set(key, candidate);
   return candidate;
 }
@@ -282,7 +282,7 @@ class PreemptorFit {
   #removeResident(resident: Resident): void {
     this.#removedResidents.add(resident);
     if (resident.devices) this.#returned.add(resident.devices);
-    for (const filter of this.#refusing) filter.takeOff(this.#slot, resident);
+    for (const filter of this.#refusing) filter.removeResident(this.#slot, resident);
   }
 
   #putBack(resident: Resident): void {
@@ -304,13 +304,13 @@ function byImportance(left: Resident, right: Resident): number {
 }
 
 /** Computes the cost of evicting `victims`, which must be sorted most important first. */
-function costOf(victims: readonly Resident[], cell: PreemptionState, nowMs: number): PreemptionCandidate {
+function costOf(victims: readonly Resident[], cluster: PreemptionState, nowMs: number): PreemptionCandidate {
   const [first] = victims;
   if (!first)
     return { victims, violations: 0, highest: Number.NEGATIVE_INFINITY, sum: 0, lost: 0, count: 0, start: 0 };
   return {
     victims,
-    violations: violationsOf(victims, cell),
+    violations: violationsOf(victims, cluster),
     highest: first.priority,
     sum: victims.reduce((sum, { priority }) => sum + priority - lowestPriority, 0),
     lost: victims.reduce((sum, victim) => sum + lostWork(victim, nowMs), 0),

@@ -121,7 +121,7 @@ export class OfferedNodes {
    * Marks a node for removal. No tasks are placed on the node until the time `leavingMs`. Returns the node's
    * outstanding offers.
    */
-  letGo(name: string, nowMs: number, leavingMs: number): Offer[] {
+  markForRemoval(name: string, nowMs: number, leavingMs: number): Offer[] {
     const node = this.get(name);
     node.leavingMs = leavingMs;
     node.offeredMs = nowMs;
@@ -186,7 +186,7 @@ function factsOf({ name, labels, offers, running, leavingMs }: OfferedNode, nowM
 }
 
 export function factsOfMachine(name: string, labels: NodeLabels, allocatable: ResourceAmounts): NodeFacts {
-  const nothing = { devices: [], images: noImages, taints: [], givesVolumes: false };
+  const nothing = { devices: [], images: noImages, taints: [], provisionsVolumes: false };
   return { name, labels, allocatable, ready: true, unschedulable: false, ...nothing };
 }
 

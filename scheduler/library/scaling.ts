@@ -48,7 +48,7 @@ export class Scaling {
     if (groups.length > 0) nodes.settle(nowMs);
     const decisions = groups.flatMap((group) => this.#decideOne(group, refused, nowMs) ?? []);
     const leaving = decisions.flatMap(({ group, remove }) =>
-      remove.flatMap((name) => nodes.letGo(name, nowMs, this.#coolUntilMs.get(group) ?? nowMs)),
+      remove.flatMap((name) => nodes.markForRemoval(name, nowMs, this.#coolUntilMs.get(group) ?? nowMs)),
     );
     return { decisions, leaving };
   }

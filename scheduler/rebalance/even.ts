@@ -15,38 +15,40 @@ const maxNodes = 5;
 const leastGain = 0.05;
 
 export const even: Objective = {
-  next(cell) {
-    const names = cell.nodes.map(({ metadata }) => metadata.name);
+  next(cluster) {
+    const names = cluster.nodes.map(({ metadata }) => metadata.name);
     const fullest = names.sort(
-      (left, right) => cell.fullness(right) - cell.fullness(left) || (left < right ? -1 : 1),
+      (left, right) => cluster.fullness(right) - cluster.fullness(left) || (left < right ? -1 : 1),
     );
     for (const from of fullest.slice(0, maxNodes)) {
-      const best = bestFrom(cell, from);
+      const best = bestFrom(cluster, from);
       if (best) return best;
     }
     return undefined;
   },
 };
 
-function bestFrom(cell: MoveSimulation, from: string): ReturnType<Objective['next']> {
+function bestFrom(cluster: MoveSimulation, from: string): ReturnType<Objective['next']> {
   let best: { relocation: Relocation; gain: number; text: string } | undefined;
-  const candidates = cell.movables.filter((one) => cell.mayMove(one) && cell.placeOf(one.task) === from);
-  const before = cell.fullness(from);
+  const candidates = cluster.movables.filter(
+    (one) => cluster.mayMove(one) && cluster.placeOf(one.task) === from,
+  );
+  const before = cluster.fullness(from);
   for (const movable of candidates) {
-    const relocation = moveApart(cell, movable);
+    const relocation = moveApart(cluster, movable);
     if (!relocation) continue;
     const { to } = relocation;
-    const after = [cell.fullness(from), cell.fullness(to)] as const;
-    cell.takeBack(relocation);
+    const after = [cluster.fullness(from), cluster.fullness(to)] as const;
+    cluster.takeBack(relocation);
     // The benefit of a move is how much it lowers the peak utilization. The peak is the utilization of the
     // source node or the destination node, whichever is higher.
     const gain = before - Math.max(...after);
     const text =
-      `${from} is ${percent(before)} full and ${to} is ${percent(cell.fullness(to))} full; ` +
+      `${from} is ${percent(before)} full and ${to} is ${percent(cluster.fullness(to))} full; ` +
       `after the move, they are ${percent(after[0])} and ${percent(after[1])} full`;
     if (gain >= leastGain && gain > (best?.gain ?? 0)) best = { relocation, gain, text };
   }
-  const made = best && cell.move(best.relocation.movable);
+  const made = best && cluster.move(best.relocation.movable);
   return made && best && { relocations: [made], gain: best.text };
 }
 

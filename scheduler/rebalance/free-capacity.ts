@@ -28,22 +28,22 @@ const maxSingles = 500;
  */
 export function freeCapacityFor(waiting: readonly Task[]): Objective {
   const left = new Set(waiting);
-  const placeIfFits = (cell: MoveSimulation, task: Task): string | undefined => {
-    const node = cell.nodeFor(task);
+  const placeIfFits = (cluster: MoveSimulation, task: Task): string | undefined => {
+    const node = cluster.nodeFor(task);
     if (node === undefined) return undefined;
-    cell.place(task, node);
+    cluster.place(task, node);
     left.delete(task);
     return node;
   };
   return {
-    next(cell, atMost) {
-      for (const task of left) placeIfFits(cell, task);
+    next(cluster, atMost) {
+      for (const task of left) placeIfFits(cluster, task);
       for (const task of left) {
         for (const most of rounds.filter((count) => count === 1 || count <= atMost)) {
-          for (const movables of groupsOf(byNode(cell), most)) {
-            const relocations = clear(cell, movables, task);
+          for (const movables of groupsOf(byNode(cluster), most)) {
+            const relocations = clear(cluster, movables, task);
             if (!relocations) continue;
-            const node = placeIfFits(cell, task);
+            const node = placeIfFits(cluster, task);
             return { relocations, gain: `frees capacity on ${node} for ${keyOf(task)} (${sizeOf(task)})` };
           }
         }
@@ -54,16 +54,16 @@ export function freeCapacityFor(waiting: readonly Task[]): Objective {
 }
 
 /** Groups the movable tasks by node, emptiest node first. */
-function byNode(cell: MoveSimulation): Movable[][] {
+function byNode(cluster: MoveSimulation): Movable[][] {
   const nodes = new Map<string, Movable[]>();
-  for (const movable of cell.movables) {
-    if (!cell.mayMove(movable)) continue;
-    const node = cell.placeOf(movable.task);
+  for (const movable of cluster.movables) {
+    if (!cluster.mayMove(movable)) continue;
+    const node = cluster.placeOf(movable.task);
     const there = nodes.get(node);
     if (there) there.push(movable);
     else nodes.set(node, [movable]);
   }
-  const emptiest = [...nodes].map(([node, there]) => ({ node, there, fullness: cell.fullness(node) }));
+  const emptiest = [...nodes].map(([node, there]) => ({ node, there, fullness: cluster.fullness(node) }));
   emptiest.sort((left, right) => left.fullness - right.fullness || (left.node < right.node ? -1 : 1));
   return emptiest.slice(0, maxNodes).map(({ there }) => there);
 }
@@ -82,15 +82,15 @@ function groupsOf(nodes: readonly Movable[][], most: number): Movable[][] {
  * Moves tasks one at a time until the pending task fits. If it never fits, undoes the moves and returns
  * undefined.
  */
-function clear(cell: MoveSimulation, movables: readonly Movable[], task: Task): Relocation[] | undefined {
+function clear(cluster: MoveSimulation, movables: readonly Movable[], task: Task): Relocation[] | undefined {
   const relocations: Relocation[] = [];
   for (const movable of movables) {
-    const relocation = cell.move(movable);
+    const relocation = cluster.move(movable);
     if (!relocation) continue;
     relocations.push(relocation);
-    if (cell.nodeFor(task) !== undefined) return relocations;
+    if (cluster.nodeFor(task) !== undefined) return relocations;
   }
-  for (const relocation of relocations.reverse()) cell.takeBack(relocation);
+  for (const relocation of relocations.reverse()) cluster.takeBack(relocation);
   return undefined;
 }
 

@@ -28,15 +28,15 @@ export class MoveSimulation {
   readonly movables: readonly Movable[];
   /** The current simulated node of each movable task, by task UID. */
   readonly #places = new Map<string, string>();
-  readonly #nodes: ReadonlyMap<string, { node: Node; room: ResourceAmounts; used: ResourceAmounts }>;
+  readonly #nodes: ReadonlyMap<string, { node: Node; allocatable: ResourceAmounts; used: ResourceAmounts }>;
   readonly #moved: Set<Task>;
   readonly #cluster: WhatIfCluster;
   /** The movable tasks of each job, by the job's `namespace/name`. */
   readonly jobs = new Map<string, Movable[]>();
 
   /** `staying` lists the tasks that must not be moved. */
-  constructor(cell: WhatIfCluster, movables: readonly Movable[], staying: Iterable<Task>) {
-    this.#cluster = cell;
+  constructor(cluster: WhatIfCluster, movables: readonly Movable[], staying: Iterable<Task>) {
+    this.#cluster = cluster;
     this.#moved = new Set(staying);
     this.movables = [...movables].sort((left, right) => (keyOf(left.task) < keyOf(right.task) ? -1 : 1));
     for (const movable of this.movables) {
@@ -45,12 +45,15 @@ export class MoveSimulation {
       if (members) members.push(movable);
       else this.jobs.set(key, [movable]);
     }
-    const rooms = cell.nodes.map((node) => {
-      const room = resourceAmounts(node.status.allocatable);
-      return [node.metadata.name, { node, room, used: { cpu: 0, memory: 0 } as ResourceAmounts }] as const;
+    const capacities = cluster.nodes.map((node) => {
+      const allocatable = resourceAmounts(node.status.allocatable);
+      return [
+        node.metadata.name,
+        { node, allocatable, used: { cpu: 0, memory: 0 } as ResourceAmounts },
+      ] as const;
     });
-    this.#nodes = new Map(rooms);
-    for (const task of cell.tasks) this.#count(task, task.spec.nodeName ?? '', 1);
+    this.#nodes = new Map(capacities);
+    for (const task of cluster.tasks) this.#count(task, task.spec.nodeName ?? '', 1);
     for (const { task } of movables) this.#places.set(task.metadata.uid ?? '', task.spec.nodeName ?? '');
   }
 
@@ -74,8 +77,10 @@ export class MoveSimulation {
 
   /** Returns the node's CPU or memory utilization, whichever is higher, from 0 to 1. */
   fullness(node: string): number {
-    const { room = {}, used = {} } = this.#nodes.get(node) ?? {};
-    return Math.max(...measured.map((name) => (room[name] ? (used[name] ?? 0) / room[name] : 0)));
+    const { allocatable = {}, used = {} } = this.#nodes.get(node) ?? {};
+    return Math.max(
+      ...measured.map((name) => (allocatable[name] ? (used[name] ?? 0) / allocatable[name] : 0)),
+    );
   }
 
   /** Returns the node on which a pending task would be scheduled now. */

@@ -16,5 +16,5 @@ export interface Objective {
    * Finds the next set of task moves that advances this objective, and applies it to the simulation. `atMost`
    * limits the number of moves. Returns undefined, and changes nothing, if no moves would help.
    */
-  next(cell: MoveSimulation, atMost: number): RebalanceStep | undefined;
+  next(cluster: MoveSimulation, atMost: number): RebalanceStep | undefined;
 }

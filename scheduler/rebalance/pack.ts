@@ -14,20 +14,22 @@ import { moveApart } from './spread.ts';
  */
 export function pack(tasks: readonly Task[]): Objective {
   return {
-    next(cell, atMost) {
-      const movables = new Map(cell.movables.map((movable) => [movable.task, movable]));
+    next(cluster, atMost) {
+      const movables = new Map(cluster.movables.map((movable) => [movable.task, movable]));
       const used = new Map<string, (Movable | undefined)[]>();
       for (const task of tasks) {
-        const name = cell.placeOf(task) || (task.spec.nodeName ?? '');
+        const name = cluster.placeOf(task) || (task.spec.nodeName ?? '');
         used.set(name, [...(used.get(name) ?? []), movables.get(task)]);
       }
       const candidates = [...used].sort(([left, few], [right, many]) =>
         few.length === many.length ? (left < right ? -1 : 1) : few.length - many.length,
       );
       for (const [name, there] of candidates) {
-        const free = there.filter((movable) => movable !== undefined && cell.mayMove(movable)) as Movable[];
+        const free = there.filter(
+          (movable) => movable !== undefined && cluster.mayMove(movable),
+        ) as Movable[];
         if (free.length < there.length || free.length > atMost) continue;
-        const step = emptied(cell, { name, tasks: free, used });
+        const step = emptied(cluster, { name, tasks: free, used });
         if (step) return step;
       }
       return undefined;
@@ -36,15 +38,15 @@ export function pack(tasks: readonly Task[]): Objective {
 }
 
 function emptied(
-  cell: MoveSimulation,
+  cluster: MoveSimulation,
   { name, tasks, used }: { name: string; tasks: readonly Movable[]; used: ReadonlyMap<string, unknown> },
 ): RebalanceStep | undefined {
   const relocations: Relocation[] = [];
   for (const movable of tasks) {
-    const relocation = moveApart(cell, movable);
+    const relocation = moveApart(cluster, movable);
     if (relocation) relocations.push(relocation);
     if (relocation && relocation.to !== name && used.has(relocation.to)) continue;
-    for (const made of relocations.reverse()) cell.takeBack(made);
+    for (const made of relocations.reverse()) cluster.takeBack(made);
     return undefined;
   }
   return { relocations, gain: `${name} becomes empty` };

@@ -44,21 +44,21 @@ export interface RebalanceOptions {
 }
 
 export function planMoves(
-  cell: PlanInput & { jobs: readonly Job[] },
+  cluster: PlanInput & { jobs: readonly Job[] },
   waiting: readonly Task[],
   { objectives, atMost, allowGaps = false, staying = new Set() }: RebalanceOptions,
 ): Move[] {
-  const fork = new WhatIfCluster(cell.nodes ?? [], cell.tasks, cell);
-  const movables = movablesOf({ tasks: fork.tasks, jobs: cell.jobs }, { allowGaps });
+  const fork = new WhatIfCluster(cluster.nodes ?? [], cluster.tasks, cluster);
+  const movables = movablesOf({ tasks: fork.tasks, jobs: cluster.jobs }, { allowGaps });
   const moving = new MoveSimulation(
     fork,
     movables,
     fork.tasks.filter((task) => staying.has(taskSlotKey(task))),
   );
-  const ofNodes = new Set(cell.jobs.filter(({ spec }) => spec.type === 'PerNode').map(keyOf));
+  const ofNodes = new Set(cluster.jobs.filter(({ spec }) => spec.type === 'PerNode').map(keyOf));
   const packable = fork.tasks.filter((task) => !ofNodes.has(`${task.metadata.namespace}/${task.spec.job}`));
-  const room = freeCapacityFor(waiting);
-  const all: Record<ObjectiveName, Objective> = { room, spread, pack: pack(packable), even };
+  const capacity = freeCapacityFor(waiting);
+  const all: Record<ObjectiveName, Objective> = { room: capacity, spread, pack: pack(packable), even };
   const chosen = objectiveNames.filter((name) => objectives.has(name));
   const moves: Move[] = [];
   while (moves.length < atMost) {
@@ -78,11 +78,11 @@ interface Choice {
 }
 
 function nextStep(
-  cell: MoveSimulation,
+  cluster: MoveSimulation,
   { chosen, all, atMost }: Choice,
 ): { objective: ObjectiveName; step: RebalanceStep } | undefined {
   for (const objective of chosen) {
-    const step = all[objective].next(cell, atMost);
+    const step = all[objective].next(cluster, atMost);
     if (step) return { objective, step };
   }
   return undefined;

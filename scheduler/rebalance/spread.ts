@@ -16,23 +16,23 @@ const domains = [
 ] as const;
 
 export const spread: Objective = {
-  next(cell) {
-    for (const members of cell.jobs.values()) {
-      const step = members.length > 1 ? spreadOut(cell, members) : undefined;
+  next(cluster) {
+    for (const members of cluster.jobs.values()) {
+      const step = members.length > 1 ? spreadOut(cluster, members) : undefined;
       if (step) return step;
     }
     return undefined;
   },
 };
 
-function spreadOut(cell: MoveSimulation, members: readonly Movable[]): RebalanceStep | undefined {
+function spreadOut(cluster: MoveSimulation, members: readonly Movable[]): RebalanceStep | undefined {
   for (const { key, where } of domains) {
-    const counts = countsIn(cell, members, key);
-    const values = new Set(cell.nodes.map(({ metadata }) => domainOf(cell, metadata.name, key)));
+    const counts = countsIn(cluster, members, key);
+    const values = new Set(cluster.nodes.map(({ metadata }) => domainOf(cluster, metadata.name, key)));
     const fewest = Math.min(...[...values].map((value) => counts.get(value ?? '') ?? 0));
     for (const [value, count] of [...counts].sort((left, right) => right[1] - left[1])) {
       if (count - fewest < 2) break;
-      const made = moveOneOut(cell, members, { key, value });
+      const made = moveOneOut(cluster, members, { key, value });
       if (!made) continue;
       const job = `job/${members[0]?.job.metadata.name}`;
       const gain = `${job} has ${count} of its ${members.length} tasks ${where(value)}; the move reduces this to ${count - 1}`;
@@ -43,22 +43,22 @@ function spreadOut(cell: MoveSimulation, members: readonly Movable[]): Rebalance
 }
 
 function moveOneOut(
-  cell: MoveSimulation,
+  cluster: MoveSimulation,
   members: readonly Movable[],
   { key, value }: { key: string; value: string },
 ): Relocation | undefined {
-  const before = crowding(cell, members);
+  const before = crowding(cluster, members);
   const tried = new Set<string>();
   for (const movable of members) {
-    const place = cell.placeOf(movable.task);
+    const place = cluster.placeOf(movable.task);
     // Try only one task per node, because tasks of the same job on the same node would move to the same
     // place.
-    if (!cell.mayMove(movable) || tried.has(place) || domainOf(cell, place, key) !== value) continue;
+    if (!cluster.mayMove(movable) || tried.has(place) || domainOf(cluster, place, key) !== value) continue;
     tried.add(place);
-    const relocation = cell.move(movable);
+    const relocation = cluster.move(movable);
     if (!relocation) continue;
-    if (isLess(crowding(cell, members), before)) return relocation;
-    cell.takeBack(relocation);
+    if (isLess(crowding(cluster, members), before)) return relocation;
+    cluster.takeBack(relocation);
   }
   return undefined;
 }
@@ -68,12 +68,12 @@ function moveOneOut(
  * Other rebalancing objectives call this function, so that they do not undo the work of the `spread`
  * objective. Returns undefined if the move is rejected or the task cannot move.
  */
-export function moveApart(cell: MoveSimulation, movable: Movable): Relocation | undefined {
-  const members = cell.jobs.get(keyOf(movable.job)) ?? [];
-  const before = crowding(cell, members);
-  const relocation = cell.move(movable);
-  if (!relocation || !isLess(before, crowding(cell, members))) return relocation;
-  cell.takeBack(relocation);
+export function moveApart(cluster: MoveSimulation, movable: Movable): Relocation | undefined {
+  const members = cluster.jobs.get(keyOf(movable.job)) ?? [];
+  const before = crowding(cluster, members);
+  const relocation = cluster.move(movable);
+  if (!relocation || !isLess(before, crowding(cluster, members))) return relocation;
+  cluster.takeBack(relocation);
   return undefined;
 }
 
@@ -81,9 +81,9 @@ export function moveApart(cell: MoveSimulation, movable: Movable): Relocation | 
  * Measures how concentrated the tasks are. Returns two sums of squared task counts: the first over zones, and
  * the second over nodes. Lower values mean a better spread.
  */
-function crowding(cell: MoveSimulation, members: readonly Movable[]): number[] {
+function crowding(cluster: MoveSimulation, members: readonly Movable[]): number[] {
   return domains.map(({ key }) =>
-    [...countsIn(cell, members, key).values()].reduce((sum, count) => sum + count * count, 0),
+    [...countsIn(cluster, members, key).values()].reduce((sum, count) => sum + count * count, 0),
   );
 }
 
@@ -92,15 +92,15 @@ function isLess(left: readonly number[], right: readonly number[]): boolean {
   return at >= 0 && left[at]! < right[at]!;
 }
 
-function countsIn(cell: MoveSimulation, members: readonly Movable[], key: string): Map<string, number> {
+function countsIn(cluster: MoveSimulation, members: readonly Movable[], key: string): Map<string, number> {
   const counts = new Map<string, number>();
   for (const { task } of members) {
-    const value = domainOf(cell, cell.placeOf(task), key);
+    const value = domainOf(cluster, cluster.placeOf(task), key);
     if (value !== undefined) counts.set(value, (counts.get(value) ?? 0) + 1);
   }
   return counts;
 }
 
-function domainOf(cell: MoveSimulation, node: string, key: string): string | undefined {
-  return key === hostnameLabel ? node : cell.labelsOf(node)[key];
+function domainOf(cluster: MoveSimulation, node: string, key: string): string | undefined {
+  return key === hostnameLabel ? node : cluster.labelsOf(node)[key];
 }

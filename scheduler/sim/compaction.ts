@@ -77,7 +77,7 @@ function holdsAll(nodes: readonly Node[], tasks: readonly Task[], profile: Profi
     const { volumes: _volumes, ...others } = spec;
     return { task: { ...rest, spec: others }, arrival: 0 };
   });
-  const { fates } = simulate(nodes, trace, { profile, preempts: false });
-  const pending = fates.filter(({ placedAt }) => placedAt === undefined).length;
+  const { histories } = simulate(nodes, trace, { profile, preempts: false });
+  const pending = histories.filter(({ placedAt }) => placedAt === undefined).length;
   return pending <= mayStayPending * tasks.length;
 }

@@ -13,8 +13,8 @@ export class Fragmentation {
     this.#shares = typicalShares(countedShapes(workload)).map(([{ shape }, share]) => [shape, share]);
   }
 
-  of(cell: GpuCluster, node: number): number {
-    return this.#expectedOn(cell, node).of(cell.cpuFree[node]!, devicesOf(cell, node));
+  of(cluster: GpuCluster, node: number): number {
+    return this.#expectedOn(cluster, node).of(cluster.cpuFree[node]!, devicesOf(cluster, node));
   }
 
   /**
@@ -22,13 +22,13 @@ export class Fragmentation {
    * task uses.
    */
   afterPlacing(
-    cell: GpuCluster,
+    cluster: GpuCluster,
     node: number,
     { shape, device }: { shape: GpuShape; device: number },
   ): number {
-    const left = devicesOf(cell, node).slice();
+    const left = devicesOf(cluster, node).slice();
     takeDevices(left, { shape, device });
-    return this.#expectedOn(cell, node).of(cell.cpuFree[node]! - shape.cpuMilli, left);
+    return this.#expectedOn(cluster, node).of(cluster.cpuFree[node]! - shape.cpuMilli, left);
   }
 
   #expectedOn({ models }: GpuCluster, node: number): ExpectedFragmentation {

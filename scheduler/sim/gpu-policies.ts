@@ -13,9 +13,9 @@ export interface GpuPolicy {
    * Returns a feasible node's score, which must be below 2^15. The score must depend only on the node and the
    * task's resource requests, because it is cached until the node changes.
    */
-  score(cell: GpuCluster, node: number, shape: GpuShape): number;
+  score(cluster: GpuCluster, node: number, shape: GpuShape): number;
   /** Picks the GPU for a fractional request. Called only after the node is chosen. */
-  device(cell: GpuCluster, node: number, shape: GpuShape): number;
+  device(cluster: GpuCluster, node: number, shape: GpuShape): number;
   /** Picks one of the feasible nodes directly. If implemented, it is used instead of `score`. */
   pick?(feasible: readonly number[]): number;
 }
@@ -56,7 +56,7 @@ function randomPolicy(random: Random): GpuPolicy {
     name: 'Random',
     score: () => 0,
     pick: one,
-    device: (cell, node, shape) => one(devicesFor(cell, node, shape)),
+    device: (cluster, node, shape) => one(devicesFor(cluster, node, shape)),
   };
 }
 
@@ -64,9 +64,9 @@ function randomPolicy(random: Random): GpuPolicy {
  * Scores a node by the dot product of the task's requests and the node's free resources. A smaller product
  * gives a higher score. This is the inverse of the alignment score in the Tetris cluster scheduler.
  */
-function dotProduct(cell: GpuCluster, node: number, { cpuMilli, gpus, gpuMilli }: GpuShape): number {
-  const cpu = (cell.cpuFree[node]! / largest.cpuMilli) * (cpuMilli / largest.cpuMilli);
-  const gpu = (cell.gpuFree[node]! / largest.gpuMilli) * ((gpus * gpuMilli) / largest.gpuMilli);
+function dotProduct(cluster: GpuCluster, node: number, { cpuMilli, gpus, gpuMilli }: GpuShape): number {
+  const cpu = (cluster.cpuFree[node]! / largest.cpuMilli) * (cpuMilli / largest.cpuMilli);
+  const gpu = (cluster.gpuFree[node]! / largest.gpuMilli) * ((gpus * gpuMilli) / largest.gpuMilli);
   return Math.trunc(100 * (1 - (cpu + gpu) / 2));
 }
 
@@ -74,10 +74,10 @@ function dotProduct(cell: GpuCluster, node: number, { cpuMilli, gpus, gpuMilli }
  * Prefers nodes whose tasks request the same number of GPUs as this task. Among such nodes, prefers fuller
  * nodes. This follows the packing policy of the Gandiva scheduler.
  */
-function clustering(cell: GpuCluster, node: number, shape: GpuShape): number {
+function clustering(cluster: GpuCluster, node: number, shape: GpuShape): number {
   if (shape.gpus === 0) return 0;
-  const fullness = Math.trunc((25 * (largest.gpuMilli - cell.gpuFree[node]!)) / largest.gpuMilli);
-  const kinds = cell.kinds[node]!;
+  const fullness = Math.trunc((25 * (largest.gpuMilli - cluster.gpuFree[node]!)) / largest.gpuMilli);
+  const kinds = cluster.kinds[node]!;
   if (kinds.has(kindOf(shape))) return fullness + (kinds.size === 1 ? 75 : 50);
   return fullness + (kinds.size === 0 ? 25 : 0);
 }
@@ -87,21 +87,21 @@ function clustering(cell: GpuCluster, node: number, shape: GpuShape): number {
  * next best is a free GPU on a node that is in use. Empty nodes come last, and those with fewer GPUs are
  * preferred.
  */
-function packing(cell: GpuCluster, node: number, shape: GpuShape): number {
+function packing(cluster: GpuCluster, node: number, shape: GpuShape): number {
   if (shape.gpus === 0) return 0;
-  const untouched = cell.devicesWith(node, wholeGpu);
-  if (untouched === cell.gpuCount[node]) return Math.max(33 - untouched, untouched);
+  const untouched = cluster.devicesWith(node, wholeGpu);
+  if (untouched === cluster.gpuCount[node]) return Math.max(33 - untouched, untouched);
   const free = isShared(shape)
-    ? cell.deviceFree[node * maxGpus + tightestDevice(cell, node, shape)]!
+    ? cluster.deviceFree[node * maxGpus + tightestDevice(cluster, node, shape)]!
     : wholeGpu;
   if (free === wholeGpu) return Math.max(50 - shape.gpus, 33);
   return 100 - Math.trunc(Math.trunc(free / 10) / 10);
 }
 
 /** Prefers the node with the least CPU and GPU capacity left after placement. */
-function bestFit(cell: GpuCluster, node: number, { cpuMilli, gpus, gpuMilli }: GpuShape): number {
-  const cpu = (cell.cpuFree[node]! - cpuMilli) / largest.cpuMilli;
-  const gpu = (cell.gpuFree[node]! - gpus * gpuMilli) / largest.gpuMilli;
+function bestFit(cluster: GpuCluster, node: number, { cpuMilli, gpus, gpuMilli }: GpuShape): number {
+  const cpu = (cluster.cpuFree[node]! - cpuMilli) / largest.cpuMilli;
+  const gpu = (cluster.gpuFree[node]! - gpus * gpuMilli) / largest.gpuMilli;
   return Math.trunc((1 - 0.5 * cpu - 0.5 * gpu) * 100);
 }
 
@@ -110,26 +110,26 @@ function bestFit(cell: GpuCluster, node: number, { cpuMilli, gpus, gpuMilli }: G
  * fragmentation least.
  */
 function fragmentationGradient(fragmentation: Fragmentation): GpuPolicy {
-  const scoreOn = (cell: GpuCluster, node: number, to: { shape: GpuShape; device: number }): number => {
-    const grown = fragmentation.afterPlacing(cell, node, to) - fragmentation.of(cell, node);
+  const scoreOn = (cluster: GpuCluster, node: number, to: { shape: GpuShape; device: number }): number => {
+    const grown = fragmentation.afterPlacing(cluster, node, to) - fragmentation.of(cluster, node);
     return Math.trunc(100 / (1 + Math.exp(grown / wholeGpu)));
   };
-  const best = (cell: GpuCluster, node: number, shape: GpuShape): { score: number; device: number } => {
+  const best = (cluster: GpuCluster, node: number, shape: GpuShape): { score: number; device: number } => {
     if (!isShared(shape)) {
-      const device = shape.gpus === 1 ? devicesFor(cell, node, shape)[0]! : 0;
-      return { score: scoreOn(cell, node, { shape, device }), device };
+      const device = shape.gpus === 1 ? devicesFor(cluster, node, shape)[0]! : 0;
+      return { score: scoreOn(cluster, node, { shape, device }), device };
     }
     let found = { score: -1, device: 0 };
-    for (const device of distinctDevices(cell, node, shape)) {
-      const score = scoreOn(cell, node, { shape, device });
+    for (const device of distinctDevices(cluster, node, shape)) {
+      const score = scoreOn(cluster, node, { shape, device });
       if (score > found.score) found = { score, device };
     }
     return found;
   };
   return {
     name: 'FGD',
-    score: (cell, node, shape) => best(cell, node, shape).score,
-    device: (cell, node, shape) => best(cell, node, shape).device,
+    score: (cluster, node, shape) => best(cluster, node, shape).score,
+    device: (cluster, node, shape) => best(cluster, node, shape).device,
   };
 }
 
@@ -144,14 +144,16 @@ function devicesFor({ deviceFree, gpuCount }: GpuCluster, node: number, { gpuMil
  * Returns the node's GPUs on which the task fits. If several GPUs have the same free capacity, only the first
  * is returned, because they would all get the same score.
  */
-function distinctDevices(cell: GpuCluster, node: number, shape: GpuShape): number[] {
-  const free = (device: number): number => cell.deviceFree[node * maxGpus + device]!;
-  return devicesFor(cell, node, shape).filter(
+function distinctDevices(cluster: GpuCluster, node: number, shape: GpuShape): number[] {
+  const free = (device: number): number => cluster.deviceFree[node * maxGpus + device]!;
+  return devicesFor(cluster, node, shape).filter(
     (device, at, all) => all.findIndex((other) => free(other) === free(device)) === at,
   );
 }
 
-function tightestDevice(cell: GpuCluster, node: number, shape: GpuShape): number {
-  const free = (device: number): number => cell.deviceFree[node * maxGpus + device]!;
-  return devicesFor(cell, node, shape).reduce((best, device) => (free(device) < free(best) ? device : best));
+function tightestDevice(cluster: GpuCluster, node: number, shape: GpuShape): number {
+  const free = (device: number): number => cluster.deviceFree[node * maxGpus + device]!;
+  return devicesFor(cluster, node, shape).reduce((best, device) =>
+    free(device) < free(best) ? device : best,
+  );
 }

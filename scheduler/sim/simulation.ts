@@ -9,7 +9,7 @@ import type { SimTask } from './trace.ts';
 import { type TaskHistory, TraceRunner } from './trace-runner.ts';
 
 export interface SimResult {
-  fates: TaskHistory[];
+  histories: TaskHistory[];
   samples: Sample[];
   /**
    * For each resource, the fraction of the cluster's allocatable amount that tasks requested. `mean` is the
@@ -56,7 +56,7 @@ export function simulate(
   }
   meter.sample(work.seconds, counts());
   return {
-    fates: [...work.fates.values()],
+    histories: [...work.histories.values()],
     samples: meter.samples,
     utilisation: meter.utilisation(),
     peakAt: meter.peakAt,

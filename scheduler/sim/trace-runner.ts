@@ -29,7 +29,7 @@ export interface TaskHistory {
 }
 
 interface Running {
-  fate: TaskHistory;
+  history: TaskHistory;
   task: SchedulingTask;
   node: string;
   endsAt: number;
@@ -65,7 +65,7 @@ class TraceClock implements Clock {
 
 export class TraceRunner {
   readonly core: SchedulerCore;
-  readonly fates = new Map<string, TaskHistory>();
+  readonly histories = new Map<string, TaskHistory>();
   readonly #clock = new TraceClock();
   readonly #trace: readonly SimTask[];
   readonly #listener: TraceListener;
@@ -113,15 +113,15 @@ export class TraceRunner {
     for (let first = this.#ends.peek(); first && first.endsAt <= this.seconds; first = this.#ends.peek()) {
       this.#ends.pop();
       if (this.#running.get(first.task.uid) !== first) continue;
-      first.fate.endedAt = first.endsAt;
+      first.history.endedAt = first.endsAt;
       this.#leave(first);
     }
   }
 
-  #leave({ task, node, fate }: Running): void {
+  #leave({ task, node, history }: Running): void {
     this.#running.delete(task.uid);
     this.#listener.onEnd?.(task, node);
-    this.core.remove(fate.asked.task);
+    this.core.remove(history.asked.task);
   }
 
   #admitTasks(): void {
@@ -132,17 +132,17 @@ export class TraceRunner {
     ) {
       if (isTerminal(one.task.status.phase)) continue;
       const task = schedulingTask(one.task);
-      const fate: TaskHistory = {
+      const history: TaskHistory = {
         arrival: one.arrival,
         placedAt: undefined,
         endedAt: undefined,
         displaced: [],
         asked: one,
       };
-      this.fates.set(task.uid, fate);
+      this.histories.set(task.uid, history);
       this.#listener.onArrival?.(task);
       this.core.set(one.task);
-      if (one.task.spec.nodeName !== undefined) this.#begin(task, fate, one.task);
+      if (one.task.spec.nodeName !== undefined) this.#begin(task, history, one.task);
     }
   }
 
@@ -152,10 +152,10 @@ export class TraceRunner {
       const [broken] = failed;
       if (broken) throw broken.error;
       for (const { queued, node, lent } of placed) {
-        const fate = this.fates.get(queued.task.uid)!;
-        const bound = this.#started(fate.asked.task, { nodeName: node, ...(lent ? { lent } : {}) });
+        const history = this.histories.get(queued.task.uid)!;
+        const bound = this.#started(history.asked.task, { nodeName: node, ...(lent ? { lent } : {}) });
         this.core.set(bound);
-        this.#begin(queued.task, fate, bound);
+        this.#begin(queued.task, history, bound);
       }
       for (const { preemption } of displacements)
         for (const { uid } of preemption.victims) this.displace(uid);
@@ -176,19 +176,19 @@ export class TraceRunner {
   displace(uid: string): void {
     const victim = this.#running.get(uid);
     if (!victim) return;
-    const { fate } = victim;
-    fate.displaced.push({ from: fate.placedAt ?? 0, until: this.seconds });
-    fate.placedAt = undefined;
+    const { history } = victim;
+    history.displaced.push({ from: history.placedAt ?? 0, until: this.seconds });
+    history.placedAt = undefined;
     this.#leave(victim);
-    this.core.set(unbound(fate.asked.task));
+    this.core.set(unbound(history.asked.task));
   }
 
-  #begin(task: SchedulingTask, fate: TaskHistory, bound: Task): void {
-    fate.placedAt = this.seconds;
+  #begin(task: SchedulingTask, history: TaskHistory, bound: Task): void {
+    history.placedAt = this.seconds;
     this.#listener.onStart?.(task, bound);
-    const { duration = Number.POSITIVE_INFINITY } = fate.asked;
+    const { duration = Number.POSITIVE_INFINITY } = history.asked;
     const { nodeName: node = '' } = bound.spec;
-    const running = { fate, task, node, endsAt: this.seconds + duration };
+    const running = { history, task, node, endsAt: this.seconds + duration };
     this.#running.set(task.uid, running);
     if (duration !== Number.POSITIVE_INFINITY) this.#ends.push(running);
   }

@@ -16,15 +16,15 @@ const maxTries = 100;
 const maxFound = 6;
 
 /** Explains why a gang is pending. `members` are its pending tasks, which include `task`. */
-export function whyGangPending(cell: PlanInput, task: Task, members: readonly Task[]): PendingAnalysis {
-  const [first] = placesOf(cell, task, members);
+export function whyGangPending(cluster: PlanInput, task: Task, members: readonly Task[]): PendingAnalysis {
+  const [first] = placesOf(cluster, task, members);
   if (first.node !== undefined) return { fits: true, node: first.node };
-  const fork = new WhatIfCluster(cell.nodes, cell.tasks, cell);
+  const fork = new WhatIfCluster(cluster.nodes, cluster.tasks, cluster);
   const ideas = [
     ...fewerMembers(task),
     ...demandIdeas(fork, task),
     ...nodeIdeas(fork, task),
-    ...moreNodes(cell.nodes, task),
+    ...moreNodes(cluster.nodes, task),
   ].slice(0, maxTries);
   const counterfactuals: Counterfactual[] = [];
   /**
@@ -37,9 +37,9 @@ export function whyGangPending(cell: PlanInput, task: Task, members: readonly Ta
     const replaced = new Set(nodes.map(({ metadata }) => metadata.name));
     const over = new Set(ended.map(({ metadata }) => metadata.uid));
     const assumed = {
-      ...cell,
-      nodes: [...cell.nodes.filter(({ metadata }) => !replaced.has(metadata.name)), ...nodes],
-      tasks: cell.tasks.filter(({ metadata }) => !over.has(metadata.uid)),
+      ...cluster,
+      nodes: [...cluster.nodes.filter(({ metadata }) => !replaced.has(metadata.name)), ...nodes],
+      tasks: cluster.tasks.filter(({ metadata }) => !over.has(metadata.uid)),
     };
     const [{ node }] = placesOf(assumed, task, members.map(change));
     if (node === undefined || (kind !== 'jobEnds' && suggestedKinds.has(kind))) continue;
@@ -50,8 +50,8 @@ export function whyGangPending(cell: PlanInput, task: Task, members: readonly Ta
   return { fits: false, explanation: first.explanation, counterfactuals };
 }
 
-function placesOf(cell: PlanInput, task: Task, members: readonly Task[]) {
-  const planned = planTasks({ ...cell, preempts: false }, members);
+function placesOf(cluster: PlanInput, task: Task, members: readonly Task[]) {
+  const planned = planTasks({ ...cluster, preempts: false }, members);
   const mine = planned.filter((one) => one.task.metadata.uid === task.metadata.uid);
   return [mine[0] ?? planned[0]!] as const;
 }

@@ -11,13 +11,13 @@ import type { Idea } from './counterfactual.ts';
 import { reservationIdeas } from './reservation-ideas.ts';
 import type { WhatIfCluster } from './what-if-cluster.ts';
 
-export function nodeIdeas(cell: WhatIfCluster, task: Task): Idea[] {
+export function nodeIdeas(cluster: WhatIfCluster, task: Task): Idea[] {
   return [
-    ...cell.nodes.filter(({ spec }) => spec.unschedulable).map(uncordoned),
-    ...cell.nodes.filter(({ status }) => !isConditionTrue(status.conditions, 'Ready')).map(ready),
-    ...reservationIdeas(cell, task),
-    ...jobEndings(cell, task),
-    ...oneOfEachShape(cell.nodes).map(added),
+    ...cluster.nodes.filter(({ spec }) => spec.unschedulable).map(uncordoned),
+    ...cluster.nodes.filter(({ status }) => !isConditionTrue(status.conditions, 'Ready')).map(ready),
+    ...reservationIdeas(cluster, task),
+    ...jobEndings(cluster, task),
+    ...oneOfEachShape(cluster.nodes).map(added),
   ];
 }
 

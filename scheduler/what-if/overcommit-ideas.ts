@@ -18,12 +18,12 @@ import {
 import type { Idea } from './counterfactual.ts';
 import type { WhatIfCluster } from './what-if-cluster.ts';
 
-export function overcommitIdeas(cell: WhatIfCluster, { spec }: Task): Idea[] {
+export function overcommitIdeas(cluster: WhatIfCluster, { spec }: Task): Idea[] {
   if (hasDedicatedCapacity(spec)) return [];
-  if (!mayBorrow(spec)) return cell.nodes.some(({ status }) => status.reclaimable) ? [borrowing] : [];
-  const reserved = reservedByOwners(cell);
+  if (!mayBorrow(spec)) return cluster.nodes.some(({ status }) => status.reclaimable) ? [borrowing] : [];
+  const reserved = reservedByOwners(cluster);
   const { cpu = 0, memory = 0 } = taskRequests(spec);
-  return cell.nodes.flatMap((node) => {
+  return cluster.nodes.flatMap((node) => {
     const { cpu: cpuThere = 0, memory: memoryThere = 0 } = reserved.get(node.metadata.name) ?? {};
     const isEnough = cpu + memory > 0 && cpuThere >= cpu && memoryThere >= memory;
     const lends = !isConditionTrue(node.status.conditions, 'Unconfined');

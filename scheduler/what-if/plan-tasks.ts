@@ -33,11 +33,11 @@ const roundMs = 20_000;
  * Simulates scheduling the tasks, each of which must have a unique UID. Returns the placed tasks in decision
  * order, followed by the unplaced tasks.
  */
-export function planTasks(cell: PlanInput, tasks: readonly Task[]): PlannedTask[] {
-  const rehearsal = new PlanSimulation(cell, tasks);
+export function planTasks(cluster: PlanInput, tasks: readonly Task[]): PlannedTask[] {
+  const rehearsal = new PlanSimulation(cluster, tasks);
   // The loop terminates because each round except the last makes progress. A round places a task, preempts a
   // task, or defers some tasks to the next round.
-  for (let round = 0; rehearsal.playRound() && round < 2 * (tasks.length + cell.tasks.length); round++);
+  for (let round = 0; rehearsal.playRound() && round < 2 * (tasks.length + cluster.tasks.length); round++);
   return rehearsal.outcome();
 }
 

@@ -13,7 +13,7 @@ import { WhatIfCluster } from './what-if-cluster.ts';
 
 /** Returns a one-sentence autoscaling status for the task, or undefined if the cluster has no node pools. */
 export function whyNoMachine(
-  cell: WhatIfCluster,
+  cluster: WhatIfCluster,
   task: Task,
   { pools, nowMs }: { pools: readonly NodePool[]; nowMs: number },
 ): string | undefined {
@@ -21,7 +21,7 @@ export function whyNoMachine(
   if (all.length === 0) return undefined;
   if (task.spec.priority !== undefined && !affectsClusterAutoscaling(task.spec.priority))
     return 'best-effort tasks use only spare capacity and do not trigger a node pool scale-up';
-  const helpful = all.filter((pool) => wouldHelp(cell, task, pool));
+  const helpful = all.filter((pool) => wouldHelp(cluster, task, pool));
   if (helpful.length === 0) return `no node pool can run this task: ${lacksOf(task, all)}`;
   const coming = helpful.find(({ status }) => status.arriving > 0);
   if (coming)
@@ -63,8 +63,8 @@ function sampleOf(pool: NodePool) {
   return templateNode(pool, `machine of pool ${pool.metadata.name}`);
 }
 
-function wouldHelp(cell: WhatIfCluster, task: Task, pool: NodePool): boolean {
-  return cell.decide(task, [{ nodes: [sampleOf(pool)] }]).node !== undefined;
+function wouldHelp(cluster: WhatIfCluster, task: Task, pool: NodePool): boolean {
+  return cluster.decide(task, [{ nodes: [sampleOf(pool)] }]).node !== undefined;
 }
 
 /** Returns the reason why the task cannot run on a new, empty machine of the pool. */

@@ -77,11 +77,11 @@ function makesMore(job: Job): boolean {
 
 /** Estimates when the task will start. Returns undefined if no known event would free capacity for it. */
 export function estimateStart(
-  cell: WhatIfCluster,
+  cluster: WhatIfCluster,
   task: Task,
   times: StartEstimateTimes,
 ): StartEstimate | undefined {
-  const prospect = nodeEstimateOf(cell, schedulingTask(task), times);
+  const prospect = nodeEstimateOf(cluster, schedulingTask(task), times);
   return prospect && combinedEstimate([prospect]);
 }
 
@@ -114,19 +114,19 @@ function clauseOf(names: readonly string[], { one, many }: { one: string; many: 
  * pending tasks.
  */
 export function estimateGangStart(
-  cell: WhatIfCluster,
+  cluster: WhatIfCluster,
   members: readonly Task[],
   times: StartEstimateTimes,
 ): StartEstimate | undefined {
   const asked = members.map(schedulingTask);
   const [first] = asked;
-  const needed = neededOf(cell, first);
+  const needed = neededOf(cluster, first);
   if (!first?.gang || asked.length < needed) return undefined;
   const domains =
-    first.gang.topologyKey === undefined ? [undefined] : clearableDomains(cell.tools.state, first, needed);
+    first.gang.topologyKey === undefined ? [undefined] : clearableDomains(cluster.tools.state, first, needed);
   return domains
     .slice(0, maxDomains)
-    .flatMap((domain) => togetherIn(cell, { asked: asked.slice(0, needed), domain, times }) ?? [])
+    .flatMap((domain) => togetherIn(cluster, { asked: asked.slice(0, needed), domain, times }) ?? [])
     .sort((left, right) => left.toMs - right.toMs)[0];
 }
 
@@ -145,21 +145,21 @@ function neededOf({ tasks, finished }: WhatIfCluster, asked: SchedulingTask | un
  * taking earlier placements into account. The scheduler does the same when it holds capacity for a gang.
  */
 function togetherIn(
-  cell: WhatIfCluster,
+  cluster: WhatIfCluster,
   {
     asked,
     domain,
     times,
   }: { asked: readonly SchedulingTask[]; domain: Domain | undefined; times: StartEstimateTimes },
 ): StartEstimate | undefined {
-  const { state, schedule } = cell.tools;
+  const { state, schedule } = cluster.tools;
   const prospects: NodeEstimate[] = [];
   let isWhole = false;
   state.attempt(() => {
     isWhole = asked.every((member) => {
       const task = withinDomain(member, domain);
       const free = schedule(task)?.node;
-      const prospect = free === undefined ? nodeEstimateOf(cell, task, times) : undefined;
+      const prospect = free === undefined ? nodeEstimateOf(cluster, task, times) : undefined;
       const node = free ?? prospect?.node;
       if (node === undefined) return false;
       if (prospect) prospects.push(prospect);
@@ -173,23 +173,23 @@ function togetherIn(
 }
 
 function nodeEstimateOf(
-  cell: WhatIfCluster,
+  cluster: WhatIfCluster,
   task: SchedulingTask,
   times: StartEstimateTimes,
 ): NodeEstimate | undefined {
-  return byMoves(cell, task, times) ?? awaitingDeadlines(cell, task, times);
+  return byMoves(cluster, task, times) ?? awaitingDeadlines(cluster, task, times);
 }
 
 function byMoves(
-  cell: WhatIfCluster,
+  cluster: WhatIfCluster,
   task: SchedulingTask,
   { nowMs, movesAfterMs }: StartEstimateTimes,
 ): NodeEstimate | undefined {
-  const room = findMoves(cell.tools, task);
-  if (!room) return undefined;
+  const relocation = findMoves(cluster.tools, task);
+  if (!relocation) return undefined;
   const createdMs = Date.parse(task.created) || nowMs;
   const fromMs = Math.max(0, createdMs + movesAfterMs - nowMs);
-  const leaving = room.victims.flatMap(({ uid }) => cell.tools.state.placedTask(uid) ?? []);
+  const leaving = relocation.victims.flatMap(({ uid }) => cluster.tools.state.placedTask(uid) ?? []);
   const graceSeconds = Math.max(
     0,
     ...leaving.map((one) => one.task?.spec.terminationGracePeriodSeconds ?? 0),
@@ -197,20 +197,26 @@ function byMoves(
   // The scheduler retries a long-pending task only once every `movesAfterMs`. Add that interval to the latest
   // start time, because the task may have to wait for its next retry.
   const toMs = fromMs + movesAfterMs + graceSeconds * 1000;
-  return { fromMs, toMs, node: room.node, how: 'move', leaving };
+  return { fromMs, toMs, node: relocation.node, how: 'move', leaving };
 }
 
 function awaitingDeadlines(
-  cell: WhatIfCluster,
+  cluster: WhatIfCluster,
   task: SchedulingTask,
   times: StartEstimateTimes,
 ): NodeEstimate | undefined {
-  const soonest = soonestFreeNode(cell.tools, task);
+  const soonest = soonestFreeNode(cluster.tools, task);
   if (!soonest) return undefined;
   const { leaving, endsByMs, slot } = soonest;
-  const fromMs = Math.max(0, ...leaving.map((placed) => shortestLeft(cell, placed, times.nowMs)));
+  const fromMs = Math.max(0, ...leaving.map((placed) => shortestLeft(cluster, placed, times.nowMs)));
   const toMs = Math.max(0, endsByMs - times.nowMs, overtakenForMs(task, times));
-  return { fromMs: Math.min(fromMs, toMs), toMs, node: cell.snapshot.names[slot] ?? '', how: 'end', leaving };
+  return {
+    fromMs: Math.min(fromMs, toMs),
+    toMs,
+    node: cluster.snapshot.names[slot] ?? '',
+    how: 'end',
+    leaving,
+  };
 }
 
 /**

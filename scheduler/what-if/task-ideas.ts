@@ -10,8 +10,8 @@ import type { Assumption, WhatIfCluster } from './what-if-cluster.ts';
 type Spec = Task['spec'];
 
 /** Returns one suggestion for each constraint that a plugin proposes to remove. */
-export function demandIdeas(cell: WhatIfCluster, task: Task): Idea[] {
-  return cell
+export function demandIdeas(cluster: WhatIfCluster, task: Task): Idea[] {
+  return cluster
     .relaxationsOf(task)
     .map(({ kind, text, change }) => ({ kind, text, assumption: withSpec(change) }));
 }
@@ -23,13 +23,13 @@ export function demandIdeas(cell: WhatIfCluster, task: Task): Idea[] {
  *
  * `others` lists further hypothetical changes to apply.
  */
-export function requestIdeas(cell: WhatIfCluster, task: Task, others: readonly Assumption[] = []): Idea[] {
+export function requestIdeas(cluster: WhatIfCluster, task: Task, others: readonly Assumption[] = []): Idea[] {
   const requests = taskRequests(task.spec);
   const single = Object.keys(requests)
     .filter((resource) => resource !== 'pods')
-    .flatMap((resource) => largestRequest(cell, task, { resource, others }) ?? []);
+    .flatMap((resource) => largestRequest(cluster, task, { resource, others }) ?? []);
   if (single.length > 0) return single;
-  const decision = cell.decide(task, others);
+  const decision = cluster.decide(task, others);
   const shortages = decision.node === undefined ? decision.explanation.closest?.shortages : undefined;
   if (!shortages) return [];
   const lower = shortages.map(({ resource, missing, requested }): [string, number] => [
@@ -44,16 +44,16 @@ export function requestIdeas(cell: WhatIfCluster, task: Task, others: readonly A
  * are free on the nodes. A binary search works, because if an amount fits, so does every smaller amount.
  */
 function largestRequest(
-  cell: WhatIfCluster,
+  cluster: WhatIfCluster,
   task: Task,
   { resource, others }: { resource: string; others: readonly Assumption[] },
 ): Idea | undefined {
   const requested = taskRequests(task.spec)[resource] ?? 0;
-  const amounts = new Set(freeAmounts(cell, resource).map((amount) => roundedDown(resource, amount)));
+  const amounts = new Set(freeAmounts(cluster, resource).map((amount) => roundedDown(resource, amount)));
   const candidates = [...amounts].filter((amount) => amount > 0 && amount < requested);
   candidates.sort((left, right) => left - right);
   const fits = (amount: number): boolean =>
-    cell.decide(task, [...others, requestIdea([[resource, amount]]).assumption]).node !== undefined;
+    cluster.decide(task, [...others, requestIdea([[resource, amount]]).assumption]).node !== undefined;
   let [low, high] = [0, candidates.length];
   while (low < high) {
     const middle = (low + high) >> 1;

@@ -29,20 +29,20 @@ const maxPerKind = 3;
  */
 const maxTries = 200;
 
-export function whyPending(cell: WhatIfCluster, task: Task): PendingAnalysis {
-  const decision = cell.decide(task);
+export function whyPending(cluster: WhatIfCluster, task: Task): PendingAnalysis {
+  const decision = cluster.decide(task);
   if (decision.node !== undefined) return { fits: true, node: decision.node };
   const { explanation } = decision;
   const ideas = capped([
-    ...demandIdeas(cell, task),
-    ...overcommitIdeas(cell, task),
-    ...nodeIdeas(cell, task),
+    ...demandIdeas(cluster, task),
+    ...overcommitIdeas(cluster, task),
+    ...nodeIdeas(cluster, task),
   ]);
-  const alone = working(cell, task, [
-    ...requestIdeas(cell, task).map((idea) => [idea]),
+  const alone = working(cluster, task, [
+    ...requestIdeas(cluster, task).map((idea) => [idea]),
     ...ideas.map((idea) => [idea]),
   ]);
-  const counterfactuals = alone.length > 0 ? alone : working(cell, task, pairs(cell, task, ideas));
+  const counterfactuals = alone.length > 0 ? alone : working(cluster, task, pairs(cluster, task, ideas));
   return { fits: false, explanation, counterfactuals };
 }
 
@@ -50,10 +50,10 @@ export function whyPending(cell: WhatIfCluster, task: Task): PendingAnalysis {
  * Yields pairs of suggested changes to try together. It first pairs each change with a reduction of the
  * task's resource requests. It then pairs the changes with each other.
  */
-function* pairs(cell: WhatIfCluster, task: Task, ideas: readonly Idea[]): Iterable<Idea[]> {
+function* pairs(cluster: WhatIfCluster, task: Task, ideas: readonly Idea[]): Iterable<Idea[]> {
   const few = ideas.slice(0, maxTries / 4);
   for (const idea of few) {
-    for (const request of requestIdeas(cell, task, [idea.assumption])) yield [idea, request];
+    for (const request of requestIdeas(cluster, task, [idea.assumption])) yield [idea, request];
   }
   for (const [at, first] of few.entries()) {
     for (const second of few.slice(at + 1)) if (areIndependent(first, second)) yield [first, second];
@@ -68,7 +68,11 @@ function areIndependent(first: Idea, second: Idea): boolean {
   return !(first.assumption.nodes && second.assumption.nodes);
 }
 
-function working(cell: WhatIfCluster, task: Task, candidates: Iterable<readonly Idea[]>): Counterfactual[] {
+function working(
+  cluster: WhatIfCluster,
+  task: Task,
+  candidates: Iterable<readonly Idea[]>,
+): Counterfactual[] {
   const found: Counterfactual[] = [];
   const perKind = new Map<string, number>();
   for (const ideas of candidates) {
@@ -76,7 +80,7 @@ function working(cell: WhatIfCluster, task: Task, candidates: Iterable<readonly 
     const key = kinds.join();
     if ((perKind.get(key) ?? 0) >= maxPerKind) continue;
     const assumptions = ideas.map(({ assumption }) => assumption);
-    const { node } = cell.decide(task, assumptions);
+    const { node } = cluster.decide(task, assumptions);
     if (node === undefined) continue;
     perKind.set(key, (perKind.get(key) ?? 0) + 1);
     found.push({ kinds, text: joined(ideas), node, assumptions });

@@ -11,7 +11,7 @@ let mesos: MesosCluster;
 let alice: TestScheduler;
 
 const as = (principal: string) => ({
-  answer: (request: MesosRequest) => mesos.master.answer({ ...request, principal }),
+  handle: (request: MesosRequest) => mesos.master.handle({ ...request, principal }),
 });
 const tasks = async (): Promise<Task[]> => (await mesos.cluster.client.list(Task)).items;
 const spec = { containers: [{ name: 'main', command: ['true'] }] };
@@ -29,13 +29,13 @@ async function restartMaster(): Promise<void> {
 function get(principal: string, url: string): Promise<MesosResponse> {
   const [path = '', query] = url.split('?');
   const request = { method: 'GET', path, query: new URLSearchParams(query), headers: {} };
-  return as(principal).answer({ ...request, body: Buffer.alloc(0) });
+  return as(principal).handle({ ...request, body: Buffer.alloc(0) });
 }
 
 function call(principal: string, type: string, part: object = {}): Promise<MesosResponse> {
   const body = Buffer.from(JSON.stringify({ type, [type.toLowerCase()]: part }));
   const headers = { 'content-type': 'application/json' };
-  return as(principal).answer({ method: 'POST', path: '/api/v1', headers, body });
+  return as(principal).handle({ method: 'POST', path: '/api/v1', headers, body });
 }
 
 beforeEach(async () => {

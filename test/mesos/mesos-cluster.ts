@@ -62,7 +62,7 @@ export class MesosCluster {
     options: { region?: string; mayUseRole?: RoleAccess } = {},
   ): Promise<MesosService> {
     const service = this.startMaster(client, options);
-    await this.cluster.until(async () => (await service.answer(request({}))).status !== 503);
+    await this.cluster.until(async () => (await service.handle(request({}))).status !== 503);
     return service;
   }
 
@@ -99,7 +99,7 @@ export class MesosCluster {
   /** Creates a scheduler, subscribes it and waits for its first event. */
   async scheduler(
     info: Partial<FrameworkInfo> = {},
-    service: Pick<MesosService, 'answer'> = this.master,
+    service: Pick<MesosService, 'handle'> = this.master,
   ): Promise<TestScheduler> {
     const scheduler = new TestScheduler(this, service, {
       user: 'me',
@@ -136,10 +136,10 @@ export class TestScheduler {
   isOver = false;
   readonly info: FrameworkInfo;
   readonly #mesos: MesosCluster;
-  readonly #service: Pick<MesosService, 'answer'>;
+  readonly #service: Pick<MesosService, 'handle'>;
   #hangUp = (): void => {};
 
-  constructor(mesos: MesosCluster, service: Pick<MesosService, 'answer'>, info: FrameworkInfo) {
+  constructor(mesos: MesosCluster, service: Pick<MesosService, 'handle'>, info: FrameworkInfo) {
     this.#mesos = mesos;
     this.#service = service;
     this.info = info;
@@ -169,7 +169,7 @@ export class TestScheduler {
   }
 
   post(body: object, headers: Record<string, string> = {}): Promise<MesosResponse> {
-    return this.#service.answer(request(body, headers));
+    return this.#service.handle(request(body, headers));
   }
 
   /** Sends a call with this scheduler's framework ID and stream ID, and returns the HTTP status. */

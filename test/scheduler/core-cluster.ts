@@ -21,7 +21,7 @@ export interface TestNodeOptions {
   images?: Record<string, number>;
   /** The names of the node's GPUs. */
   devices?: string[];
-  givesVolumes?: boolean;
+  provisionsVolumes?: boolean;
   created?: string;
 }
 
@@ -46,7 +46,7 @@ export function nodeOf(name: string, words: TestNodeOptions = {}): Node {
     cordoned,
     ready = true,
     devices,
-    givesVolumes,
+    provisionsVolumes,
     created,
     images = {},
   } = words;
@@ -65,7 +65,7 @@ export function nodeOf(name: string, words: TestNodeOptions = {}): Node {
       conditions: [{ type: 'Ready', status: ready ? 'True' : 'False' }],
       images: Object.entries(images).map(([image, sizeBytes]) => ({ names: [image], sizeBytes })),
       ...(devices ? { devices: devices.map((one) => ({ name: one })) } : {}),
-      ...(givesVolumes ? { volumeDirectory: '/volumes' } : {}),
+      ...(provisionsVolumes ? { volumeDirectory: '/volumes' } : {}),
     },
   };
 }

@@ -18,7 +18,7 @@ import { SchedulerCluster } from './scheduler-cluster.ts';
 
 const disk = (amount: string): TestNodeOptions => ({
   allocatable: { cpu: '4', pods: '10', 'ephemeral-storage': amount },
-  givesVolumes: true,
+  provisionsVolumes: true,
 });
 
 const local: StorageClass = {
@@ -81,7 +81,7 @@ describe('a task with claims', () => {
 
   it('preempts tasks for the disk that its volume needs, on nodes that can provision volumes', () => {
     const scratch = (amount: string) => ({ requests: { 'ephemeral-storage': amount } });
-    cell = new CoreCluster({ n1: disk('6Gi'), n2: { ...disk('6Gi'), givesVolumes: false } })
+    cell = new CoreCluster({ n1: disk('6Gi'), n2: { ...disk('6Gi'), provisionsVolumes: false } })
       .run('big', 'n1', scratch('4Gi'))
       .run('small', 'n1', scratch('1Gi'))
       .run('other', 'n2', scratch('6Gi'));

@@ -10,7 +10,7 @@ export interface LivenessMonitorOptions {
   /**
    * Probes the peer, and rejects if it is unreachable. The signal aborts when the result is no longer needed.
    */
-  ask: (signal: AbortSignal) => Promise<unknown>;
+  probe: (signal: AbortSignal) => Promise<unknown>;
   /** The probe timeout. If this is a function, it is called before each probe to get the timeout. */
   timeoutMs: number | (() => number);
   /** Returns how long the peer may be idle before it is probed. */
@@ -41,11 +41,11 @@ export class LivenessMonitor {
   }
 
   begin(): void {
-    if (this.#inFlight++ === 0) this.heard();
+    if (this.#inFlight++ === 0) this.recordContact();
     this.#timer ??= this.#nextCheck();
   }
 
-  heard(): void {
+  recordContact(): void {
     this.#lastContactMs = this.#options.clock.monotonicMs();
   }
 
@@ -68,16 +68,16 @@ export class LivenessMonitor {
   }
 
   async #probe(): Promise<void> {
-    const { clock, ask, onUnresponsive } = this.#options;
+    const { clock, probe, onUnresponsive } = this.#options;
     const askedMs = clock.monotonicMs();
     const asking = new AbortController();
     const [isThere, isNot] = [() => true, () => false];
     const answers = await Promise.race([
-      ask(asking.signal).then(isThere, isNot),
+      probe(asking.signal).then(isThere, isNot),
       this.#wait(asking.signal).then(isNot),
     ]);
     asking.abort();
-    if (answers) this.heard();
+    if (answers) this.recordContact();
     else if (this.#lastContactMs <= askedMs) onUnresponsive();
   }
 

@@ -88,7 +88,7 @@ export class Auditor {
    * Records the response. Called once per request. `failure` is the thrown error, if the response reports
    * one.
    */
-  answered(facts: RequestFacts, response: ApiResponse, failure?: unknown): void {
+  recordResponse(facts: RequestFacts, response: ApiResponse, failure?: unknown): void {
     const { status } = response;
     const rule = this.#ruleFor(facts) ?? (status === 401 || status === 403 ? deniedRule : undefined);
     if (!rule || rule.level === 'None') return;

@@ -41,7 +41,7 @@ export class RequestLimits {
     if (isSystemComponent(user)) return this.#runPrivileged(limited, 'component', handle);
     const lane = type === 'long-running' && request.mayUpgrade ? 'stream' : type;
     const tenant = tenantOf(user);
-    if (!this.#lanes.hasRoom(lane, tenant) && isClusterAdmin(user, this.#grants))
+    if (!this.#lanes.hasCapacity(lane, tenant) && isClusterAdmin(user, this.#grants))
       return this.#runPrivileged(limited, 'admin', handle);
     return holdUntilSent(this.#lanes.enter(lane, tenant), request, handle);
   }

@@ -53,7 +53,7 @@ export class ExtensionClient {
    * POSTs a JSON body and resolves with the decoded JSON response. Errors use the same messages as Kubernetes
    * where it has an equivalent.
    */
-  async ask(config: ClientConfig, { body, timeoutMs, signal }: ExtensionRequest): Promise<unknown> {
+  async post(config: ClientConfig, { body, timeoutMs, signal }: ExtensionRequest): Promise<unknown> {
     const url = urlOf(config, timeoutMs);
     const limit = new AbortController();
     const timer = this.#clock.after(timeoutMs, () => limit.abort());

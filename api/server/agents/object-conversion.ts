@@ -64,7 +64,7 @@ async function convertSome(
   const fail = (why: string): ApiError =>
     new ApiError('InternalError', `conversion webhook for ${apiVersion}, Kind=${kind} ${why}`);
   const review = await extensions
-    .ask(clientConfig as ClientConfig, { body, timeoutMs: conversionTimeoutMs, signal })
+    .post(clientConfig as ClientConfig, { body, timeoutMs: conversionTimeoutMs, signal })
     .catch((error) => {
       throw fail(`failed: ${messageOf(error)}`);
     });

@@ -82,10 +82,10 @@ async function fileOf(request: ApiRequest): Promise<Buffer> {
 
 /** Returns the response body of a restore: the backup's metadata and the list of user-visible changes. */
 function report({ time, cluster, revision, entries }: Backup, steps: readonly Step[]): object {
-  const changes = steps.flatMap(({ told }) => {
-    if (!told) return [];
-    const { kind, metadata } = told.object;
-    return [{ effect: told.effect, kind, namespace: metadata.namespace, name: metadata.name }];
+  const changes = steps.flatMap(({ reportedChange }) => {
+    if (!reportedChange) return [];
+    const { kind, metadata } = reportedChange.object;
+    return [{ effect: reportedChange.effect, kind, namespace: metadata.namespace, name: metadata.name }];
   });
   return { time, cluster, revision, entries: entries.length, changes };
 }

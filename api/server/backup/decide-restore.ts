@@ -35,7 +35,7 @@ export interface Step {
    * The change that the restore reports to the user for this write. Unset for internal writes that are only a
    * side effect of another reported change.
    */
-  told?: { effect: Effect; object: AnyObject };
+  reportedChange?: { effect: Effect; object: AnyObject };
 }
 
 /**
@@ -106,11 +106,11 @@ class SameClusterRestore {
         item.kindId === claims
           ? this.#withoutRemovedOwners(item)
           : isDesiredState && withRestoredSpec(old, item);
-      return object ? { ...putStep(item, object), told: { effect: 'change', object } } : undefined;
+      return object ? { ...putStep(item, object), reportedChange: { effect: 'change', object } } : undefined;
     }
     if (old && item.kindId !== tasks && this.#isRestored(old)) {
       this.#restored.add(key);
-      return { key, modRevision, value: old.value, told: { effect: 'change', object: old.object } };
+      return { key, modRevision, value: old.value, reportedChange: { effect: 'change', object: old.object } };
     }
     return endStep(item, this.#end, ownerUidOf(item) === undefined || item.kindId === tasks);
   }
@@ -138,8 +138,9 @@ class SameClusterRestore {
     if (this.#now.objects.has(item.key) || !this.#isRestored(item)) return undefined;
     this.#restored.add(item.key);
     const object = item.kindId === tasks && !isFinished(item) ? unscheduled(item.object) : item.object;
-    const told = ownerUidOf(item) === undefined ? { told: { effect: 'put back' as const, object } } : {};
-    return { ...putStep({ key: item.key, modRevision: 0 }, object), ...told };
+    const reported =
+      ownerUidOf(item) === undefined ? { reportedChange: { effect: 'put back' as const, object } } : {};
+    return { ...putStep({ key: item.key, modRevision: 0 }, object), ...reported };
   }
 
   /**
@@ -252,12 +253,14 @@ function replacement(saved: RegistryState, now: RegistryState, end: MarkForDelet
     if (item && sameJson(item.object, object)) continue;
     steps.push({
       ...putStep(place, object),
-      ...(ownerUidOf(old) === undefined ? { told: { effect: item ? 'change' : 'put back', object } } : {}),
+      ...(ownerUidOf(old) === undefined
+        ? { reportedChange: { effect: item ? 'change' : 'put back', object } }
+        : {}),
     });
   }
   for (const { key, modRevision, kindId: kind, object } of now.objects.values())
     if (!saved.objects.has(key) && kind !== nodes)
-      steps.push({ key, modRevision, value: undefined, told: { effect: 'remove', object } });
+      steps.push({ key, modRevision, value: undefined, reportedChange: { effect: 'remove', object } });
   return [...steps, ...recordSteps(saved.records, [...now.records.values()])];
 }
 
@@ -288,12 +291,12 @@ function putStep({ key, modRevision }: Pick<Step, 'key' | 'modRevision'>, object
 function endStep(item: Item, end: MarkForDeletion, isReported: boolean): Step | undefined {
   const { key, modRevision, object } = item;
   const isTask = item.kindId === tasks;
-  const told = isReported
-    ? { told: { effect: isTask ? ('end' as const) : ('remove' as const), object } }
+  const reported = isReported
+    ? { reportedChange: { effect: isTask ? ('end' as const) : ('remove' as const), object } }
     : {};
   const ending = end(item);
-  if (!ending) return { key, modRevision, value: undefined, ...told };
-  return sameJson(ending, object) ? undefined : { ...putStep(item, ending), ...told };
+  if (!ending) return { key, modRevision, value: undefined, ...reported };
+  return sameJson(ending, object) ? undefined : { ...putStep(item, ending), ...reported };
 }
 
 function recordSteps(wanted: ReadonlyMap<string, Entry>, current: readonly Entry[]): Step[] {

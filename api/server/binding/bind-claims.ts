@@ -45,9 +45,9 @@ export class ClaimSnapshots {
     if (known) return known;
     const { cache } = this.backend;
     const claim = cache.kind(names.PersistentVolumeClaim).get(key);
-    const sight = snapshotOf(claim, (name) => cache.kind(names.PersistentVolume).get(name));
-    this.#seen.set(key, sight);
-    return sight;
+    const snapshot = snapshotOf(claim, (name) => cache.kind(names.PersistentVolume).get(name));
+    this.#seen.set(key, snapshot);
+    return snapshot;
   }
 
   /** Reloads the PersistentVolumeClaims of these tasks from the store. */
@@ -103,7 +103,7 @@ export interface TaskClaims {
    */
   keys: string[];
   /** The volumes to create for this task, keyed by the claim's `namespace/name`. */
-  made: Map<string, PersistentVolume>;
+  newVolumes: Map<string, PersistentVolume>;
   /** The disk space, in bytes, that the new volumes take on the node. */
   bytes: number;
 }
@@ -113,17 +113,17 @@ export class ClaimPlan {
   readonly #used = new Set<string>();
   readonly #newVolumes = new Map<string, PersistentVolume>();
 
-  constructor(sights: ClaimSnapshots) {
-    this.#snapshots = sights;
+  constructor(snapshots: ClaimSnapshots) {
+    this.#snapshots = snapshots;
   }
 
   /**
    * Returns the volumes that the task would get on the node, or a message explaining why it cannot be bound
    * there. Has no side effects.
    */
-  look(task: Task, node: string, space: NodeSpace): TaskClaims | string {
-    const looked: TaskClaims = { paths: {}, keys: claimKeysOf(task), made: new Map(), bytes: 0 };
-    for (const key of looked.keys) {
+  resolveClaims(task: Task, node: string, space: NodeSpace): TaskClaims | string {
+    const resolved: TaskClaims = { paths: {}, keys: claimKeysOf(task), newVolumes: new Map(), bytes: 0 };
+    for (const key of resolved.keys) {
       const { claim, volume: bound } = this.#snapshots.of(key);
       const name = key.slice(key.indexOf('/') + 1);
       if (!claim) return `persistentvolumeclaim ${JSON.stringify(name)} not found`;
@@ -132,21 +132,21 @@ export class ClaimPlan {
       const problem = typeof volume === 'string' ? volume : claimProblem(claim, volume, { node, key, space });
       if (typeof volume === 'string' || problem !== undefined)
         return `persistentvolumeclaim ${JSON.stringify(name)} ${problem}`;
-      looked.paths[name] = volume.spec.local!.path;
+      resolved.paths[name] = volume.spec.local!.path;
       if (known) continue;
-      looked.made.set(key, volume);
-      looked.bytes += bytesOf(volume);
+      resolved.newVolumes.set(key, volume);
+      resolved.bytes += bytesOf(volume);
     }
-    return looked;
+    return resolved;
   }
 
   /**
    * Adds a task's PersistentVolumeClaims and new volumes to the pending transaction, and counts the new
    * volumes against the node's disk space.
    */
-  take({ keys, made }: TaskClaims, { allocation, used }: NodeSpace): void {
+  take({ keys, newVolumes }: TaskClaims, { allocation, used }: NodeSpace): void {
     for (const key of keys) this.#used.add(key);
-    for (const [key, volume] of made) {
+    for (const [key, volume] of newVolumes) {
       const bytes = bytesOf(volume);
       this.#newVolumes.set(key, volume);
       allocation.volumes = { ...allocation.volumes, [volume.metadata.name]: bytes };

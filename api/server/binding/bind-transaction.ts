@@ -319,7 +319,7 @@ export function nodeSupplyOf(node: AnyObject): Omit<NodeSpace, 'allocation' | 'u
   const devices = (status.devices ?? []).map((device) => device.name);
   const { volumeDirectory, conditions } = status;
   const sharesPorts = conditionOf(conditions, 'Unconfined')?.status === 'True';
-  return { room: schedulableCapacity(status), devices, volumeDirectory, sharesPorts };
+  return { capacity: schedulableCapacity(status), devices, volumeDirectory, sharesPorts };
 }
 
 function taskBindError(
@@ -380,7 +380,7 @@ function fitOf(
 ): Fit | string {
   const placed = withAllocatedPorts(task, space.allocation, space.sharesPorts ? `/${node}` : undefined);
   if (!placed) return 'all dynamic host ports are in use';
-  const claimed = claims.look(placed, node, space);
+  const claimed = claims.resolveClaims(placed, node, space);
   if (typeof claimed === 'string') return claimed;
   const own = taskAllocation(placed);
   const unit = lent ? undefined : unitFor(placed, space.allocation.tasks, own.requests);

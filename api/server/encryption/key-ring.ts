@@ -31,7 +31,7 @@ export class KeyRing {
   /** The keys, sorted newest first. */
   #keys: readonly SecretKey[] = [];
   #changing: Promise<unknown> = Promise.resolve();
-  readonly #keyRequests = new Map<string, { atMs: number; answer: Promise<void> }>();
+  readonly #keyRequests = new Map<string, { atMs: number; response: Promise<void> }>();
   fetchFromPeers: FetchPeerKeys = async () => [];
 
   constructor({ file, clock = systemClock }: KeyRingOptions = {}) {
@@ -92,16 +92,16 @@ export class KeyRing {
   async find(ids: readonly string[]): Promise<void> {
     const nowMs = this.#clock.monotonicMs();
     const missing = ids.filter((id) => !this.get(id));
-    const unasked = missing.filter((id) => {
+    const unrequested = missing.filter((id) => {
       const asked = this.#keyRequests.get(id);
       return !asked || nowMs - asked.atMs >= refetchIntervalMs;
     });
-    if (unasked.length > 0) {
-      const answer = this.#fetch(unasked);
-      for (const id of unasked) this.#keyRequests.set(id, { atMs: nowMs, answer });
+    if (unrequested.length > 0) {
+      const response = this.#fetch(unrequested);
+      for (const id of unrequested) this.#keyRequests.set(id, { atMs: nowMs, response });
     }
     // Concurrent callers share the same in-flight lookup.
-    await Promise.all(missing.map((id) => this.#keyRequests.get(id)?.answer));
+    await Promise.all(missing.map((id) => this.#keyRequests.get(id)?.response));
   }
 
   async #fetch(missing: readonly string[]): Promise<void> {

@@ -39,7 +39,7 @@ interface SecretKeysOptions {
   clock: Clock;
   logger: Logger;
   /** Sends a GET request to another API server, authenticated with this server's client certificate. */
-  ask: (url: URL, signal: AbortSignal) => Promise<AsyncIterable<Buffer> | Buffer[]>;
+  requestPeer: (url: URL, signal: AbortSignal) => Promise<AsyncIterable<Buffer> | Buffer[]>;
 }
 
 /** An API server's registration entry in the store. */
@@ -269,7 +269,7 @@ export class SecretKeys {
 
   async #requestPeer(url: string, signal: AbortSignal): Promise<SecretKey[]> {
     const chunks: Buffer[] = [];
-    for await (const chunk of await this.#parts.ask(new URL(url), signal)) chunks.push(chunk);
+    for await (const chunk of await this.#parts.requestPeer(new URL(url), signal)) chunks.push(chunk);
     return parseKeys(Buffer.concat(chunks).toString(), url);
   }
 }

@@ -78,7 +78,7 @@ export class InFlightLimits {
     metrics.observeInFlight(() => working.map(([lane, { total }]) => [lane, total]));
   }
 
-  hasRoom(lane: Lane, owner: string): boolean {
+  hasCapacity(lane: Lane, owner: string): boolean {
     const use = this.#lanes[lane];
     // Heartbeats and leader elections have no per-client limit, because one process may renew the leases of
     // many nodes.
@@ -94,7 +94,7 @@ export class InFlightLimits {
    */
   enter(lane: Lane, owner: string): () => void {
     const use = this.#lanes[lane];
-    if (!this.hasRoom(lane, owner)) throw this.#refusal(lane, owner);
+    if (!this.hasCapacity(lane, owner)) throw this.#refusal(lane, owner);
     use.add(owner);
     return () => use.remove(owner);
   }

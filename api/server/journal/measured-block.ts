@@ -18,11 +18,11 @@ export type Columns = Partial<Record<Measure, Column>>;
 
 export interface Block {
   times: number[];
-  things: Map<string, Columns>;
+  objects: Map<string, Columns>;
 }
 
-export async function encodeBlock({ times, things }: Block): Promise<Buffer> {
-  const lines = [...things].map(([key, columns]) => {
+export async function encodeBlock({ times, objects }: Block): Promise<Buffer> {
+  const lines = [...objects].map(([key, columns]) => {
     // Store a constant column as a single value. Most metrics do not change within a block.
     const short = Object.entries(columns).map(([name, column]) => [
       name,
@@ -39,7 +39,7 @@ export async function decodeBlock(
 ): Promise<Block> {
   const [head = '[]', ...lines] = (await promisify(inflateRaw)(value)).toString().split('\n');
   const times = JSON.parse(head) as number[];
-  const things = new Map<string, Columns>();
+  const objects = new Map<string, Columns>();
   for (const line of lines) {
     const tab = line.indexOf('\t');
     const key = line.slice(0, tab);
@@ -49,16 +49,16 @@ export async function decodeBlock(
       name,
       Array.isArray(column) ? column : times.map(() => column),
     ]);
-    things.set(key, Object.fromEntries(columns));
+    objects.set(key, Object.fromEntries(columns));
   }
-  return { times, things };
+  return { times, objects };
 }
 
 /** Returns a copy of the block with one sample appended. */
-export function withSample({ times, things }: Block, atMs: number, sample: Sample): Block {
+export function withSample({ times, objects }: Block, atMs: number, sample: Sample): Block {
   const next = new Map<string, Columns>();
-  for (const key of new Set([...things.keys(), ...sample.keys()])) {
-    const columns: Columns = things.get(key) ?? {};
+  for (const key of new Set([...objects.keys(), ...sample.keys()])) {
+    const columns: Columns = objects.get(key) ?? {};
     const values: Measured = sample.get(key) ?? {};
     const measures = new Set([...Object.keys(columns), ...Object.keys(values)]) as Set<Measure>;
     const longer: Columns = {};
@@ -66,7 +66,7 @@ export function withSample({ times, things }: Block, atMs: number, sample: Sampl
       longer[measure] = [...(columns[measure] ?? times.map(() => null)), values[measure] ?? null];
     next.set(key, longer);
   }
-  return { times: [...times, atMs], things: next };
+  return { times: [...times, atMs], objects: next };
 }
 
 /**
@@ -100,20 +100,20 @@ export function rounded(value: number): number {
  * Downsamples a block to one sample per `stepMs` interval. Each sample has the last timestamp of its
  * interval.
  */
-export function downsample({ times, things }: Block, stepMs: number): Block {
+export function downsample({ times, objects }: Block, stepMs: number): Block {
   const ends: number[] = [];
   for (const [at, timeMs] of times.entries()) {
     const next = times[at + 1];
     if (next === undefined || Math.floor(next / stepMs) !== Math.floor(timeMs / stepMs)) ends.push(at + 1);
   }
-  const joined: Block = { times: ends.map((end) => times[end - 1]!), things: new Map() };
-  for (const [key, columns] of things) {
+  const joined: Block = { times: ends.map((end) => times[end - 1]!), objects: new Map() };
+  for (const [key, columns] of objects) {
     const shorter: Columns = {};
     for (const [step, end] of ends.entries()) {
       const values = Object.entries(oneStepOf(columns, ends[step - 1] ?? 0, end)) as [Measure, number][];
       for (const [measure, value] of values) (shorter[measure] ??= ends.map(() => null))[step] = value;
     }
-    joined.things.set(key, shorter);
+    joined.objects.set(key, shorter);
   }
   return joined;
 }

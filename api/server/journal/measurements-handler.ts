@@ -57,9 +57,9 @@ export async function handleMeasurements(
     isWanted: selectionOf(asked),
     ...(since === undefined ? {} : { notBeforeMs: Date.parse(since) }),
   });
-  const { times, things } = stepMs > 0 ? downsample(measured, stepMs) : measured;
+  const { times, objects } = stepMs > 0 ? downsample(measured, stepMs) : measured;
   const isNamespaced = asked.of === 'job' || asked.of === 'task';
-  const series = [...things].map(([key, values]) => ({
+  const series = [...objects].map(([key, values]) => ({
     ...(isNamespaced ? splitKey(key) : { name: key }),
     values,
   }));

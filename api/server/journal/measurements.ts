@@ -124,16 +124,16 @@ export class MeasurementRecorder {
    */
   async #append(level: Level, thing: MeasurementScope, atMs: number, sample: Sample): Promise<boolean> {
     const stored = await this.#partsOf(level, thing, atMs);
-    const known = new Set(stored.flatMap(({ block }) => [...block.things.keys()]));
+    const known = new Set(stored.flatMap(({ block }) => [...block.objects.keys()]));
     const added = [...sample].filter(([key]) => !known.has(key));
     for (let part = 0; part === 0 || part < stored.length || added.length > 0; part++) {
       const { block, modRevision } = stored[part] ?? { block: emptyBlock, modRevision: 0 };
-      const own = [...block.things.keys()].flatMap((key): [string, Measured][] => {
+      const own = [...block.objects.keys()].flatMap((key): [string, Measured][] => {
         const measured = sample.get(key);
         return measured ? [[key, measured]] : [];
       });
-      const room = Math.max(0, maxObjectsPerValue - block.things.size);
-      const next = withSample(block, atMs, new Map([...own, ...added.splice(0, room)]));
+      const freeSlots = Math.max(0, maxObjectsPerValue - block.objects.size);
+      const next = withSample(block, atMs, new Map([...own, ...added.splice(0, freeSlots)]));
       const key = `${blockPrefix(level, thing, atMs)}${String(part).padStart(3, '0')}`;
       const leaseId = await this.#expiry.lease(level.keptSeconds + level.blockMs / 1000);
       const { succeeded } = await this.#writes.transact({
@@ -175,11 +175,11 @@ async function removeOldest(store: Parts['store'], prefix: string, maxBytes: num
   }
 }
 
-const emptyBlock: Block = { times: [], things: new Map() };
+const emptyBlock: Block = { times: [], objects: new Map() };
 
-function sampleAt({ things }: Block, at: number): Sample {
+function sampleAt({ objects }: Block, at: number): Sample {
   const sample = new Map<string, Measured>();
-  for (const [key, columns] of things) {
+  for (const [key, columns] of objects) {
     const values = Object.entries(columns).flatMap(([measure, column]) => {
       const value = column[at];
       return typeof value === 'number' ? [[measure, value]] : [];

@@ -72,14 +72,14 @@ export async function readMeasured(
   const stepsFromMs = Math.max(fromMs, Math.ceil(notBeforeMs / coarse.stepMs) * coarse.stepMs);
   const untilMs = Math.min(toMs, (minutes.times[0] ?? Number.POSITIVE_INFINITY) - 1);
   const steps = await readLevel(store, coarse, thing, { fromMs: stepsFromMs, toMs: untilMs, isWanted });
-  const { times, things } = joined([steps, minutes]);
+  const { times, objects } = joined([steps, minutes]);
   // The reads above excluded the samples from before `notBeforeMs`. Drop any object that has no samples left,
   // so that the result does not reveal the object's name.
   if (notBeforeMs > 0)
-    for (const [key, columns] of things)
+    for (const [key, columns] of objects)
       if (Object.values(columns).every((column) => column.every((value) => value === null)))
-        things.delete(key);
-  return { times, things };
+        objects.delete(key);
+  return { times, objects };
 }
 
 export async function readLevel(
@@ -104,11 +104,11 @@ function joined(blocks: readonly Block[], period?: Period): Block {
   const all = new Set(blocks.flatMap(({ times }) => times));
   const times = [...all].filter((time) => time >= fromMs && time <= toMs).sort((a, b) => a - b);
   const placeOf = new Map(times.map((time, at) => [time, at]));
-  const things: Block['things'] = new Map();
+  const objects: Block['objects'] = new Map();
   for (const block of blocks)
-    for (const [key, columns] of block.things) {
-      const whole = things.get(key) ?? {};
-      things.set(key, whole);
+    for (const [key, columns] of block.objects) {
+      const whole = objects.get(key) ?? {};
+      objects.set(key, whole);
       for (const [measure, column] of Object.entries(columns) as [keyof Measured, (number | null)[]][]) {
         whole[measure] ??= times.map(() => null);
         for (const [at, value] of column.entries()) {
@@ -117,5 +117,5 @@ function joined(blocks: readonly Block[], period?: Period): Block {
         }
       }
     }
-  return { times, things };
+  return { times, objects };
 }

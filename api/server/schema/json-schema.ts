@@ -111,14 +111,14 @@ export function mapSharedSchema(schema: JsonSchema, change: Change): JsonSchema 
 function sharedObjects(schema: JsonSchema): Map<JsonSchema, string> {
   const seen = new Set<JsonSchema>();
   const shared = new Map<JsonSchema, string>();
-  const look = (node: JsonSchema): JsonSchema => {
+  const resolve = (node: JsonSchema): JsonSchema => {
     if (seen.has(node)) {
       if (node.properties && !shared.has(node)) shared.set(node, `${shared.size}`);
       return node;
     }
     seen.add(node);
-    return mapParts(node, look);
+    return mapParts(node, resolve);
   };
-  look(schema);
+  resolve(schema);
   return shared;
 }

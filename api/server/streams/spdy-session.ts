@@ -169,8 +169,8 @@ export class SpdySession implements SpdyConnection {
     this.#lastStreamId = streamId;
     const stream = new SpdyStream(this, streamId, headers);
     stream.window.widen(this.#initialWindowBytes - initialWindowBytes);
-    const hasRoom = !this.#isEnding && this.#streams.size < this.#options.maxStreams;
-    if (!hasRoom || !this.#options.onStream(stream)) {
+    const hasCapacity = !this.#isEnding && this.#streams.size < this.#options.maxStreams;
+    if (!hasCapacity || !this.#options.onStream(stream)) {
       this.write(encodeReset(streamId, resetStatus.refusedStream));
       return;
     }

@@ -101,11 +101,11 @@ export class SpdyStream {
 
   /** Marks the stream as aborted, after a reset or when the connection closes. */
   lose(): void {
-    const isNews = !(this.#isReadClosed && this.#isWriteClosed);
+    const wasOpen = !(this.#isReadClosed && this.#isWriteClosed);
     [this.#isReadClosed, this.#isEnding, this.#isWriteClosed] = [true, true, true];
     for (const { done } of this.#waiting.splice(0)) done();
     this.#connection.forget(this);
-    if (isNews) this.listener?.lost();
+    if (wasOpen) this.listener?.lost();
   }
 
   /** Sends as much queued data as the flow control windows allow. */

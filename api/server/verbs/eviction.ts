@@ -74,8 +74,8 @@ async function recordEvictionEvent({ backend, user }: Call, task: Task, reason: 
   if (metadata.deletionTimestamp !== undefined || spec.nodeName === undefined || isTerminal(status.phase))
     return;
   const message = [...(reason === '' ? [] : [reason]), `requested by ${user.name}`].join(', ');
-  const told = { ...task, status: { ...status, reason: 'Evicted', message } };
-  await reportEvictions(backend, [told], { component: 'gantry-apiserver', type: 'Normal' });
+  const evicted = { ...task, status: { ...status, reason: 'Evicted', message } };
+  await reportEvictions(backend, [evicted], { component: 'gantry-apiserver', type: 'Normal' });
 }
 
 function evictionOf(call: Call): EvictionBody {

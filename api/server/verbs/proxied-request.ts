@@ -30,16 +30,16 @@ const hopHeaders = ['connection', 'keep-alive', 'proxy-connection', 'te', 'trail
 const ownHeaders = ['authorization', 'accept-encoding'];
 
 /** Forwards the request. Throws ApiError ServiceUnavailable if the backend is unreachable. */
-export async function forwardRequest(request: ApiRequest, passage: ProxyTarget): Promise<ApiResponse> {
-  const port = await passage.connect();
+export async function forwardRequest(request: ApiRequest, target: ProxyTarget): Promise<ApiResponse> {
+  const port = await target.connect();
   // Skip certificate verification, because there is no CA against which to verify a task's own server.
-  const socket = passage.isSecure ? connectTls({ socket: port, rejectUnauthorized: false }) : port;
+  const socket = target.isSecure ? connectTls({ socket: port, rejectUnauthorized: false }) : port;
   ignoreWriteResets(socket);
   const sent = httpRequest({
     createConnection: () => socket,
     method: request.method,
-    path: passage.path,
-    headers: headersOf(request, passage),
+    path: target.path,
+    headers: headersOf(request, target),
     signal: request.signal,
   });
   const answered = responseOf(sent);
@@ -49,7 +49,7 @@ export async function forwardRequest(request: ApiRequest, passage: ProxyTarget):
   body.on('error', (error) => sent.destroy(error)).pipe(sent);
   sent.once('close', () => body.destroy());
   const { response, upgraded } = await answered;
-  const headers = responseHeaders(response.headers, request, passage);
+  const headers = responseHeaders(response.headers, request, target);
   if (upgraded)
     return { status: 101, headers, body: Buffer.alloc(0), stream: { over: 'bytes', server: upgraded } };
   const isPage = headers['content-type']?.toString().startsWith('text/html');
@@ -57,7 +57,7 @@ export async function forwardRequest(request: ApiRequest, passage: ProxyTarget):
   return {
     status: response.statusCode ?? 502,
     headers,
-    body: isPage ? withLinksBelow(passage.prefix, response) : response,
+    body: isPage ? withLinksBelow(target.prefix, response) : response,
   };
 }
 

@@ -154,11 +154,11 @@ function reserve(
   const held = allocation.tasks[key];
   if (!held || !node) return allocation;
   const wanted = taskRequests(next.spec);
-  const room = schedulableCapacity(node.parse<Node>().status);
+  const capacity = schedulableCapacity(node.parse<Node>().status);
   const nowMs = backend.clock.now();
   const beside = withoutTask(allocation, key) ?? allocation;
   const unit = held.unit === undefined ? undefined : unitCapacityOf(beside.tasks, held.unit);
-  const problem = shortage(wanted, held, { room, used: sumOf(beside), unit });
+  const problem = shortage(wanted, held, { capacity, used: sumOf(beside), unit });
   const others = (next.status.conditions ?? []).filter(({ type }) => type !== resizePending);
   if (problem) {
     next.status.conditions = withCondition(before.status.conditions, problem, nowMs);
@@ -175,12 +175,16 @@ function reserve(
 function shortage(
   wanted: ResourceAmounts,
   { requests: held, lent }: TaskAllocation,
-  { room, used, unit }: { room: ResourceAmounts; used: ResourceAmounts; unit: UnitCapacity | undefined },
+  {
+    capacity,
+    used,
+    unit,
+  }: { capacity: ResourceAmounts; used: ResourceAmounts; unit: UnitCapacity | undefined },
 ): NewCondition | undefined {
   const pending = { type: resizePending, status: 'True' as const };
   for (const name of ['cpu', 'memory'] as const) {
     const from = lent ? reclaimedResourceNames[name] : name;
-    const [want = 0, has = 0, total = 0] = [wanted[name], held[name], room[from]];
+    const [want = 0, has = 0, total = 0] = [wanted[name], held[name], capacity[from]];
     if (want <= has) continue;
     const wants = `the task requests ${name} ${formatAmount(name, want)}`;
     if (want > total && !lent)

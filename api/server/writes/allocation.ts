@@ -145,15 +145,15 @@ export function takenBy({
 export function sumOf({ tasks, volumes = {} }: Allocation): ResourceAmounts {
   const sum: ResourceAmounts = {};
   for (const bytes of Object.values(volumes)) sum[diskResource] = (sum[diskResource] ?? 0) + bytes;
-  const insiders: TaskAllocation[] = [];
+  const reservedTasks: TaskAllocation[] = [];
   for (const task of Object.values(tasks)) {
     if (task.unit === undefined) addAmounts(sum, takenBy(task));
-    else if (Object.hasOwn(tasks, task.unit)) insiders.push(task);
+    else if (Object.hasOwn(tasks, task.unit)) reservedTasks.push(task);
     // This task ran on a Reservation's capacity, but the task that held that capacity for the Reservation has
     // been deleted. Count this task's requests directly against the node.
     else addAmounts(sum, task.requests);
   }
-  if (insiders.length > 0) addTasksInUnits(sum, tasks, insiders);
+  if (reservedTasks.length > 0) addTasksInUnits(sum, tasks, reservedTasks);
   return sum;
 }
 
@@ -165,7 +165,7 @@ export interface NodeSpace {
   allocation: Allocation;
   used: ResourceAmounts;
   /** The node's total capacity for tasks, keyed by resource name. */
-  room: ResourceAmounts;
+  capacity: ResourceAmounts;
   /** The names of the node's devices. */
   devices: readonly string[];
   /** The node's directory for local volumes, or undefined if it does not support them. */
@@ -179,11 +179,11 @@ export interface NodeSpace {
 
 /** Returns a message that explains why the task does not fit on the node, or undefined if it fits. */
 export function whyNotFitting(
-  { allocation, used, room }: NodeSpace,
+  { allocation, used, capacity }: NodeSpace,
   task: TaskAllocation,
 ): string | undefined {
   for (const [name, amount] of Object.entries(takenBy(task))) {
-    const total = room[name] ?? (name === 'pods' ? Number.POSITIVE_INFINITY : 0);
+    const total = capacity[name] ?? (name === 'pods' ? Number.POSITIVE_INFINITY : 0);
     const free = total - (used[name] ?? 0);
     if (amount > 0 && amount > free) {
       const [wants, has] = [formatAmount(name, amount), formatAmount(name, Math.max(0, free))];

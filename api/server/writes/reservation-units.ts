@@ -31,9 +31,9 @@ type Tasks = Readonly<Record<string, Held>>;
  * node itself. Each such task counts toward the node's pod limit. The tasks may also request more than the
  * Reservation holds for them. That excess counts against the node too.
  */
-export function addTasksInUnits(sum: ResourceAmounts, tasks: Tasks, insiders: readonly Held[]): void {
-  for (const { requests } of insiders) addAmounts(sum, requestsOutsideUnit(requests));
-  for (const key of new Set(insiders.map(({ unit = '' }) => unit)))
+export function addTasksInUnits(sum: ResourceAmounts, tasks: Tasks, reservedTasks: readonly Held[]): void {
+  for (const { requests } of reservedTasks) addAmounts(sum, requestsOutsideUnit(requests));
+  for (const key of new Set(reservedTasks.map(({ unit = '' }) => unit)))
     addAmounts(sum, unitOverflow(unitCapacityOf(tasks, key)));
 }
 
@@ -52,9 +52,9 @@ export function unitFor(task: Task, tasks: Tasks, requests: ResourceAmounts): st
   const reservation = reservationFor(task);
   if (reservation === undefined) return undefined;
   const units = Object.keys(tasks).filter((key) => tasks[key]?.reservation === reservation);
-  const rooms = units.map((key) => unitCapacityOf(tasks, key));
+  const capacities = units.map((key) => unitCapacityOf(tasks, key));
   const acceptsPartialFit = task.metadata.annotations?.[partlyReservedAnnotation] !== undefined;
-  return (chooseUnit(rooms, requests) ?? (acceptsPartialFit ? rooms[0] : undefined))?.key;
+  return (chooseUnit(capacities, requests) ?? (acceptsPartialFit ? capacities[0] : undefined))?.key;
 }
 
 /**

@@ -41,8 +41,8 @@ export function decideDelivery(all: readonly ObjectNotification[], nowMs: number
   };
   const pending = all.filter(({ notification }) => notification.state === 'Pending');
   const first = Math.min(...pending.map(({ notification }) => past(notification.time)));
-  const lastMs = (told: readonly ObjectNotification[]): number =>
-    Math.max(0, ...told.map(({ notification }) => past(notification.lastAttemptTime)));
+  const lastMs = (notifications: readonly ObjectNotification[]): number =>
+    Math.max(0, ...notifications.map(({ notification }) => past(notification.lastAttemptTime)));
   const sent = all.filter(({ notification }) => notification.state === 'Sent');
   const attempts = Math.max(0, ...pending.map(({ notification }) => notification.attempts ?? 0));
   const retryMs = attempts === 0 ? 0 : Math.min(maxRetryMs, firstRetryMs * 2 ** (attempts - 1));

@@ -80,7 +80,7 @@ function describeMany(all: readonly ObjectNotification[]): MessageText {
     groups.set(`${kind} ${on}`, group);
     group.names.add(object.metadata.name);
   }
-  const told = [...groups.values()].map(({ kind, on, names }) => {
+  const summaries = [...groups.values()].map(({ kind, on, names }) => {
     const count = `${names.size} ${humanizeKind(kind)}${names.size === 1 ? '' : 's'} ${verbs[on]}`;
     const rest = names.size > maxNamed ? ` and ${names.size - maxNamed} more` : '';
     return { count, line: `${count}: ${[...names].slice(0, maxNamed).join(', ')}${rest}` };
@@ -89,8 +89,8 @@ function describeMany(all: readonly ObjectNotification[]): MessageText {
   const kinds = [...new Set(all.map(({ object }) => `${object.kind.toLowerCase()}s`))].join(',');
   const next = `Next: gantry get ${kinds}${namespaceFlag(namespace)}`;
   return {
-    title: `${told.map(({ count }) => count).join(', ')} in ${namespace}`,
-    text: [`In ${namespace}:`, ...told.map(({ line }) => line), next].join('\n'),
+    title: `${summaries.map(({ count }) => count).join(', ')} in ${namespace}`,
+    text: [`In ${namespace}:`, ...summaries.map(({ line }) => line), next].join('\n'),
   };
 }
 
@@ -110,11 +110,11 @@ function humanizeKind(kind: string): string {
 function fieldsOf({ object, notification }: ObjectNotification): AlertPayload {
   const { namespace = '', name } = object.metadata;
   const { id, on, reason, message, since, receiver } = notification;
-  const told = (object.status.notifications ?? []).filter((each) => each.receiver === receiver);
-  const open = told
+  const summaries = (object.status.notifications ?? []).filter((each) => each.receiver === receiver);
+  const open = summaries
     .filter(({ endTime, time }) => endTime === undefined && time < since)
     .map((each) => each.on);
-  const over = told.filter(({ endTime }) => endTime === since).map((each) => each.on);
+  const over = summaries.filter(({ endTime }) => endTime === since).map((each) => each.on);
   const after =
     on === 'Recovered' ? { after: [...new Set(over)].filter((each) => !open.includes(each)) } : {};
   return {

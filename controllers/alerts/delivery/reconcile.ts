@@ -95,7 +95,7 @@ interface DeliveryDependencies {
 }
 
 interface Attempt {
-  told: readonly ObjectNotification[];
+  notifications: readonly ObjectNotification[];
   outcome: DeliveryResult;
   atMs: number;
 }
@@ -117,8 +117,8 @@ async function deliver(
     const { pending, waitMs } = decideDelivery(all, clock.now());
     // Skip notifications whose object no longer lists this receiver. That can happen while the object is
     // being deleted. Such notifications must not block those of other objects.
-    const told = pending.filter(({ object }) => receiverIn(object, receiver));
-    const known = told[0] && receiverIn(told[0].object, receiver);
+    const notifications = pending.filter(({ object }) => receiverIn(object, receiver));
+    const known = notifications[0] && receiverIn(notifications[0].object, receiver);
     if (!known) return undefined;
     if (waitMs > 0) return { requeueAfterMs: waitMs };
     const sendContext = {
@@ -128,13 +128,13 @@ async function deliver(
       nowMs: clock.now(),
       outgoing: outgoing({ namespace, allowed }, context),
     };
-    const outcome: DeliveryResult = await send(known, buildAlertMessage(told), sendContext).then(
+    const outcome: DeliveryResult = await send(known, buildAlertMessage(notifications), sendContext).then(
       (error) => ({ isSent: true, error }),
       (thrown: unknown) => ({ isSent: false, error: sanitizeOutput(messageOf(thrown)) }),
     );
     // The reconcile was cancelled, so this does not count as a failed attempt.
     if (!outcome.isSent && signal.aborted) return undefined;
-    unwritten.set(key, { told, outcome, atMs: clock.now() });
+    unwritten.set(key, { notifications, outcome, atMs: clock.now() });
   }
   await recordAttempt(unwritten.get(key)!, client);
   unwritten.delete(key);
@@ -156,7 +156,7 @@ function receiverIn({ spec }: AlertingObject, key: string): Receiver | undefined
 const writesAtOnce = 16;
 
 async function recordAttempt(attempt: Attempt, client: Client): Promise<void> {
-  const objects = new Set(attempt.told.map(({ object }) => object)).values();
+  const objects = new Set(attempt.notifications.map(({ object }) => object)).values();
   const write = async (): Promise<void> => {
     for (const object of objects) await recordAttemptIn(object, attempt, client);
   };
@@ -169,7 +169,7 @@ async function recordAttempt(attempt: Attempt, client: Client): Promise<void> {
  */
 async function recordAttemptIn(
   object: AlertingObject,
-  { told, outcome, atMs }: Attempt,
+  { notifications: told, outcome, atMs }: Attempt,
   client: Client,
 ): Promise<void> {
   const resource = kinds.find(({ kind }) => kind === object.kind)!;

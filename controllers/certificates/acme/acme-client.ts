@@ -116,7 +116,7 @@ export class AcmeClient {
     return this.#post(url);
   }
 
-  tell<T>(url: string, payload: object): Promise<AcmeResponse<T>> {
+  post<T>(url: string, payload: object): Promise<AcmeResponse<T>> {
     return this.#post(url, payload);
   }
 

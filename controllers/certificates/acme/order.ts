@@ -78,7 +78,7 @@ export async function obtainByOrder(work: OrderOptions): Promise<string> {
   }
   if (now.status === 'ready') {
     const csr = request.toString('base64url');
-    now = (await client.tell<Order>(now.finalize, { csr })).body;
+    now = (await client.post<Order>(now.finalize, { csr })).body;
   }
   if (now.status !== 'valid') now = await pollWhile<Order>(url, ['ready', 'processing'], work);
   if (now.status === 'valid' && now.certificate) return (await client.read<string>(now.certificate)).body;
@@ -120,7 +120,7 @@ async function solveChallenges({ authorizations }: Order, work: OrderOptions): P
   const challenges = open.map(({ challenge }) => challenge);
   try {
     await solver.prepare(challenges);
-    for (const { at } of open) await client.tell(at, {});
+    for (const { at } of open) await client.post(at, {});
     for (const { url } of open) {
       const { status, identifier, challenges } = await pollWhile<Authorization>(url, ['pending'], work);
       if (status === 'valid') continue;

@@ -31,7 +31,7 @@ export class DemandReporter {
    * Tells the API server which scale-to-zero jobs are in use. A job is in use if it has open requests, or has
    * received requests since the last poll.
    */
-  async look(): Promise<void> {
+  async poll(): Promise<void> {
     const { driver } = this.#options;
     if (!driver.backends.some((backend) => this.#jobsOf(backend).length > 0)) return;
     const requests = [...(await driver.requests())];

@@ -19,7 +19,7 @@ import { type ProxyLayout, type ProxyPaths, pathsIn } from './layout.ts';
 
 export interface DriverOptions {
   place: ProxyLayout;
-  ask: SendCommand;
+  sendCommand: SendCommand;
   clock: Clock;
   logger: Logger;
   /** The fallback certificate and key (PEM) for hosts that have no certificate. */
@@ -84,7 +84,7 @@ export class Driver {
    */
   async requests(): Promise<Map<string, Requests>> {
     // In `show stat`, the first -1 selects all HAProxy proxies, and 2 selects only the rows of backends.
-    const table = await this.#options.ask(this.#paths.worker, 'show stat -1 2 -1');
+    const table = await this.#options.sendCommand(this.#paths.worker, 'show stat -1 2 -1');
     const counted = new Map<string, Requests>();
     for (const row of table.split('\n')) {
       const [name = '', , , , open, , , total] = row.split(',', 8);
@@ -125,7 +125,7 @@ export class Driver {
     if (!this.#running || !leaving?.size) return;
     const left = new Map(leaving);
     for (const place of leaving.keys())
-      if ((await this.#options.ask(this.#paths.worker, `del server ${place}`)) === 'Server deleted.')
+      if ((await this.#options.sendCommand(this.#paths.worker, `del server ${place}`)) === 'Server deleted.')
         left.delete(place);
     this.#running = { ...this.#running, leaving: left };
   }
@@ -166,11 +166,13 @@ export class Driver {
    */
   async #sendCommands(commands: readonly string[]): Promise<boolean> {
     if (commands.length === 0) return true;
-    const { ask, logger } = this.#options;
-    if (!(await ask(this.#paths.worker, `get map ${this.#paths.hosts} ${mark}`)).includes('found=yes'))
+    const { sendCommand, logger } = this.#options;
+    if (
+      !(await sendCommand(this.#paths.worker, `get map ${this.#paths.hosts} ${mark}`)).includes('found=yes')
+    )
       return false;
     for (const line of linesOf(commands)) {
-      const complaint = firstErrorLine(await ask(this.#paths.worker, line));
+      const complaint = firstErrorLine(await sendCommand(this.#paths.worker, line));
       if (complaint === undefined) continue;
       logger.warn({ complaint }, 'HAProxy rejected a runtime command; reloading it instead');
       return false;
@@ -179,11 +181,11 @@ export class Driver {
   }
 
   async #reload(routes: Routes): Promise<void> {
-    const { ask, clock } = this.#options;
+    const { sendCommand, clock } = this.#options;
     this.#running = undefined;
     const deadlineMs = clock.monotonicMs() + reloadTimeoutMs;
     const isRead = async (): Promise<boolean> =>
-      (await ask(this.#paths.worker, 'show info').catch(() => '')).includes(
+      (await sendCommand(this.#paths.worker, 'show info').catch(() => '')).includes(
         `description: ${this.#generation}\n`,
       );
     let askedMs = Number.NEGATIVE_INFINITY;
@@ -191,7 +193,7 @@ export class Driver {
       if (clock.monotonicMs() - askedMs > reloadRetryMs) {
         askedMs = clock.monotonicMs();
         // Ignore errors: an HAProxy that has not started yet will read the files when it starts.
-        await ask(this.#paths.master, 'reload').catch(() => {});
+        await sendCommand(this.#paths.master, 'reload').catch(() => {});
       }
       if (clock.monotonicMs() > deadlineMs)
         throw new ApiError(
@@ -200,7 +202,7 @@ export class Driver {
         );
       await sleep(clock, 20);
     }
-    await ask(this.#paths.worker, `add map ${this.#paths.hosts} ${mark} ${mark}`);
+    await sendCommand(this.#paths.worker, `add map ${this.#paths.hosts} ${mark} ${mark}`);
     this.#running = stateAfterReload(routes, spareBackends);
   }
 }

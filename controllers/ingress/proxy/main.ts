@@ -21,7 +21,7 @@ runProcess(async () => {
   const ownCertificate = await selfSigned(clock.now());
   const driver = new Driver({
     place: taskProxyLayout(process.env),
-    ask: createCommandSender(clock),
+    sendCommand: createCommandSender(clock),
     clock,
     logger,
     ownCertificate,

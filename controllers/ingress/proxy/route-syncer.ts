@@ -105,7 +105,7 @@ export class RouteSyncer {
     const demand = new DemandReporter({ client, driver, service: (key) => this.#services.cache.get(key) });
     this.#demand = new Loop({
       name: 'demand',
-      step: () => demand.look(),
+      step: () => demand.poll(),
       intervalMs: demandMs,
       clock,
       logger,

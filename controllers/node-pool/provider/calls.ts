@@ -28,6 +28,12 @@ export interface ProviderOptions {
  */
 const sharedCallsAtOnce = 16;
 
+/** How the message of a failed call starts. Conditions and events put "machine <id>" in front of it. */
+const failureOf: Record<Verb, string> = {
+  provision: 'was not provisioned',
+  release: 'was not deprovisioned',
+};
+
 export class ProviderCalls {
   readonly #options: ProviderOptions;
   readonly #shared = new InFlightLimit(sharedCallsAtOnce);
@@ -36,8 +42,8 @@ export class ProviderCalls {
    * one release call even when the limit shared by all pools is reached.
    */
   readonly #own = new Map<string, Record<Verb, InFlightLimit>>();
-  /** The latest call for each pool and machine. `answer` is unset while the call is in flight. */
-  readonly #calls = new Map<string, { about: string; answer?: ProviderResult }>();
+  /** The latest call for each pool and machine. `result` is unset while the call is in flight. */
+  readonly #calls = new Map<string, { about: string; result?: ProviderResult }>();
   #onEnd: (pool: string) => void = () => {};
 
   constructor(options: ProviderOptions) {
@@ -47,7 +53,7 @@ export class ProviderCalls {
   /**
    * Sets the callback that receives the pool's name when a call finishes, replacing any previous callback.
    */
-  tell(onEnd: (pool: string) => void): void {
+  onCallFinished(onEnd: (pool: string) => void): void {
     this.#onEnd = onEnd;
   }
 
@@ -68,14 +74,15 @@ export class ProviderCalls {
   start(pool: NodePool, { verb, machine, client }: { verb: Verb; machine: Machine; client: Client }): void {
     const key = keyOf(pool, machine);
     if (this.isCallInFlight(pool, machine)) return;
-    const call: { about: string; answer?: ProviderResult } = { about: phaseOf(machine) };
+    const call: { about: string; result?: ProviderResult } = { about: phaseOf(machine) };
     this.#calls.set(key, call);
     const { name } = pool.metadata;
     let isBegun = false;
     const callOnce = async (): Promise<void> => {
       if (isBegun) return;
       isBegun = true;
-      call.answer = await this.#call(pool.spec[verb], { pool, verb, machine, client });
+      const result = await this.#call(pool.spec[verb], { pool, verb, machine, client });
+      call.result = result.ok ? result : { ok: false, message: `${failureOf[verb]}: ${result.message}` };
       this.#onEnd(name);
     };
     // Queue the call in two concurrency limiters: the pool's own, and the one that all pools share. The call
@@ -93,23 +100,23 @@ export class ProviderCalls {
 
   isCallInFlight(pool: NodePool, machine: Machine): boolean {
     const call = this.#calls.get(keyOf(pool, machine));
-    return call !== undefined && call.answer === undefined;
+    return call !== undefined && call.result === undefined;
   }
 
   /**
    * Returns the result of the provider call that was made for the machine's current phase and attempt. The
    * results of calls for earlier phases or attempts are ignored.
    */
-  answerOf(pool: NodePool, machine: Machine): ProviderResult | undefined {
+  resultOf(pool: NodePool, machine: Machine): ProviderResult | undefined {
     const call = this.#calls.get(keyOf(pool, machine));
-    return call?.about === phaseOf(machine) ? call.answer : undefined;
+    return call?.about === phaseOf(machine) ? call.result : undefined;
   }
 
   /** Discards the results for machines that are no longer in the pool's status. */
   forget(pool: NodePool): void {
     const known = new Set((pool.status.machines ?? []).map((machine) => keyOf(pool, machine)));
-    for (const [key, { answer }] of this.#calls)
-      if (key.startsWith(`${pool.metadata.name}/`) && answer && !known.has(key)) this.#calls.delete(key);
+    for (const [key, { result }] of this.#calls)
+      if (key.startsWith(`${pool.metadata.name}/`) && result && !known.has(key)) this.#calls.delete(key);
     if (known.size === 0) this.#own.delete(pool.metadata.name);
   }
 
@@ -120,11 +127,10 @@ export class ProviderCalls {
     const { directory, signal } = this.#options;
     const request = machineRequest(pool, verb, machine);
     const limits = { timeoutMs: durationMs(timeout) ?? 0, signal };
-    if (signal.aborted)
-      return { ok: false, message: 'was skipped because the controller manager is shutting down' };
+    if (signal.aborted) return { ok: false, message: 'the controller manager is shutting down' };
     if (webhook) return callProviderWebhook({ webhook, client, request, ...limits });
     if (directory === undefined || command === undefined)
-      return { ok: false, message: 'has no provider command or webhook configured' };
+      return { ok: false, message: 'no provider command or webhook is configured' };
     const environment = environmentOf(request);
     const output = await runProgram({ directory, command, environment, input: request, ...limits });
     return output.ok ? parseProviderResponse(output.text) : output;

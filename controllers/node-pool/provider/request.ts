@@ -79,7 +79,7 @@ export function parseProviderResponse(text: string): ProviderResult {
   if (typeof node !== 'string' || dnsSubdomainError(node))
     return {
       ok: false,
-      message: `got an invalid node name from the provider: ${sanitizeOutput(JSON.stringify(node))}`,
+      message: `the provider returned an invalid node name: ${sanitizeOutput(JSON.stringify(node))}`,
     };
   return { ok: true, node };
 }

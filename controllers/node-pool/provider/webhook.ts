@@ -46,8 +46,10 @@ export async function callProviderWebhook({
     return { ok: false, message: `${host} responded with HTTP ${status}${words && `: ${words}`}` };
   } catch (error) {
     const isLate = error instanceof Error && (error.cause ?? error) instanceof DOMException;
-    const why = isLate ? `did not respond within ${timeoutMs / 1000} s` : sanitizeOutput(messageOf(error));
-    return { ok: false, message: `${host}: ${why}` };
+    const why = isLate
+      ? `did not respond within ${timeoutMs / 1000} s`
+      : `could not be called: ${sanitizeOutput(messageOf(error))}`;
+    return { ok: false, message: `${host} ${why}` };
   }
 }
 

@@ -58,7 +58,7 @@ function resourceChart(
     columnOf(measure)?.map((value) => value && value / size);
   const line = (label: string, colour: string, values: Column | undefined, isDashed = false): Line[] =>
     values ? [{ label, colour, values, isDashed }] : [];
-  const [used, room] = [scaled(resource), scaled(`${resource}Room`)];
+  const [used, capacity] = [scaled(resource), scaled(`${resource}Room`)];
   const [least, most] = [scaled(`${resource}Least`), scaled(`${resource}Most`)];
   return {
     title,
@@ -67,8 +67,8 @@ function resourceChart(
       ...line('requested', '--succeeded', scaled(`${resource}Requests`)),
       // Draw a line for the sum of the tasks' limits, but only if the chart has no capacity line. Charts that
       // show capacity leave the sum out, because nothing enforces it.
-      ...(room ? [] : line('limit', '--pending', scaled(`${resource}Limits`), true)),
-      ...line('capacity', '--quiet', room, true),
+      ...(capacity ? [] : line('limit', '--pending', scaled(`${resource}Limits`), true)),
+      ...line('capacity', '--quiet', capacity, true),
     ],
     ...(used && least && most ? { band: { least, most } } : {}),
     format: (value) => (resource === 'cpu' ? shortNumber(value) : sizeText(value * size)),

@@ -15,13 +15,13 @@ export type Fill = keyof typeof fills;
  * either usage or requests. Returns undefined if the node has no metrics sample.
  */
 export function partOf(series: MeasuredSeries | undefined, fill: Fill): number | undefined {
-  const room = series?.values[fill.startsWith('cpu') ? 'cpuRoom' : 'memoryRoom']?.at(-1);
-  if (!series || !room) return undefined;
+  const capacity = series?.values[fill.startsWith('cpu') ? 'cpuRoom' : 'memoryRoom']?.at(-1);
+  if (!series || !capacity) return undefined;
   const amount = series.values[fill]?.at(-1);
   // A node without tasks has no sample for its resource requests, so treat a missing sample as zero
   // requested.
   if (typeof amount !== 'number') return fill.endsWith('Requests') ? 0 : undefined;
-  return amount / room;
+  return amount / capacity;
 }
 
 interface Zone {

@@ -43,7 +43,7 @@ export class ImagePeers {
    * Looks up the other nodes that have this image, and returns a function that downloads blobs from them.
    * Never throws. If the lookup fails, the function behaves as if no node had the image.
    */
-  async having(digest: string, signal: AbortSignal): Promise<PeerFetch> {
+  async fetcherFor(digest: string, signal: AbortSignal): Promise<PeerFetch> {
     const { client, node, logger } = this.#options;
     const path = withQuery(objectPath(Node, { name: node }, 'imagepeers'), { digest });
     try {

@@ -76,18 +76,18 @@ export class L2Announcer {
     return this.#links;
   }
 
-  get isAnswering(): boolean {
+  get isAnnouncing(): boolean {
     return this.#held.size > 0;
   }
 
   /** Records that the node has just contacted an API server successfully. */
-  heard(): void {
+  recordApiContact(): void {
     this.#lastContactMs = this.#options.clock.monotonicMs();
   }
 
   /**
    * Calls `listener` when the machine's subnets (`links`) change, or when the node starts or stops announcing
-   * load balancer IPs (`isAnswering`).
+   * load balancer IPs (`isAnnouncing`).
    */
   onChange(listener: () => void): void {
     this.#listeners.push(listener);
@@ -97,7 +97,7 @@ export class L2Announcer {
     // Ignore a failure here. The loop retries and logs the error.
     await this.#step().catch(() => {});
     this.#options.data.onChange(() => {
-      if (this.isAnswering || this.#wanted().length > 0) this.#loop.wake();
+      if (this.isAnnouncing || this.#wanted().length > 0) this.#loop.wake();
     });
     this.#loop.start();
   }

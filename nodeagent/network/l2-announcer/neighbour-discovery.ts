@@ -37,10 +37,11 @@ export async function isAdvertised(address: string, device: string): Promise<boo
   if (!input) return false;
   const { stdout } = await exchange(input, { to: solicitedGroup(address), device });
   // `stdout` contains all ICMPv6 messages that were received, one after another.
-  const heard = Buffer.from(stdout, 'latin1');
+  const received = Buffer.from(stdout, 'latin1');
   const target = bytesOf(address);
-  for (let at = heard.indexOf(target, head.length); at >= 0; at = heard.indexOf(target, at + 1))
-    if (heard[at - head.length] === types.advertisement && heard[at - head.length + 1] === 0) return true;
+  for (let at = received.indexOf(target, head.length); at >= 0; at = received.indexOf(target, at + 1))
+    if (received[at - head.length] === types.advertisement && received[at - head.length + 1] === 0)
+      return true;
   return false;
 }
 

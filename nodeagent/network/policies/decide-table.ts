@@ -31,7 +31,7 @@ export interface AddressSet {
  * `ingress` and `egress` map a task's address to the name of the chain that filters its traffic.
  */
 export interface PolicyTable {
-  words: FamilySyntax;
+  syntax: FamilySyntax;
   sets: Map<string, AddressSet>;
   chains: Map<string, readonly string[]>;
   ingress: Map<string, string>;
@@ -83,8 +83,8 @@ export function decideTable(
   return table;
 }
 
-export function emptyTable(words: FamilySyntax): PolicyTable {
-  return { words, sets: new Map(), chains: new Map(), ingress: new Map(), egress: new Map() };
+export function emptyTable(syntax: FamilySyntax): PolicyTable {
+  return { syntax, sets: new Map(), chains: new Map(), ingress: new Map(), egress: new Map() };
 }
 
 const setName = ({ id }: PeerGroup): string => `peers_${id}`;

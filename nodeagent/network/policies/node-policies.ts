@@ -216,18 +216,18 @@ export class NodePolicies {
   }
 
   async #put(table: PolicyTable): Promise<void> {
-    const { words } = table;
-    const before = this.#tables.get(words);
+    const { syntax } = table;
+    const before = this.#tables.get(syntax);
     // Forget the cached table until the update succeeds, because after a failure the kernel's state is
     // unknown.
-    this.#tables.delete(words);
+    this.#tables.delete(syntax);
     const changes = before && tableChanges(before, table);
     const isPut =
       changes === '' ||
       (changes !== undefined &&
         (await tryStartCommand('nft', ['-f', '-'], { input: changes })).exitCode === 0);
     if (!isPut) await runCommand('nft', ['-f', '-'], { input: wholeTable(table) });
-    this.#tables.set(words, table);
+    this.#tables.set(syntax, table);
   }
 
   async #syncBridgeTable(): Promise<void> {

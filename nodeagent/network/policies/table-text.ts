@@ -16,11 +16,11 @@ import type { AddressSet, PolicyTable } from './decide-table.ts';
 export const policyTableName = 'gantry-policies';
 
 /** Returns the table's family and name, as nft commands expect them. */
-const nameOf = ({ words }: Pick<PolicyTable, 'words'>): string => `${words.nft} ${policyTableName}`;
+const nameOf = ({ syntax }: Pick<PolicyTable, 'syntax'>): string => `${syntax.nft} ${policyTableName}`;
 
 export function wholeTable(table: PolicyTable): string {
-  const { words, sets, chains, ingress, egress } = table;
-  const { nft, element } = words;
+  const { syntax, sets, chains, ingress, egress } = table;
+  const { nft, element } = syntax;
   const inTable = nameOf(table);
   return lines([
     `add table ${inTable}`,
@@ -38,7 +38,7 @@ export function wholeTable(table: PolicyTable): string {
     ...[
       // Accept IPv6 neighbor discovery between tasks. These packets pass through this chain if bridge
       // netfilter is enabled, and they do not belong to any tracked connection.
-      ...(words.family === 6 ? [`${findingNeighbours} accept`] : []),
+      ...(syntax.family === 6 ? [`${findingNeighbours} accept`] : []),
       'ct direction reply accept',
       'ct state related accept',
       // Always allow traffic from a task to itself. Such traffic occurs when a task connects to its own
@@ -126,10 +126,10 @@ function without(all: ReadonlySet<string>, some: ReadonlySet<string>): string[] 
   return all === some ? [] : [...all].filter((each) => !some.has(each));
 }
 
-type Named = Pick<PolicyTable, 'words'>;
+type Named = Pick<PolicyTable, 'syntax'>;
 
 function newSet(table: Named, name: string, { hasPorts, elements: all }: AddressSet): string[] {
-  const type = `${table.words.element}${hasPorts ? ' . inet_service' : ''}`;
+  const type = `${table.syntax.element}${hasPorts ? ' . inet_service' : ''}`;
   return [`add set ${nameOf(table)} ${name} { type ${type}; }`, ...elements(table, 'add', name, [...all])];
 }
 

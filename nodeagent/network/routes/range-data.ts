@@ -83,7 +83,7 @@ export class RangeData {
    * The task CIDR that the cluster has on record for this node, if it differs from the node's `--task-cidr`
    * flag. Otherwise undefined.
    */
-  get mistaken(): string | undefined {
+  get conflictingCidr(): string | undefined {
     const { own } = this;
     return this.#recorded.find((range) => !own.includes(range));
   }

@@ -23,7 +23,7 @@ interface Level {
    * the most tasks of the job scores 0, and a domain with none scores 1. The array index is the domain number
    * plus 1.
    */
-  room: Float64Array;
+  domainScores: Float64Array;
 }
 
 export const domainSpreading = {
@@ -34,7 +34,7 @@ export const domainSpreading = {
     if (job === undefined || snapshot.tasksOfJob(job).most === 0) return undefined;
     const levels = levelsFor(task, snapshot).map((topology): Level => {
       const holders = snapshot.tasksOfJobIn(job, topology);
-      return { topology, holders, room: domainScoresOf(topology, holders) };
+      return { topology, holders, domainScores: domainScoresOf(topology, holders) };
     });
     return levels.length === 0 ? undefined : levels;
   },
@@ -77,6 +77,6 @@ function domainScoresOf({ members }: Topology, { counts, most }: Tally): Float64
 
 function scoreAt(levels: readonly Level[], slot: number): number {
   let sum = 0;
-  for (const { topology, room } of levels) sum += room[topology.domainOf[slot]! + 1]!;
+  for (const { topology, domainScores } of levels) sum += domainScores[topology.domainOf[slot]! + 1]!;
   return (100 * sum) / levels.length;
 }

@@ -84,14 +84,14 @@ export function bytesToProvision({ claims = [] }: SchedulingTask, snapshot: Snap
 
 function rejectionOf(
   { problem, places, needsProvisioning, bytes, requested, disk }: FilterState,
-  { names, givesVolumes }: Snapshot,
+  { names, provisionsVolumes }: Snapshot,
   slot: number,
 ): Rejection | undefined {
   if (problem !== undefined) return { reason: `excluded (${problem})` };
   const elsewhere = places.find(({ node }) => node !== names[slot]);
   if (elsewhere) return { reason: `without the volume of PersistentVolumeClaim "${elsewhere.claim}"` };
   if (!needsProvisioning) return undefined;
-  if (givesVolumes[slot] !== 1) return { reason: 'unable to provision local volumes' };
+  if (provisionsVolumes[slot] !== 1) return { reason: 'unable to provision local volumes' };
   const missing = requested + bytes - Math.max(0, disk?.free[slot] ?? 0);
   if (missing <= 0) return undefined;
   const allocatable = disk?.allocatable[slot] ?? 0;

@@ -28,7 +28,7 @@ export interface NodeFacts {
   unschedulable: boolean;
   ready: boolean;
   /** Whether the node can provision local volumes for PersistentVolumeClaims. */
-  givesVolumes: boolean;
+  provisionsVolumes: boolean;
   /**
    * The time at which the node joined, in milliseconds since the epoch. Set only if the node belongs to a
    * node pool, whose machines are removed when they are idle.
@@ -54,7 +54,7 @@ export function nodeFacts({ metadata, spec, status }: Node): NodeFacts {
     taints: spec.taints ?? [],
     unschedulable: spec.unschedulable ?? false,
     ready: isConditionTrue(status.conditions, 'Ready'),
-    givesVolumes: status.volumeDirectory !== undefined,
+    provisionsVolumes: status.volumeDirectory !== undefined,
     ...(Number.isNaN(joinedMs) ? {} : { joinedMs }),
   };
 }
@@ -67,7 +67,7 @@ export function helpfulChanges(before: NodeFacts, after: NodeFacts): ReadonlySet
   const changes = new Set<NodeChange>();
   if (grew(before.allocatable, after.allocatable) || differ(before.devices, after.devices))
     changes.add('allocatable');
-  if (!before.givesVolumes && after.givesVolumes) changes.add('allocatable');
+  if (!before.provisionsVolumes && after.provisionsVolumes) changes.add('allocatable');
   if (differ(before.labels, after.labels)) changes.add('labels');
   if (differ(before.taints, after.taints)) changes.add('taints');
   if (before.unschedulable && !after.unschedulable) changes.add('uncordoned');

@@ -49,7 +49,7 @@ const changesKept = (capacity: number): number => 2 * Math.max(1024, capacity);
 export class NodeTable implements Snapshot {
   size = 0;
   nodeCount = 0;
-  reliefs = 0;
+  capacityGeneration = 0;
   topologyChanges = 0;
   readonly resources = new Map<string, Columns>();
   readonly names: string[] = [];
@@ -61,7 +61,7 @@ export class NodeTable implements Snapshot {
   present = new Uint8Array(firstCapacity);
   ready = new Uint8Array(firstCapacity);
   unschedulable = new Uint8Array(firstCapacity);
-  givesVolumes = new Uint8Array(firstCapacity);
+  provisionsVolumes = new Uint8Array(firstCapacity);
   taintSet = new Int32Array(firstCapacity);
   generation = new Float64Array(firstCapacity);
   factsGeneration = new Float64Array(firstCapacity);
@@ -117,7 +117,7 @@ export class NodeTable implements Snapshot {
     return this.#logTasks[number & (this.#log.length - 1)];
   }
 
-  tasksAlike(): Iterable<TasksWithIdentity> {
+  tasksByIdentity(): Iterable<TasksWithIdentity> {
     return this.#presence.all();
   }
 
@@ -212,7 +212,7 @@ export class NodeTable implements Snapshot {
     this.present[slot] = 1;
     this.ready[slot] = Number(facts.ready);
     this.unschedulable[slot] = Number(facts.unschedulable);
-    this.givesVolumes[slot] = Number(facts.givesVolumes);
+    this.provisionsVolumes[slot] = Number(facts.provisionsVolumes);
     this.machines.set(slot, facts.joinedMs);
     this.taintSet[slot] = this.#taintSets.numberOf(facts.taints);
     this.labels[slot] = facts.labels;
@@ -223,7 +223,7 @@ export class NodeTable implements Snapshot {
     this.#setAllocatable(slot, { pods: Number.POSITIVE_INFINITY, ...facts.allocatable });
     this.#touch(slot);
     this.factsGeneration[slot] = this.changes;
-    this.reliefs++;
+    this.capacityGeneration++;
     return slot;
   }
 
@@ -237,7 +237,7 @@ export class NodeTable implements Snapshot {
     this.#devices.setNames(slot, []);
     this.#setAllocatable(slot, {});
     this.#touch(slot);
-    this.reliefs++;
+    this.capacityGeneration++;
     this.factsGeneration[slot] = this.changes;
     this.#releaseSlot(slot);
   }
@@ -278,7 +278,7 @@ export class NodeTable implements Snapshot {
     (footprint.livesLong ? this.longLived : this.shortLived)[slot]!--;
     this.#terms.remove(identity);
     this.#touch(slot, { identity, count: -1, ending: ending ? -1 : 0 });
-    this.reliefs++;
+    this.capacityGeneration++;
     this.#releaseSlot(slot);
     return slot;
   }
@@ -287,7 +287,7 @@ export class NodeTable implements Snapshot {
    * Marks a task on the node as terminating, or clears the mark. The change is added to the table's change
    * log, because topology spreading ignores terminating tasks.
    *
-   * A terminating task still holds its resources. This method therefore does not increment `reliefs`, the
+   * A terminating task still holds its resources. This method therefore does not increment `capacityGeneration`, the
    * counter of changes that free capacity.
    */
   markEnding(name: string, { identity }: Footprint, ending: boolean): void {
@@ -298,13 +298,13 @@ export class NodeTable implements Snapshot {
     if (JSON.stringify(this.#namespaces.get(name)) === JSON.stringify(labels)) return;
     this.#namespaces.set(name, labels);
     this.layout++;
-    this.reliefs++;
+    this.capacityGeneration++;
   }
 
   /** Invalidates all cached filter results and scores after a plugin has been disabled. */
   invalidateResults(): void {
     this.layout++;
-    this.reliefs++;
+    this.capacityGeneration++;
   }
 
   /**
@@ -342,7 +342,7 @@ export class NodeTable implements Snapshot {
     this.#tasks[slot]! += Math.sign(bytes);
     this.#touch(slot);
     if (bytes > 0) return;
-    this.reliefs++;
+    this.capacityGeneration++;
     this.#releaseSlot(slot);
   }
 
@@ -403,7 +403,7 @@ export class NodeTable implements Snapshot {
     this.present = enlarged(this.present);
     this.ready = enlarged(this.ready);
     this.unschedulable = enlarged(this.unschedulable);
-    this.givesVolumes = enlarged(this.givesVolumes);
+    this.provisionsVolumes = enlarged(this.provisionsVolumes);
     this.taintSet = enlarged(this.taintSet);
     this.generation = enlarged(this.generation);
     this.factsGeneration = enlarged(this.factsGeneration);

@@ -48,7 +48,7 @@ export interface Snapshot {
   /** 1 for each node that is cordoned. */
   readonly unschedulable: Uint8Array;
   /** For each node, 1 if the node can provision local volumes for PersistentVolumeClaims. */
-  readonly givesVolumes: Uint8Array;
+  readonly provisionsVolumes: Uint8Array;
   /** The number of service tasks on each node. `shortLived` counts batch tasks. */
   readonly longLived: Int32Array;
   readonly shortLived: Int32Array;
@@ -81,7 +81,7 @@ export interface Snapshot {
    * The number of changes that may have freed capacity, such as node updates and task removals. As long as
    * this number stays the same, an unschedulable task stays unschedulable.
    */
-  readonly reliefs: number;
+  readonly capacityGeneration: number;
   /**
    * Takes the sequence number of a change to the node table, and returns the row that changed. The change
    * must still be in the change log: `forgottenChanges` < number ≤ `changes`.
@@ -137,7 +137,7 @@ export interface Snapshot {
    */
   tasksOfJobIn(job: string, topology: Topology): Tally;
   /** Returns all placed tasks, grouped by identity (namespace, labels and affinity terms). */
-  tasksAlike(): Iterable<TasksWithIdentity>;
+  tasksByIdentity(): Iterable<TasksWithIdentity>;
   /**
    * Finds the affinity terms that select the given task, among the terms of all tasks that are already on
    * nodes. Returns each distinct term once, in a stable order.

@@ -16,12 +16,13 @@ const slack = 1e-6;
 const maxCachedSolutions = 200;
 
 /**
- * A cached result: the cheapest set of machines for the resource amounts in `needed`. `room` is the total
- * capacity of those machines. The same set is also the cheapest for any amounts between `needed` and `room`.
+ * A cached result: the cheapest set of machines for the resource amounts in `needed`. `capacity` is the total
+ * capacity of those machines. The same set is also the cheapest for any amounts between `needed` and
+ * `capacity`.
  */
 interface CachedSolution {
   needed: ResourceAmounts;
-  room: ResourceAmounts;
+  capacity: ResourceAmounts;
   cost: number;
 }
 
@@ -36,8 +37,8 @@ export class CheapestCapacity {
 
   constructor(kinds: readonly MachineKind[]) {
     this.#kinds = kinds;
-    for (const { room } of kinds)
-      for (const [resource, amount] of Object.entries(room))
+    for (const { allocatable } of kinds)
+      for (const [resource, amount] of Object.entries(allocatable))
         this.#steps.set(resource, commonDivisor(this.#steps.get(resource) ?? 0, amount));
   }
 
@@ -49,7 +50,7 @@ export class CheapestCapacity {
   costFor(amounts: ResourceAmounts): number {
     const needed = this.#inSteps(amounts);
     const known = this.#solutions.findLast(
-      (one) => isWithin(one.needed, needed) && isWithin(needed, one.room),
+      (one) => isWithin(one.needed, needed) && isWithin(needed, one.capacity),
     );
     if (known) return known.cost;
     const kinds = this.#kinds;
@@ -59,9 +60,10 @@ export class CheapestCapacity {
       const { status, result } = solve(model);
       return status === 'optimal' ? result : kinds.reduce((sum, { cost, atMost }) => sum + cost * atMost, 0);
     }
-    const room: ResourceAmounts = {};
-    for (const [kind, count] of whole.variables) addAmounts(room, kinds[kind]!.room, Math.round(count));
-    if (this.#solutions.push({ needed, room, cost: whole.result }) > maxCachedSolutions)
+    const capacity: ResourceAmounts = {};
+    for (const [kind, count] of whole.variables)
+      addAmounts(capacity, kinds[kind]!.allocatable, Math.round(count));
+    if (this.#solutions.push({ needed, capacity, cost: whole.result }) > maxCachedSolutions)
       this.#solutions.shift();
     return whole.result;
   }
@@ -95,10 +97,10 @@ function modelOf(kinds: readonly MachineKind[], needed: ResourceAmounts) {
   for (const [resource, amount] of Object.entries(needed)) {
     // Express each resource as a fraction of the largest machine's capacity. Byte counts are so much larger
     // than CPU counts that the solver would otherwise treat the CPU counts as zero.
-    const most = Math.max(...kinds.map(({ room }) => room[resource] ?? 0));
+    const most = Math.max(...kinds.map(({ allocatable }) => allocatable[resource] ?? 0));
     constraints[`room ${resource}`] = { min: amount / most - slack };
-    for (const [kind, { room }] of kinds.entries())
-      columns[kind]![`room ${resource}`] = (room[resource] ?? 0) / most;
+    for (const [kind, { allocatable }] of kinds.entries())
+      columns[kind]![`room ${resource}`] = (allocatable[resource] ?? 0) / most;
   }
   return {
     objective: 'cost',

@@ -50,7 +50,7 @@ export interface ElasticOptions {
 }
 
 export interface ElasticResult {
-  fates: TaskHistory[];
+  histories: TaskHistory[];
   /**
    * The total uptime of all machines in seconds, with each machine's uptime multiplied by its cost. Uptime
    * runs from when a machine joins until it is deprovisioned.
@@ -61,11 +61,11 @@ export interface ElasticResult {
   /** The evictions caused by scale-down. */
   moves: Move[];
   /** The task interruptions caused by machine failures. */
-  deaths: Move[];
+  interruptions: Move[];
 }
 
 export interface Move {
-  fate: TaskHistory;
+  history: TaskHistory;
   /** How long the task had been running. This work is lost for a batch task, but not for a service. */
   seconds: number;
 }
@@ -80,7 +80,7 @@ const longestPauseSeconds = 300;
 interface ElasticPool extends Pool {
   node: Node;
   /** The machines being provisioned, each with the time at which it was requested. */
-  coming: Set<{ since: number }>;
+  provisioning: Set<{ since: number }>;
   /**
    * The observed time that the pool takes to provision a machine. A real NodePool reports the same value in
    * its status.
@@ -152,22 +152,22 @@ class ElasticSimulation {
       wanted: 0,
       leaving: [],
       nodes: [],
-      coming: new Set(),
+      provisioning: new Set(),
     }));
   }
 
   run(): ElasticResult {
     const work = this.#work;
     const { untilSeconds } = this.#options;
-    let looked = Number.NEGATIVE_INFINITY;
-    for (let at = work.seconds; at <= untilSeconds; at = this.#nextEventTime(looked)) {
+    let evaluatedAt = Number.NEGATIVE_INFINITY;
+    for (let at = work.seconds; at <= untilSeconds; at = this.#nextEventTime(evaluatedAt)) {
       for (let next = this.#events.peek(); next && next.at <= at; next = this.#events.peek()) {
         this.#events.pop();
         next.act();
       }
       work.passTo(at);
-      if (at < this.#nextEvaluationTime(looked)) continue;
-      looked = at;
+      if (at < this.#nextEvaluationTime(evaluatedAt)) continue;
+      evaluatedAt = at;
       this.#quietSeconds = this.#hasChanges
         ? policyIntervalSeconds
         : Math.min(longestPauseSeconds, 2 * this.#quietSeconds);
@@ -176,29 +176,29 @@ class ElasticSimulation {
     }
     for (const name of this.#machines.keys()) this.#remove(name, untilSeconds);
     return {
-      fates: [...work.fates.values()],
+      histories: [...work.histories.values()],
       machineSeconds: this.#machineSeconds,
       fetched: this.#fetched,
       mostMachines: this.#most,
       moves: this.#moves,
-      deaths: this.#interruptions,
+      interruptions: this.#interruptions,
     };
   }
 
-  #nextEvaluationTime(looked: number): number {
-    const isAwaiting = this.#pools.some(({ coming }) => coming.size > 0);
-    return looked + (this.#hasChanges || isAwaiting ? policyIntervalSeconds : this.#quietSeconds);
+  #nextEvaluationTime(evaluatedAt: number): number {
+    const isAwaiting = this.#pools.some(({ provisioning }) => provisioning.size > 0);
+    return evaluatedAt + (this.#hasChanges || isAwaiting ? policyIntervalSeconds : this.#quietSeconds);
   }
 
-  #nextEventTime(looked: number): number {
+  #nextEventTime(evaluatedAt: number): number {
     const next = this.#events.peek()?.at ?? Number.POSITIVE_INFINITY;
-    return Math.min(this.#work.nextEventTime(), next, this.#nextEvaluationTime(looked));
+    return Math.min(this.#work.nextEventTime(), next, this.#nextEvaluationTime(evaluatedAt));
   }
 
   #runPolicy(): void {
     const nowMs = this.#work.seconds * 1000;
     const waiting = [...this.#work.core.queue.waiting()];
-    const decisions = this.#policy.look({ pools: this.#pools, waiting, nowMs });
+    const decisions = this.#policy.evaluate({ pools: this.#pools, waiting, nowMs });
     for (const pool of this.#pools) {
       const { wanted, leaving } = decisions.get(pool.name) ?? pool;
       const newlyLeaving = leaving.filter((name) => !pool.leaving.includes(name));
@@ -214,26 +214,26 @@ class ElasticSimulation {
 
   /** Returns the number of machines to provision, using the same calculation as the node pool controller. */
   #lackingOf(pool: ElasticPool): number {
-    const { coming, wanted, max, nodes, arrivalSeconds } = pool;
-    const awaitedSeconds = [...coming].map(({ since }) => this.#work.seconds - since);
+    const { provisioning, wanted, max, nodes, arrivalSeconds } = pool;
+    const awaitedSeconds = [...provisioning].map(({ since }) => this.#work.seconds - since);
     const lacking = machinesToRequest({
       missing: wanted - membersOf(pool).length,
       awaitedSeconds,
       arrivalSeconds,
     });
-    return Math.min(lacking, max - nodes.length - coming.size);
+    return Math.min(lacking, max - nodes.length - provisioning.size);
   }
 
   #provision(pool: ElasticPool): void {
     const { arrivalSeconds, lostArrivals = 0 } = this.#options;
     const asked = { since: this.#work.seconds };
-    pool.coming.add(asked);
+    pool.provisioning.add(asked);
     const takes = arrivalSeconds * (0.75 + this.#random.next() / 2);
     const isLost = this.#random.next() < lostArrivals;
     this.#events.push({
       at: this.#work.seconds + (isLost ? pool.arrivesWithinMs / 1000 : takes),
       act: () => {
-        pool.coming.delete(asked);
+        pool.provisioning.delete(asked);
         this.#hasChanges = true;
         if (isLost) return;
         pool.arrivalSeconds = updateJoinTimeEstimate(pool.arrivalSeconds, takes);
@@ -274,10 +274,10 @@ class ElasticSimulation {
   }
 
   #displace(uid: string): Move {
-    const fate = this.#work.fates.get(uid)!;
-    const seconds = this.#work.seconds - (fate.placedAt ?? 0);
+    const history = this.#work.histories.get(uid)!;
+    const seconds = this.#work.seconds - (history.placedAt ?? 0);
     this.#work.displace(uid);
-    return { fate, seconds };
+    return { history, seconds };
   }
 
   #die(name: string): void {

@@ -39,7 +39,7 @@ export function knownEndsMachineSeconds(
   { node, cost }: Pick<SimPool, 'node' | 'cost'>,
   untilSeconds: number,
 ): number {
-  const room = nodeFacts(node).allocatable;
+  const allocatable = nodeFacts(node).allocatable;
   let machines: Machine[] = [];
   let sum = 0;
   const retire = (at: number): void => {
@@ -53,12 +53,12 @@ export function knownEndsMachineSeconds(
   for (const { task, arrival, duration = forEver } of longestFirst(trace)) {
     retire(arrival);
     const run = { endsAt: arrival + duration, requests: { ...taskRequests(task.spec), pods: 1 } };
-    if (!isWithin(run.requests, room)) continue;
+    if (!isWithin(run.requests, allocatable)) continue;
     for (const machine of machines) endRuns(machine, arrival);
     const machine = bestFor(run, arrival, machines) ?? {
       since: arrival,
       until: 0,
-      free: { ...room },
+      free: { ...allocatable },
       runs: [],
     };
     if (machine.runs.length === 0) machines.push(machine);

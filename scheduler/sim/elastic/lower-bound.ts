@@ -20,7 +20,7 @@ export function leastMachineSeconds(
   untilSeconds: number,
 ): number {
   const kinds = pools.map(({ node, cost, max }) => ({
-    room: nodeFacts(node).allocatable,
+    allocatable: nodeFacts(node).allocatable,
     cost,
     atMost: max,
   }));
@@ -65,7 +65,7 @@ class RunningCosts {
   change({ pods: _pods, ...requests }: ResourceAmounts, sign: number): void {
     addAmounts(this.#used, requests, sign);
     const single = Math.min(
-      ...this.#kinds.filter(({ room }) => fits(requests, room)).map(({ cost }) => cost),
+      ...this.#kinds.filter(({ allocatable }) => fits(requests, allocatable)).map(({ cost }) => cost),
     );
     const count = (this.#singles.get(single) ?? 0) + sign;
     if (count > 0) this.#singles.set(single, count);
@@ -82,6 +82,6 @@ class RunningCosts {
   }
 }
 
-export function fits({ pods: _pods, ...requests }: ResourceAmounts, room: ResourceAmounts): boolean {
-  return isWithin(requests, room);
+export function fits({ pods: _pods, ...requests }: ResourceAmounts, allocatable: ResourceAmounts): boolean {
+  return isWithin(requests, allocatable);
 }

@@ -42,22 +42,22 @@ abstract class PeerPolicy implements ScalingPolicy {
     this.#rules = rules;
   }
 
-  look(look: ScalingInput): ReadonlyMap<string, PoolDecision> {
-    const pools = look.pools.map((pool) => ({ ...pool, idleAfterMs: Number.POSITIVE_INFINITY }));
-    const { decisions } = this.#growth.look({ ...look, pools });
+  evaluate(input: ScalingInput): ReadonlyMap<string, PoolDecision> {
+    const pools = input.pools.map((pool) => ({ ...pool, idleAfterMs: Number.POSITIVE_INFINITY }));
+    const { decisions } = this.#growth.evaluate({ ...input, pools });
     const emptying = new DrainSimulation(this.fork, this.#trial, this.#rules);
     try {
-      this.#trial.place(look.waiting);
+      this.#trial.place(input.waiting);
       for (const pool of pools) for (const name of pool.leaving) emptying.close(name);
       return new Map(
         pools.map((pool) => {
           const { wanted, leaving } = decisions.get(pool.name) ?? pool;
           const grows = wanted > pool.wanted;
-          const resting = membersOf(pool)
+          const idle = membersOf(pool)
             .filter(({ name }) => !this.#trial.isUsed(name))
             .map(({ name }) => ({ name, tasks: emptying.heldBy(name) }));
-          const going = this.going(pool, { resting, emptying, grows, nowMs: look.nowMs });
-          return [pool.name, { wanted: wanted - going.length, leaving: [...leaving, ...going] }];
+          const toRemove = this.machinesToRemove(pool, { idle, emptying, grows, nowMs: input.nowMs });
+          return [pool.name, { wanted: wanted - toRemove.length, leaving: [...leaving, ...toRemove] }];
         }),
       );
     } finally {
@@ -67,10 +67,10 @@ abstract class PeerPolicy implements ScalingPolicy {
   }
 
   /** Returns the names of the machines to deprovision. */
-  protected abstract going(
+  protected abstract machinesToRemove(
     pool: Pool,
     context: {
-      resting: readonly ScaleDownCandidate[];
+      idle: readonly ScaleDownCandidate[];
       emptying: DrainSimulation;
       grows: boolean;
       nowMs: number;
@@ -78,7 +78,7 @@ abstract class PeerPolicy implements ScalingPolicy {
   ): string[];
 }
 
-type ScaleDownContext = Parameters<PeerPolicy['going']>[1];
+type ScaleDownContext = Parameters<PeerPolicy['machinesToRemove']>[1];
 
 /** The minimum and maximum number of idle machines in the policy that simulates the Fenzo autoscaler. */
 const fenzoIdle = { minIdle: 1, maxIdle: 3 };
@@ -90,26 +90,26 @@ export class FenzoPolicy extends PeerPolicy {
     super(fork, profile, { mayMove: () => false });
   }
 
-  override look(look: ScalingInput): ReadonlyMap<string, PoolDecision> {
-    const pools = look.pools.map((pool) => ({ ...pool, warm: Math.max(pool.warm, fenzoIdle.minIdle) }));
-    return super.look({ ...look, pools });
+  override evaluate(input: ScalingInput): ReadonlyMap<string, PoolDecision> {
+    const pools = input.pools.map((pool) => ({ ...pool, warm: Math.max(pool.warm, fenzoIdle.minIdle) }));
+    return super.evaluate({ ...input, pools });
   }
 
-  protected override going({ name }: Pool, context: ScaleDownContext): string[] {
-    const idle = context.resting.filter(({ tasks }) => tasks.length === 0);
+  protected override machinesToRemove({ name }: Pool, context: ScaleDownContext): string[] {
+    const idle = context.idle.filter(({ tasks }) => tasks.length === 0);
     const isCoolingDown = context.nowMs - this.#changedMs < 300_000;
     const decision = decideGroup(
       { name, labels: {}, ...fenzoIdle },
       {
-        size: context.resting.length,
+        size: context.idle.length,
         idle: idle.map((one) => ({ name: one.name, labels: {} })),
         shortfall: 0,
         isCoolingDown,
       },
     );
-    const going = [...(decision?.remove ?? [])];
-    if (context.grows || going.length > 0) this.#changedMs = context.nowMs;
-    return going;
+    const toRemove = [...(decision?.remove ?? [])];
+    if (context.grows || toRemove.length > 0) this.#changedMs = context.nowMs;
+    return toRemove;
   }
 }
 
@@ -123,19 +123,22 @@ export class ClusterAutoscalerPolicy extends PeerPolicy {
     super(fork, profile, { mayMove: () => true, maxFailures: 30 });
   }
 
-  protected override going(pool: Pool, { resting, emptying, grows, nowMs }: ScaleDownContext): string[] {
+  protected override machinesToRemove(
+    pool: Pool,
+    { idle, emptying, grows, nowMs }: ScaleDownContext,
+  ): string[] {
     if (grows) this.#grewMs = nowMs;
     const unneeded = new Set<string>();
-    for (const { name, tasks } of resting)
+    for (const { name, tasks } of idle)
       if (tasks.length === 0 || (this.fork.fullness(name) < 0.5 && emptying.empty(name, tasks)))
         unneeded.add(name);
     for (const name of this.#unneededMs.keys()) if (!unneeded.has(name)) this.#unneededMs.delete(name);
     for (const name of unneeded) if (!this.#unneededMs.has(name)) this.#unneededMs.set(name, nowMs);
     if (nowMs - this.#grewMs < tenMinutesMs) return [];
-    const due = resting.filter(({ name }) => nowMs - (this.#unneededMs.get(name) ?? nowMs) >= tenMinutesMs);
+    const due = idle.filter(({ name }) => nowMs - (this.#unneededMs.get(name) ?? nowMs) >= tenMinutesMs);
     const empty = due.filter(({ tasks }) => tasks.length === 0).slice(0, 10);
-    const going = empty.length > 0 ? empty : due.slice(0, 1);
-    return going.slice(0, Math.max(0, resting.length - pool.min)).map(({ name }) => name);
+    const toRemove = empty.length > 0 ? empty : due.slice(0, 1);
+    return toRemove.slice(0, Math.max(0, idle.length - pool.min)).map(({ name }) => name);
   }
 }
 
@@ -150,17 +153,17 @@ export class KarpenterPolicy extends PeerPolicy {
    * Otherwise it removes as many machines as can be drained together, starting with the machine that has the
    * fewest tasks.
    */
-  protected override going(pool: Pool, { resting, emptying }: ScaleDownContext): string[] {
+  protected override machinesToRemove(pool: Pool, { idle, emptying }: ScaleDownContext): string[] {
     const budget = Math.ceil(membersOf(pool).length / 10) - pool.leaving.length;
     const most = Math.max(0, Math.min(budget, membersOf(pool).length - pool.min));
-    const empty = resting.filter(({ tasks }) => tasks.length === 0).map(({ name }) => name);
+    const empty = idle.filter(({ tasks }) => tasks.length === 0).map(({ name }) => name);
     if (empty.length > 0) return empty.slice(0, most);
-    const going: string[] = [];
-    for (const { name, tasks } of [...resting].sort((one, other) => one.tasks.length - other.tasks.length)) {
-      if (going.length >= most) break;
-      if (emptying.empty(name, tasks)) going.push(name);
-      else if (going.length > 0) break;
+    const toRemove: string[] = [];
+    for (const { name, tasks } of [...idle].sort((one, other) => one.tasks.length - other.tasks.length)) {
+      if (toRemove.length >= most) break;
+      if (emptying.empty(name, tasks)) toRemove.push(name);
+      else if (toRemove.length > 0) break;
     }
-    return going;
+    return toRemove;
   }
 }

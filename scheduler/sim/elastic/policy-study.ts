@@ -68,8 +68,8 @@ function gantry(idleAfterMs: number): MakePolicy {
   return (fork, profile) => {
     const scaler = new PoolScaler(fork, profile);
     return {
-      look: ({ pools, ...look }) =>
-        scaler.look({ ...look, pools: pools.map((pool) => ({ ...pool, idleAfterMs })) }).decisions,
+      evaluate: ({ pools, ...input }) =>
+        scaler.evaluate({ ...input, pools: pools.map((pool) => ({ ...pool, idleAfterMs })) }).decisions,
     };
   };
 }
@@ -90,8 +90,10 @@ const policies: Readonly<Record<string, MakePolicy>> = {
 /** Runs every policy on the trace. Throws ApiError BadRequest if no task fits on any machine. */
 export function studyPolicies(all: readonly SimTask[], options: StudyOptions): LoadStudy {
   const { load, pools, profile = new Profile(), untilSeconds = all.at(-1)?.arrival ?? 0, ...rest } = options;
-  const rooms = pools.map(({ node }) => nodeFacts(node).allocatable);
-  const trace = all.filter(({ task }) => rooms.some((room) => fits(taskRequests(task.spec), room)));
+  const capacities = pools.map(({ node }) => nodeFacts(node).allocatable);
+  const trace = all.filter(({ task }) =>
+    capacities.some((allocatable) => fits(taskRequests(task.spec), allocatable)),
+  );
   if (trace.length === 0)
     throw new ApiError(
       'BadRequest',
@@ -131,14 +133,14 @@ function withoutBatchJob({ task, ...one }: SimTask): SimTask {
 
 function rowOf(
   policy: string,
-  { fates, machineSeconds, moves, deaths, fetched }: ElasticResult,
+  { histories, machineSeconds, moves, interruptions, fetched }: ElasticResult,
   { least, untilSeconds }: { least: number; untilSeconds: number },
 ): PolicyRow {
-  const waits = fates.map((fate) => (firstPlacedAt(fate) ?? untilSeconds) - fate.arrival);
+  const waits = histories.map((history) => (firstPlacedAt(history) ?? untilSeconds) - history.arrival);
   waits.sort((left, right) => left - right);
-  const ended = moves.filter(({ fate }) => !isService(fate.asked.task));
-  const lost = [...ended, ...deaths.filter(({ fate }) => !isService(fate.asked.task))].map(
-    ({ fate, seconds }) => ((taskRequests(fate.asked.task.spec)['cpu'] ?? 0) / 1000) * seconds,
+  const ended = moves.filter(({ history }) => !isService(history.asked.task));
+  const lost = [...ended, ...interruptions.filter(({ history }) => !isService(history.asked.task))].map(
+    ({ history, seconds }) => ((taskRequests(history.asked.task.spec)['cpu'] ?? 0) / 1000) * seconds,
   );
   return {
     policy,

@@ -7,5 +7,5 @@ import type { ScalingInput } from '../../cluster-autoscaler/pool-scaler.ts';
 
 export interface ScalingPolicy {
   /** Returns the scaling decision for each node pool, by name. */
-  look(look: ScalingInput): ReadonlyMap<string, PoolDecision>;
+  evaluate(input: ScalingInput): ReadonlyMap<string, PoolDecision>;
 }

@@ -30,7 +30,7 @@ it('upgrades servers first and skips nodes that are up to date or unreachable', 
     ['b'],
     ['d'],
   ]);
-  expect(order.apart).toEqual(['10.0.0.2']);
+  expect(order.serversWithoutAgent).toEqual(['10.0.0.2']);
 });
 
 it.each([

@@ -27,7 +27,7 @@ function decide(
   who: { username: string; groups: string[] },
   { node, hosts = [], organizations = ['system:nodes'], living = '', vouched = 'n1,10.0.0.1' }: Case,
 ) {
-  const asked: RequestedCertificate = {
+  const requested: RequestedCertificate = {
     commonName: `system:node:${node}`,
     organizations,
     names: hosts.map((value) => ({ type: /^[\d.]+$/.test(value) ? 'ip' : 'dns', value })),
@@ -39,7 +39,7 @@ function decide(
     spec: { request: '', signerName, usages: usages[signerName] ?? [], ...who },
     status: {},
   };
-  return decideApproval({ request, asked, isNodeAlive: (name) => name === living });
+  return decideApproval({ request, requested, isNodeAlive: (name) => name === living });
 }
 
 interface Case {

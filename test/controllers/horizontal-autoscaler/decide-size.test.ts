@@ -32,7 +32,7 @@ function decide(job: Job, more: Partial<SizeInput> = {}) {
   return decideSize({
     job,
     metrics,
-    answers: [],
+    metricResults: [],
     history,
     idleMs: 0,
     canWake: true,
@@ -45,7 +45,7 @@ function decide(job: Job, more: Partial<SizeInput> = {}) {
 describe('an autoscaled job', () => {
   it('reports the reason for its replica count', () => {
     const { scale, conditions } = decide(jobOf({ max: 9, cpu: '60%' }, { scale: { replicas: 2 } }), {
-      answers: [asks(3)],
+      metricResults: [asks(3)],
     });
     expect(scale).toEqual({
       replicas: 3,
@@ -66,21 +66,21 @@ describe('an autoscaled job', () => {
       ...asks(4),
       status: { type: 'Pods', pods: { metric: { name: 'rps' }, current } } as const,
     };
-    const { scale } = decide(jobOf({ max: 9, perReplica: { rps: '5' } }), { answers: [told] });
+    const { scale } = decide(jobOf({ max: 9, perReplica: { rps: '5' } }), { metricResults: [told] });
     expect(scale.reason).toBe('rps was 19.3 (target 5)');
   });
 
   it('keeps its replica count while metrics are unavailable, and reports the failure', () => {
     const { scale, conditions } = decide(jobOf({ max: 9 }, { scale: { replicas: 4 } }), {
-      answers: [unknown],
+      metricResults: [unknown],
     });
     expect([scale.replicas, conditions['ScalingActive']]).toEqual([4, { status: 'False', ...unknown }]);
   });
 
   it('scales to zero when idle, and to one when a client connects', () => {
     const job = jobOf({ min: 0, max: 9 }, { scale: { replicas: 1, lastDemandTime: '2030-01-01T00:00:00Z' } });
-    expect(decide(job, { answers: [asks(1, 0)], idleMs: 299_999 }).scale.replicas).toBe(1);
-    const asleep = decide(job, { answers: [asks(1, 0)], idleMs: 300_000 }).scale;
+    expect(decide(job, { metricResults: [asks(1, 0)], idleMs: 299_999 }).scale.replicas).toBe(1);
+    const asleep = decide(job, { metricResults: [asks(1, 0)], idleMs: 300_000 }).scale;
     expect(asleep).toEqual({
       replicas: 0,
       reason: 'no client connected for 5m',
@@ -96,7 +96,7 @@ describe('an autoscaled job', () => {
 
   it('reports when a change of min or max rescaled it', () => {
     const scale = { replicas: 0, reason: 'no client connected for 5m' };
-    expect(decide(jobOf({ min: 2, max: 2 }, { scale }), { answers: [asks(2)] }).scale).toMatchObject({
+    expect(decide(jobOf({ min: 2, max: 2 }, { scale }), { metricResults: [asks(2)] }).scale).toMatchObject({
       replicas: 2,
       reason: 'spec.scale.min or spec.scale.max changed',
     });
@@ -115,7 +115,7 @@ describe('an autoscaled job', () => {
       status: { type: 'Pods', pods: { metric: { name: 'rps' }, current } } as const,
     };
     const job = jobOf({ max: 9, cpu: '80%', perReplica: { rps: '5' } }, { scale: { replicas: 4 } });
-    expect(decide(job, { answers: [asks(1, 3), quiet] }).scale.reason).toBe(
+    expect(decide(job, { metricResults: [asks(1, 3), quiet] }).scale.reason).toBe(
       'cpu was 3% (target 80%); rps was 0 (target 5)',
     );
   });
@@ -126,7 +126,7 @@ describe('an autoscaled job', () => {
     for (let round = 0; round < 25; round++) {
       const [atMs, current] = [round * 15_000, sizes.at(-1)!];
       const { scale, recommended } = decide(jobOf({ max: 100 }, { scale: { replicas: current } }), {
-        answers: [asks(round === 1 ? 1e9 : 2)],
+        metricResults: [asks(round === 1 ? 1e9 : 2)],
         history: histories.of('web', current, atMs),
         atMs,
       });
@@ -151,7 +151,7 @@ describe('an autoscaled job', () => {
           const atMs = round * 15_000;
           const current = desiredTaskCount(job);
           const size = decide(job, {
-            answers: [replicas === 'unknown' ? unknown : asks(replicas)],
+            metricResults: [replicas === 'unknown' ? unknown : asks(replicas)],
             history: histories.of('web', current, atMs),
             atMs,
           });

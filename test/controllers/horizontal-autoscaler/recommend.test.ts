@@ -23,11 +23,11 @@ interface Case {
   history?: Partial<History>;
 }
 
-function decide({ has, answers, behavior, history = {} }: Case) {
+function decide({ has, answers: metricResults, behavior, history = {} }: Case) {
   const { replicas, conditions } = recommend({
     limits: { minReplicas: 2, maxReplicas: 10, ...(behavior ? { behavior } : {}) },
     current: has,
-    answers,
+    metricResults,
     atMs: nowMs,
     history: { recommendations: [], changes: [], ...history },
   });

@@ -43,7 +43,7 @@ export class TestProxy {
   }
 
   #newDriver(ownCertificate: string): Driver {
-    return new Driver({ place: this.#place, ask: this.ask, clock, logger, ownCertificate });
+    return new Driver({ place: this.#place, sendCommand: this.ask, clock, logger, ownCertificate });
   }
 
   /** Simulates a restart of the driver process while HAProxy keeps running. */

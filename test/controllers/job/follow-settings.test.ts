@@ -132,7 +132,7 @@ test('a rollback restores the earlier ConfigMaps and Secrets in one transaction,
   await plane.client.patch(Secret, key('db'), { type: 'merge', body: { stringData: { password: 'new' } } });
   await plane.client.delete(ConfigMap, key('conf'));
   const back = await planSettingsRestore(plane.client, before as never);
-  expect(back.told).toEqual([
+  expect(back.descriptions).toEqual([
     expect.stringMatching(/^configmap\/conf as of [-\d]+ [:\d]+ \(also used by job\/api\)$/),
     expect.stringMatching(/^secret\/db as of .* \(also used by job\/api\)$/),
   ]);

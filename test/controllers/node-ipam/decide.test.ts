@@ -37,8 +37,8 @@ const [a, b, c, d] = ['10.64.0.0/24', '10.64.1.0/24', '10.64.2.0/24', '10.64.3.0
 
 /** Returns each node's range or problem. Ranges in parentheses are newly assigned to the Node object. */
 function outcome(nodes: readonly Node[], recorded: readonly NodeRange[] = []): Record<string, string> {
-  const { ranges, allotted, problems } = decideRanges(nodes, recorded, cluster);
-  const told = new Set(allotted.map((each) => each.node.metadata.name));
+  const { ranges, allocated, problems } = decideRanges(nodes, recorded, cluster);
+  const told = new Set(allocated.map((each) => each.node.metadata.name));
   return {
     ...Object.fromEntries(
       ranges.map((each) => [each.node, told.has(each.node) ? `(${each.range})` : each.range]),
@@ -130,8 +130,8 @@ describe('the pod CIDR of a node', () => {
       return { ...known, status: { ...known.status, addresses: [...known.status.addresses!, second] } };
     };
     const nodes = [dual('n1', 'waits'), dual('n2', 'waits'), node('n3', 'waits'), dual('n4', d)];
-    const { ranges, allotted, problems } = decideRanges(nodes, [record('n4', d)], clusters);
-    expect(allotted.map((each) => [each.node.metadata.name, ...each.ranges])).toEqual([
+    const { ranges, allocated, problems } = decideRanges(nodes, [record('n4', d)], clusters);
+    expect(allocated.map((each) => [each.node.metadata.name, ...each.ranges])).toEqual([
       ['n1', 'fd64::/64', a],
       ['n2', 'fd64:0:0:1::/64', b],
       ['n3', c],
@@ -141,10 +141,13 @@ describe('the pod CIDR of a node', () => {
     expect(data['n2']).toBe(`fd64:0:0:1::/64 via fd00::2 ${b} via 192.0.2.2`);
     expect(readNodeRanges(data)).toHaveLength(ranges.length);
     const again = nodes.map((each, index) => {
-      const podCIDRs = allotted[index]?.ranges ?? [d];
+      const podCIDRs = allocated[index]?.ranges ?? [d];
       return { ...each, spec: { podCIDR: podCIDRs[0]!, podCIDRs } };
     });
-    expect(decideRanges(again, readNodeRanges(data), clusters)).toMatchObject({ allotted: [], problems: [] });
+    expect(decideRanges(again, readNodeRanges(data), clusters)).toMatchObject({
+      allocated: [],
+      problems: [],
+    });
     const stranger = decideRanges([node('n1', 'waits')], [], clusters.slice(0, 1));
     expect(stranger.problems.map(({ reason }) => reason)).toEqual(['CIDRNotAvailable']);
   });
@@ -155,12 +158,12 @@ describe('the pod CIDR of a node', () => {
     const waiting = node('n2', 'waits');
     waiting.status.addresses?.push(second);
     const plan = decideRanges([node('n1', '10.64.0.0/22'), waiting], [], clusters);
-    expect(plan.allotted).toEqual([]);
+    expect(plan.allocated).toEqual([]);
     // No partial allocation is recorded, because the node agent would treat it as complete.
     expect(plan.ranges.map((each) => each.node)).toEqual(['n1']);
     expect(plan.problems.map(({ reason }) => reason)).toEqual(['CIDRNotAvailable']);
     const later = decideRanges([waiting], plan.ranges, clusters);
-    expect(later.allotted).toMatchObject([{ ranges: [a, 'fd64::/64'] }]);
+    expect(later.allocated).toMatchObject([{ ranges: [a, 'fd64::/64'] }]);
   });
 
   it('is unique across a thousand nodes', () => {

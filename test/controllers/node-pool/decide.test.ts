@@ -234,7 +234,10 @@ describe('a machine', () => {
     world.want(1);
     world.settle();
     allJoin();
-    world.takeBack = () => ({ ok: false, message: 'machines failed with exit code 1: quota' });
+    world.takeBack = () => ({
+      ok: false,
+      message: 'was not deprovisioned: machines failed with exit code 1: quota',
+    });
     world.want(0, world.machines());
     world.settle();
     expect(world.condition('Released')).toBe('NotReturned');

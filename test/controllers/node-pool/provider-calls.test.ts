@@ -42,7 +42,7 @@ test('a provider that hangs blocks neither other pools nor the deprovisioning of
   ] as const;
   for (const { pool, ...call } of others) calls.start(pool, { ...call, client });
   await eventually('their answers', () =>
-    others.every(({ pool, machine }) => calls.answerOf(pool, machine)?.ok),
+    others.every(({ pool, machine }) => calls.resultOf(pool, machine)?.ok),
   );
   await eventually('as many hang as may', () => asked.filter((url) => url === '/hangs').length === 17);
   expect(asked.filter((url) => url !== '/hangs').sort()).toEqual(['/release', '/works', '/works']);

@@ -120,7 +120,7 @@ test("the condition shows the end of a failed program's stderr as plain text", a
   await createPool({ command: ['machines'] }, { min: 1 });
   await untilCondition(
     'Provisioned',
-    /^ProviderFails: machine big-\w{5}-1 machines failed with exit code 3: long story quota exceeded$/,
+    /^ProviderFails: machine big-\w{5}-1 was not provisioned: machines failed with exit code 3: long story quota exceeded$/,
   );
 }, 100_000);
 

@@ -70,7 +70,7 @@ export class PoolWorld {
       tasksOn: (node) => this.tasks.get(node) ?? [],
       volumesOn: (node) => this.volumes.get(node) ?? [],
       refusalOf: () => undefined,
-      answerOf: (machine) => {
+      resultOf: (machine) => {
         const known = this.#answers.get(machine.id);
         return known?.about === phaseOf(machine) ? known.answer : undefined;
       },

@@ -33,14 +33,14 @@ test('an HTTP probe succeeds with the expected status and text, including after 
   });
   const page = (path: string, more: object = {}) =>
     runProbe({ http: { url: `http://${address}${path}`, ...more } });
-  expect(await page('/')).toMatchObject({ isGood: true });
-  expect(await page('/moved', { text: 'is well' })).toMatchObject({ isGood: true });
-  expect(await page('/moved', { status: 302 })).toMatchObject({ isGood: true });
+  expect(await page('/')).toMatchObject({ isSuccess: true });
+  expect(await page('/moved', { text: 'is well' })).toMatchObject({ isSuccess: true });
+  expect(await page('/moved', { status: 302 })).toMatchObject({ isSuccess: true });
   expect(await page('/', { text: 'on fire' })).toMatchObject({
     message: 'the response body does not contain "on fire"',
   });
   expect(await page('/broken')).toMatchObject({
-    isGood: false,
+    isSuccess: false,
     message: 'the target responded with HTTP 500',
   });
 });
@@ -57,7 +57,7 @@ test('a redirect is followed only if its target is allowed', async () => {
   const way = { ...outgoing({ namespace: 'default' }, plainCaches([])), targetOf };
   const spec = { ...usual, http: { url: `http://${address}` } };
   const answer = await runCheck(spec, { outgoing: way, clock: systemClock, signal });
-  expect(answer).toMatchObject({ isGood: false, message: 'may not be called' });
+  expect(answer).toMatchObject({ isSuccess: false, message: 'may not be called' });
   expect(calls).toBe(0);
 });
 
@@ -78,9 +78,9 @@ test('an HTTPS probe verifies certificates and reports the earliest expiry', asy
   const last = await pages(9);
   const caBundle = Buffer.from(authority.certPem).toString('base64');
   const good = await runProbe({ http: { url: `https://${await pages(5, `https://${last}`)}`, caBundle } });
-  expect(good.isGood).toBe(true);
+  expect(good.isSuccess).toBe(true);
   expect(Math.round((Date.parse(good.certificateEndTime ?? '') - Date.now()) / 86_400_000)).toBe(5);
-  expect(await runProbe({ http: { url: `https://${last}` } })).toMatchObject({ isGood: false });
+  expect(await runProbe({ http: { url: `https://${last}` } })).toMatchObject({ isSuccess: false });
 });
 
 test('a TCP probe succeeds if the port accepts connections', async () => {
@@ -88,7 +88,7 @@ test('a TCP probe succeeds if the port accepts connections', async () => {
   onTestFinished(() => void server.close());
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const { port } = server.address() as AddressInfo;
-  expect(await runProbe({ tcp: { host: '127.0.0.1', port } })).toMatchObject({ isGood: true });
+  expect(await runProbe({ tcp: { host: '127.0.0.1', port } })).toMatchObject({ isSuccess: true });
   const refused = await runProbe({ tcp: { host: '127.0.0.1', port } }, addressRanges('10.0.0.1'));
   expect(refused.message).toContain('may not be called');
   const nowhere = { ...outgoing({ namespace: 'default', lookup: async () => [] }, plainCaches([])) };
@@ -115,11 +115,11 @@ test('a DNS probe succeeds with the expected answer', async () => {
   await once(socket, 'listening');
   const server = `127.0.0.1:${socket.address().port}`;
   const look = (name: string, answer: string) => runProbe({ dns: { name, type: 'A', answer, server } });
-  expect(await look('web.example', '10.0.0.9')).toMatchObject({ isGood: true });
+  expect(await look('web.example', '10.0.0.9')).toMatchObject({ isSuccess: true });
   expect(await look('web.example', '10.0.0.8')).toMatchObject({
     message: 'the DNS lookup returned 10.0.0.9, expected 10.0.0.8',
   });
-  expect(await look('other.example', '10.0.0.9')).toMatchObject({ isGood: false });
+  expect(await look('other.example', '10.0.0.9')).toMatchObject({ isSuccess: false });
   const long = await runProbe({ dns: { name: 'long.example', type: 'TXT', answer: 'v=spf1', server } });
   expect(long.message).toMatch(/^…b+c+, expected v=spf1$/);
 });

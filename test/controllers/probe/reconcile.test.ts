@@ -23,11 +23,11 @@ let told: string[];
 
 async function startControllers(client: Client = cluster.clientAs(user)): Promise<void> {
   const { clock, random } = cluster;
-  const ask = async () => {
+  const runCheck = async () => {
     asked++;
     return isUp
-      ? { isGood: true, latencyMs: 7 }
-      : { isGood: false, message: 'answered with 500', latencyMs: 7 };
+      ? { isSuccess: true, latencyMs: 7 }
+      : { isSuccess: false, message: 'answered with 500', latencyMs: 7 };
   };
   const send = async (_receiver: unknown, { text }: { text: string }) =>
     void told.push(text.split('\n')[0] ?? '');
@@ -38,7 +38,7 @@ async function startControllers(client: Client = cluster.clientAs(user)): Promis
     random,
     component: 'test',
   })
-    .add(probeController({ ask }))
+    .add(probeController({ runCheck }))
     .add(probeAlertController)
     .add(alertDeliveryController({ send }));
   const started = runtime.start();

@@ -344,7 +344,7 @@ function expectFair(queues: readonly QueueTerms[], jobs: readonly Applicant[]): 
     const portion = Math.max(1, one.minMember - one.tasks);
     const lesser = jobs.filter(({ queue: name, priority }) => name === one.queue && priority < one.priority);
     for (const other of lesser) ledger.charge(own, other.requests, -other.tasks);
-    expect(ledger.room(own, one.requests)).toBeLessThan(portion);
+    expect(ledger.headroom(own, one.requests)).toBeLessThan(portion);
     for (const other of lesser) ledger.charge(own, other.requests, other.tasks);
     expect(
       Math.min(ledger.headroomInGuarantee(own, one.requests), ledger.headroomInLimit(own, one.requests)),

@@ -81,7 +81,11 @@ it("a cron job's run starts with the recommendation of the previous run", () => 
   const jobs = new ObjectCache<Job>();
   jobs.set(ofCron(run.job, 'nightly-1'));
   const next = ofCron({ ...run.job, status: {} }, 'nightly-2');
-  const evidence = new UsageTracker().look('default/nightly-2', next, { jobs, tasks: [], nowMs: run.nowMs });
+  const evidence = new UsageTracker().observe('default/nightly-2', next, {
+    jobs,
+    tasks: [],
+    nowMs: run.nowMs,
+  });
   const { containers } = recommend(next, evidence!, { least: {}, most: {}, scaledBy: [], nowMs: run.nowMs })!;
   expect(containers[0]?.target).toEqual(run.job.status.recommendation?.containers[0]?.target);
 });

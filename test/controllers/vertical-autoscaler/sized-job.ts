@@ -102,7 +102,7 @@ export class SizedJob {
 
   look(): this {
     const { job, tasks, nowMs } = this;
-    const evidence = this.#memory.look('default/web', job, { jobs: this.#jobs, tasks, nowMs });
+    const evidence = this.#memory.observe('default/web', job, { jobs: this.#jobs, tasks, nowMs });
     const recommendation =
       evidence && recommend(job, evidence, { least: {}, most: this.#largest, scaledBy: [], nowMs });
     if (recommendation && recommendation !== job.status.recommendation) {

@@ -230,11 +230,11 @@ describe('pulling', () => {
       await ready(pullerFor({ directory: at }));
       writeFileSync(join(at, 'filler'), Buffer.alloc(45 * 1024 ** 2));
       const all = { nowMs: Date.now() + 1000, inUse: async () => new Set<string>(), minAgeMs: 0 };
-      const makeRoom = async (): Promise<void> => {
+      const freeDiskSpace = async (): Promise<void> => {
         rmSync(join(at, 'filler'));
         await collectImages(at, all);
       };
-      await ready(pullerFor({ directory: at, makeRoom }), { image: app('2') });
+      await ready(pullerFor({ directory: at, freeDiskSpace }), { image: app('2') });
     } finally {
       await runCommand('umount', [at]);
     }

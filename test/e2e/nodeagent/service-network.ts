@@ -183,7 +183,7 @@ const answering = {
 /** Starts the announcer once, and reports for each contested address whether this node took it. */
 async function answer({ hasApiContact }: { hasApiContact: boolean }): Promise<string> {
   const answered = new L2Announcer({ ...options, data: answering, clock: systemClock });
-  if (hasApiContact) answered.heard();
+  if (hasApiContact) answered.recordApiContact();
   await answered.start();
   const had = await ip('address', 'show');
   await answered.stop();

@@ -20,7 +20,7 @@ describe('the scheduler API', () => {
   afterAll(() => mesos.stop());
 
   const ask = (body: object | string, headers: Record<string, string> = json, method = 'POST') =>
-    mesos.master.answer({
+    mesos.master.handle({
       method,
       path,
       headers,
@@ -60,7 +60,7 @@ describe('the scheduler API', () => {
 
   it('responds in protobuf to a protobuf client', async () => {
     const type = 'application/x-protobuf';
-    const answer = await mesos.master.answer({
+    const answer = await mesos.master.handle({
       method: 'POST',
       path,
       headers: { 'content-type': type, accept: type },
@@ -84,11 +84,11 @@ describe('the scheduler API', () => {
 
   it('is served by the leader, and standbys redirect to it', async () => {
     const standby = await mesos.addMaster();
-    const answer = await standby.answer({ method: 'POST', path, headers: json, body: Buffer.alloc(0) });
+    const answer = await standby.handle({ method: 'POST', path, headers: json, body: Buffer.alloc(0) });
     expect(answer).toMatchObject({ status: 307, headers: { location: `//m1:5050${path}` } });
     const redirect = { method: 'GET', path: '/master/redirect', headers: {}, body: Buffer.alloc(0) };
     for (const service of [standby, mesos.master])
-      expect(await service.answer(redirect)).toMatchObject({
+      expect(await service.handle(redirect)).toMatchObject({
         status: 307,
         headers: { location: '//m1:5050' },
       });
@@ -96,7 +96,7 @@ describe('the scheduler API', () => {
 
   it('returns 404 for an unknown path', async () => {
     const nothing = { method: 'GET', path: '/nothing', headers: {}, body: Buffer.alloc(0) };
-    expect((await mesos.master.answer(nothing)).status).toBe(404);
+    expect((await mesos.master.handle(nothing)).status).toBe(404);
   });
 });
 
@@ -112,9 +112,9 @@ describe('a starting master', () => {
     const next = mesos.startMaster(undefined, { address: { hostname: 'm1', port: 5050 } });
     // Once a master that started later has read the lease, `next` has read it too.
     const elsewhere = await mesos.addMaster();
-    expect(await elsewhere.answer(get('/redirect'))).toMatchObject({ status: 307 });
-    expect(await next.answer(get('/redirect'))).toMatchObject({ status: 503 });
-    expect(await next.answer(get('/health'))).toMatchObject({ status: 503 });
+    expect(await elsewhere.handle(get('/redirect'))).toMatchObject({ status: 307 });
+    expect(await next.handle(get('/redirect'))).toMatchObject({ status: 503 });
+    expect(await next.handle(get('/health'))).toMatchObject({ status: 503 });
     await mesos.kill(next);
     await mesos.kill(elsewhere);
   });
@@ -131,9 +131,9 @@ describe('a starting master', () => {
       get: (target, name) => (name === 'list' ? list : Reflect.get(target, name).bind(target)),
     });
     const master = mesos.startMaster(slow);
-    const status = async (request: MesosRequest) => (await master.answer(request)).status;
+    const status = async (request: MesosRequest) => (await master.handle(request)).status;
     const call = { method: 'POST', path, headers: json, body: Buffer.from(JSON.stringify(subscribe)) };
-    const leads = async () => (await master.answer(call)).body === 'Master has not finished recovery';
+    const leads = async () => (await master.handle(call)).body === 'Master has not finished recovery';
     await mesos.cluster.until(leads);
     expect(await status(get('/health'))).toBe(503);
     answerLists();

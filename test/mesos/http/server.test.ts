@@ -22,7 +22,7 @@ describe("the master's HTTP server", () => {
       host: '127.0.0.1',
       port: 0,
       admit: requestAuthenticator(undefined),
-      answer: async (request) => {
+      handle: async (request) => {
         asked.push(request);
         if (request.path !== '/stream') return { status: 202 };
         return {
@@ -80,7 +80,7 @@ describe("the master's HTTP server", () => {
       port: 0,
       tls: { cert: Buffer.from(serving.certPem), key: Buffer.from(serving.keyPem) },
       admit: requestAuthenticator(new Map([['marathon', 's3cret']])),
-      answer: async ({ principal }) => ({ status: 200, body: `hello ${principal}` }),
+      handle: async ({ principal }) => ({ status: 200, body: `hello ${principal}` }),
     });
     const options = { port: secure.port, ca: authority.certPem, path: '/' };
     const refused = await send(options);
@@ -96,7 +96,7 @@ describe("the master's HTTP server", () => {
       host: '127.0.0.1',
       port: server.port,
       admit: () => undefined,
-      answer: async () => ({ status: 200 }),
+      handle: async () => ({ status: 200 }),
     });
     await expect(again).rejects.toThrow(/cannot listen on/);
   });
@@ -115,7 +115,7 @@ describe('the wire format of a master', () => {
       admitConnection: async () => {
         if (!isLocal) throw new MesosHttpError(403, 'not local');
       },
-      answer: async (request) => {
+      handle: async (request) => {
         received = request;
         return response;
       },

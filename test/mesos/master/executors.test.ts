@@ -56,7 +56,7 @@ describe('a scheduler with a custom executor', () => {
       headers,
       body: Buffer.from('{"type": "GET_EXECUTORS"}'),
     };
-    const { get_executors } = JSON.parse(String((await mesos.master.answer(asked)).body));
+    const { get_executors } = JSON.parse(String((await mesos.master.handle(asked)).body));
     expect(get_executors.executors).toMatchObject([{ executor_info: executor, agent_id: { value: 'n1' } }]);
     await reportExecutorStatus('fw-a', { state: 'TASK_RUNNING', data: 'aGk=' }, 'Running');
     expect(await scheduler.update()).toMatchObject({

@@ -25,7 +25,7 @@ const windows = [{ machine_ids: machines, unavailability }];
  */
 async function call(type: string, part: object = {}): Promise<unknown> {
   const name = type.toLowerCase();
-  const { status, body = '' } = await mesos.master.answer({
+  const { status, body = '' } = await mesos.master.handle({
     method: 'POST',
     path: '/api/v1',
     headers: { 'content-type': 'application/json' },

@@ -48,7 +48,7 @@ const json = { 'content-type': 'application/json' };
 
 async function ask(method: string, path: string, body: object = {}, headers = json): Promise<MesosResponse> {
   const [pathname = '', query = ''] = path.split('?');
-  return mesos.master.answer({
+  return mesos.master.handle({
     method,
     path: pathname,
     query: new URLSearchParams(query),
@@ -273,7 +273,7 @@ it('an operator API subscriber receives the cluster state and then its changes',
 
 describe('a protobuf client of the operator API', () => {
   const post = (body: Buffer): Promise<MesosResponse> =>
-    mesos.master.answer({
+    mesos.master.handle({
       method: 'POST',
       path: '/api/v1',
       headers: { 'content-type': protobuf, accept: protobuf },

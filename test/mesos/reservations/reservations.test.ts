@@ -171,7 +171,7 @@ describe('an operator', () => {
   const ask = async (type: string, part: object) => {
     const body = Buffer.from(JSON.stringify({ type, [type.toLowerCase()]: part }));
     const headers = { 'content-type': 'application/json' };
-    const answer = await mesos.master.answer({ method: 'POST', path: '/api/v1', headers, body });
+    const answer = await mesos.master.handle({ method: 'POST', path: '/api/v1', headers, body });
     return [answer.status, String(answer.body ?? '')];
   };
   const agent_id = { value: 'n1' };
@@ -188,7 +188,7 @@ describe('an operator', () => {
     ]);
     expect(await answered(ask('CREATE_VOLUMES', { agent_id, volumes: [volume] }))).toEqual([202, '']);
     expect(reservedIn(await withVolume(web))).toContainEqual(volume);
-    const { body } = await mesos.master.answer({
+    const { body } = await mesos.master.handle({
       method: 'GET',
       path: '/slaves',
       headers: {},

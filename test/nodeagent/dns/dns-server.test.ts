@@ -113,7 +113,7 @@ test('the forwarder tries the next resolver after a refusal, and returns the ref
   await once(refusing, 'listening');
   const codeOver = async (...ports: number[]): Promise<number | undefined> => {
     const resolvers = () => ports.map((each) => ({ address: '127.0.0.1', port: each }));
-    const answer = await new Forwarder({ resolvers, clock: systemClock }).ask(
+    const answer = await new Forwarder({ resolvers, clock: systemClock }).forward(
       queryOf('up.any.svc.example'),
       'udp',
     );
@@ -139,7 +139,7 @@ describe('over UDP', () => {
     // Sending to the broadcast address fails on every machine. An unroutable address fails only on some.
     const resolvers = () => [{ address: '255.255.255.255', port: 53 }];
     const forwarder = new Forwarder({ resolvers, clock: new VirtualClock() });
-    expect(await forwarder.ask(queryOf('example.org'), 'udp')).toBeUndefined();
+    expect(await forwarder.forward(queryOf('example.org'), 'udp')).toBeUndefined();
   });
 
   test('the server logs a warning for a query from port 0 and keeps running', async () => {
@@ -182,7 +182,7 @@ describe('an ExternalName service', () => {
   const answersOf = async (name: string, { udp, tcp }: Partial<Record<Transport, Packet>> = {}) => {
     const replies = { udp, tcp };
     const forwarder = {
-      ask: async (query: Buffer, transport: Transport) => {
+      forward: async (query: Buffer, transport: Transport) => {
         const reply = replies[transport];
         return reply && encode({ ...reply, type: 'response', questions: decode(query).questions ?? [] });
       },

@@ -69,36 +69,36 @@ describe('the evictor', () => {
   it("evicts for memory pressure even if a task is already terminating with a day's grace period", async () => {
     const { evictor, evicted, records } = nodeOf(['deleted', 'other'], { 'memory.available': 50 });
     records[0]!.stop = { sinceMs: 0, graceSeconds: 86_400 };
-    await evictor.turn();
+    await evictor.runOnce();
     expect(evicted).toEqual(['deleted']);
   });
 
   it('moves on to the next task when a killed task does not exit', async () => {
     const { clock, evictor, evicted } = nodeOf(['stuck', 'other'], { 'memory.available': 50 });
-    await evictor.turn();
+    await evictor.runOnce();
     await clock.advance(29_000);
-    await evictor.turn();
+    await evictor.runOnce();
     expect(evicted).toEqual(['stuck']);
     await clock.advance(1000);
-    await evictor.turn();
+    await evictor.runOnce();
     expect(evicted).toEqual(['stuck', 'other']);
   });
 
   it('evicts for memory pressure while disk usage is still being measured', async () => {
     const { evictor, evicted } = nodeOf(['a'], { 'memory.available': 50, 'nodefs.available': 50 });
-    await evictor.turn();
+    await evictor.runOnce();
     expect(evicted).toEqual(['a']);
   });
 
   it('does not evict for disk pressure until disk usage is measured', async () => {
     const { clock, evictor, evicted, endMeasuring } = nodeOf(['a'], { 'nodefs.available': 50 });
-    await evictor.turn();
-    await evictor.turn();
+    await evictor.runOnce();
+    await evictor.runOnce();
     expect(evicted).toEqual([]);
     await clock.advance(0);
     endMeasuring();
     await clock.advance(0);
-    await evictor.turn();
+    await evictor.runOnce();
     expect(evicted).toEqual(['a']);
   });
 });

@@ -29,7 +29,7 @@ function handed(name: string, executor: Partial<Task['spec']['executor']> = {}):
 
 function decide(tasks: DelegatedTask[], changes: Partial<ExecutorsState> = {}) {
   return decideDelegated({
-    handed: tasks,
+    delegated: tasks,
     records: [executor],
     isListening: () => true,
     nowMs: 0,

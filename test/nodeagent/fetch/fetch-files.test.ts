@@ -54,7 +54,7 @@ afterEach(() => rm(directory, { recursive: true }));
 function run(...words: string[]): Promise<void> {
   return fetchFiles(parseFetchRequests(words), {
     directory: sandbox,
-    tell: (message) => void told.push(message),
+    onMessage: (message) => void told.push(message),
   });
 }
 
@@ -147,7 +147,7 @@ describe('files for a task', () => {
       fetchFiles(parseFetchRequests(['--cache', '--extract', `http://${address}/${name}`]), {
         directory: sandbox,
         cached: (from) => cachedCopy(from, 'x', keep),
-        tell: () => {},
+        onMessage: () => {},
       });
     await fetchKept('plain');
     await fetchKept('plain');

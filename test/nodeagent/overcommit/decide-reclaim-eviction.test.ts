@@ -27,16 +27,20 @@ const view = (leftMebibytes: number, ownersMebibytes = 0, atMs = 1000) => ({
 });
 
 test('no task is evicted while enough memory is left, even if overcommitted tasks grow', () => {
-  expect(evictionForMemory(view(101), { guests: [guest('a')], reserveBytes })).toBeUndefined();
+  expect(evictionForMemory(view(101), { overcommitted: [guest('a')], reserveBytes })).toBeUndefined();
   expect(
-    evictionForMemory(view(110, 500), { before: view(300, 500, 0), guests: [guest('a')], reserveBytes }),
+    evictionForMemory(view(110, 500), {
+      before: view(300, 500, 0),
+      overcommitted: [guest('a')],
+      reserveBytes,
+    }),
   ).toBeUndefined();
 });
 
 test('an overcommitted task is evicted before a growing owner exhausts the memory', () => {
   const decided = evictionForMemory(view(300, 550), {
     before: view(350, 500, 0),
-    guests: [guest('a')],
+    overcommitted: [guest('a')],
     reserveBytes,
   });
   expect(decided).toMatchObject({ uid: 'a', graceSeconds: 5 });
@@ -45,16 +49,18 @@ test('an overcommitted task is evicted before a growing owner exhausts the memor
 
 test("growth beyond the owners' requests does not cause an early eviction", () => {
   const before = view(350, 900, 0);
-  expect(evictionForMemory(view(300, 950), { before, guests: [guest('a')], reserveBytes })).toBeUndefined();
+  expect(
+    evictionForMemory(view(300, 950), { before, overcommitted: [guest('a')], reserveBytes }),
+  ).toBeUndefined();
 });
 
 test('eviction has no grace period when almost no memory is left', () => {
-  expect(evictionForMemory(view(20), { guests: [guest('a')], reserveBytes })?.graceSeconds).toBe(0);
+  expect(evictionForMemory(view(20), { overcommitted: [guest('a')], reserveBytes })?.graceSeconds).toBe(0);
 });
 
 test('evicts the lowest band first, then tasks above their request, then the least work that frees enough', () => {
-  const first = (...guests: OvercommitTask[]): string | undefined =>
-    evictionForMemory(view(0), { guests, reserveBytes })?.uid;
+  const first = (...overcommitted: OvercommitTask[]): string | undefined =>
+    evictionForMemory(view(0), { overcommitted, reserveBytes })?.uid;
   const old = guest('old', { workNanos: 9e9 });
   expect(first(guest('batch'), { ...old, priority: 0 })).toBe('old');
   expect(first(guest('young'), { ...old, requestedMemoryBytes: 1 })).toBe('old');
@@ -67,20 +73,20 @@ test('evicts the lowest band first, then tasks above their request, then the lea
 
 test('memory that terminating tasks will free counts, so that no extra task is evicted', () => {
   const leaving = guest('leaving', { isEnding: true });
-  expect(evictionForMemory(view(0), { guests: [leaving, guest('b')], reserveBytes })).toBeUndefined();
+  expect(evictionForMemory(view(0), { overcommitted: [leaving, guest('b')], reserveBytes })).toBeUndefined();
   const little = { ...leaving, memoryBytes: mebibyte };
-  expect(evictionForMemory(view(0), { guests: [little, guest('b')], reserveBytes })?.uid).toBe('b');
+  expect(evictionForMemory(view(0), { overcommitted: [little, guest('b')], reserveBytes })?.uid).toBe('b');
 });
 
 test('an overcommitted task is evicted for CPU only after minutes of starvation', () => {
   const cpu = (atMs: number, leftMilli: number) => ({ atMs, leftMilli, requestedMilli: 2000 });
-  const guests = [guest('a')];
+  const overcommitted = [guest('a')];
   expect(starvingSince(cpu(0, 500), undefined)).toBeUndefined();
   const since = starvingSince(cpu(1000, 100), undefined);
   expect(starvingSince(cpu(9000, 100), since)).toBe(1000);
-  expect(evictionForCpu(cpu(200_000, 100), { since, guests })).toBeUndefined();
-  expect(evictionForCpu(cpu(301_000, 100), { since, guests })?.message).toContain(
+  expect(evictionForCpu(cpu(200_000, 100), { since, overcommitted })).toBeUndefined();
+  expect(evictionForCpu(cpu(301_000, 100), { since, overcommitted })?.message).toContain(
     'almost no spare CPU was available for 5 minutes (currently 100m)',
   );
-  expect(evictionForCpu(cpu(301_000, 100), { since, guests: [] })).toBeUndefined();
+  expect(evictionForCpu(cpu(301_000, 100), { since, overcommitted: [] })).toBeUndefined();
 });

@@ -13,10 +13,10 @@ const budget = 0.01;
  * Returns the safety margin after `days` with `guests` overcommitted tasks and one eviction every `endEvery`
  * hours.
  */
-function marginAfter(days: number, guests: number, endEvery = Number.POSITIVE_INFINITY): Margin {
+function marginAfter(days: number, overcommitted: number, endEvery = Number.POSITIVE_INFINITY): Margin {
   let margin = newMargin(0);
   for (let hour = 1; hour <= days * 24; hour++) {
-    margin = marginAfterTime(margin, { atMs: hour * hourMs, guests, budget });
+    margin = marginAfterTime(margin, { atMs: hour * hourMs, overcommitted, budget });
     if (hour % endEvery === 0) margin = marginAfterEviction(margin, budget);
   }
   return margin;
@@ -35,5 +35,5 @@ test('the margin shrinks slowly while evictions stay within the budget', () => {
 
 test('a clock that is set back changes nothing', () => {
   const margin = marginAfter(1, 10);
-  expect(marginAfterTime(margin, { atMs: 0, guests: 10, budget }).surging).toBe(margin.surging);
+  expect(marginAfterTime(margin, { atMs: 0, overcommitted: 10, budget }).surging).toBe(margin.surging);
 });

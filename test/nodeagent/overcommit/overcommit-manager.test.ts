@@ -33,7 +33,7 @@ class OvercommittedNode {
     };
     this.lender = await OvercommitManager.open({
       halfLifeMs: 300_000,
-      endsPerDay: 0.01,
+      evictionsPerDay: 0.01,
       allocatable: { cpuMilli: 4000, memoryBytes: 1000 * mebibyte },
       reserveBytes: 50 * mebibyte,
       memoryBytes: 1000 * mebibyte,

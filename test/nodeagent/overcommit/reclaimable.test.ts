@@ -29,7 +29,7 @@ function watched(owners: readonly Owner[], minutes: number, known: Forecasts = {
   for (let at = 0; at <= minutes * 6; at++)
     forecasts = updatedForecasts(forecasts, owners, {
       atMs: (from + at / 6) * 60_000,
-      fading: defaultForecastDecay,
+      decay: defaultForecastDecay,
     });
   return forecasts;
 }

@@ -65,8 +65,8 @@ describe('runHandler', () => {
   const get = (path: string, more: object = {}) => run({ httpGet: { path, port, scheme: 'HTTP', ...more } });
 
   it('treats status 200 to 399 as success and reports any other status', async () => {
-    expect(await get('/good')).toEqual({ good: true, message: '' });
-    expect(await get('/bad')).toEqual({ good: false, message: 'HTTP 503: not yet' });
+    expect(await get('/good')).toEqual({ isSuccess: true, message: '' });
+    expect(await get('/bad')).toEqual({ isSuccess: false, message: 'HTTP 503: not yet' });
   });
 
   it('finds a port by its name and sends the headers', async () => {
@@ -77,38 +77,38 @@ describe('runHandler', () => {
 
   it('follows at most 10 redirects, and only to the same host', async () => {
     seen = [];
-    expect((await get('/here')).good).toBe(true);
+    expect((await get('/here')).isSuccess).toBe(true);
     expect(seen).toEqual(['/here', '/good']);
     expect(await get('/there')).toEqual({
-      good: true,
+      isSuccess: true,
       message: 'the redirect to another host (192.0.2.1) was not followed',
     });
-    expect(await get('/round')).toEqual({ good: false, message: 'more than 10 redirects' });
+    expect(await get('/round')).toEqual({ isSuccess: false, message: 'more than 10 redirects' });
   });
 
   it('stops reading an endless response at the size limit', async () => {
-    const { good, message } = await get('/endless');
-    expect(good).toBe(false);
+    const { isSuccess, message } = await get('/endless');
+    expect(isSuccess).toBe(false);
     expect(message.length).toBeLessThan(maxResponseBytes + 100);
   });
 
   it('times out if the server does not respond', async () => {
     const httpGet = { path: '/hangs', port, scheme: 'HTTP' } as const;
     expect(await run({ httpGet }, { timeoutMs: 300 })).toEqual({
-      good: false,
+      isSuccess: false,
       message: 'timed out after 0.3 s',
     });
   });
 
   it('opens a TCP connection, or reports why it failed', async () => {
-    expect((await run({ tcpSocket: { port: 'web' } })).good).toBe(true);
+    expect((await run({ tcpSocket: { port: 'web' } })).isSuccess).toBe(true);
     expect((await run({ tcpSocket: { port: 1 } })).message).toMatch(/ECONNREFUSED/);
   });
 
   it('judges a command by its exit code', async () => {
-    expect((await run({ exec: { command: ['true'] } })).good).toBe(true);
+    expect((await run({ exec: { command: ['true'] } })).isSuccess).toBe(true);
     const bad = await run({ exec: { command: ['false'] } }, { run: () => 3 });
-    expect(bad).toEqual({ good: false, message: 'exit code 3: oh no' });
+    expect(bad).toEqual({ isSuccess: false, message: 'exit code 3: oh no' });
     const silent = await run({ exec: { command: ['false'] } }, { run: () => 1, output: '\n' });
     expect(silent.message).toBe('exit code 1');
   });
@@ -124,9 +124,9 @@ describe('runHandler', () => {
     const elsewhere = { address: '192.0.2.1', hostNetwork: false, network };
     const httpGet = { host: '127.0.0.1', port, path: '/good', scheme: 'HTTP' } as const;
     seen = [];
-    expect(await run({ httpGet }, elsewhere)).toEqual({ good: true, message: '' });
+    expect(await run({ httpGet }, elsewhere)).toEqual({ isSuccess: true, message: '' });
     expect(await run({ tcpSocket: { host: 'localhost', port } }, elsewhere)).toEqual({
-      good: true,
+      isSuccess: true,
       message: '',
     });
     expect(seen).toEqual(['/good']);
@@ -139,7 +139,7 @@ describe('runHandler', () => {
     const output = 'connect ENOENT /run/containerd.sock';
     const outcome = await run({ exec: { command: ['true'] } }, { run: () => undefined, output });
     expect(outcome).toEqual({
-      good: false,
+      isSuccess: false,
       isUnknown: true,
       message: `the command could not be run: ${output}`,
     });
@@ -179,8 +179,8 @@ describe('runHandler', () => {
     const ask = (service?: string) => run({ grpc: { port: grpcPort, ...(service ? { service } : {}) } });
 
     it('succeeds if the server or the service is SERVING', async () => {
-      expect(await ask()).toEqual({ good: true, message: '' });
-      expect(await ask('db')).toEqual({ good: true, message: '' });
+      expect(await ask()).toEqual({ isSuccess: true, message: '' });
+      expect(await ask('db')).toEqual({ isSuccess: true, message: '' });
     });
 
     it.each([
@@ -189,21 +189,24 @@ describe('runHandler', () => {
       ['odd', /not a valid HealthCheckResponse/],
     ])('fails with a reason for service %s', async (service, message) => {
       const outcome = await ask(service);
-      expect(outcome.good).toBe(false);
+      expect(outcome.isSuccess).toBe(false);
       expect(outcome.message).toMatch(message);
     });
 
     it('fails with a timeout if the server does not respond', async () => {
-      const { good, message } = await run({ grpc: { port: grpcPort, service: 'hangs' } }, { timeoutMs: 300 });
-      expect({ good, message }).toEqual({
-        good: false,
+      const { isSuccess, message } = await run(
+        { grpc: { port: grpcPort, service: 'hangs' } },
+        { timeoutMs: 300 },
+      );
+      expect({ isSuccess, message }).toEqual({
+        isSuccess: false,
         message: expect.stringContaining('timed out after 0.3 s'),
       });
     });
 
     it('fails if the server is down or does not speak gRPC', async () => {
-      expect((await run({ grpc: { port: 1 } })).good).toBe(false);
-      expect((await run({ grpc: { port } })).good).toBe(false);
+      expect((await run({ grpc: { port: 1 } })).isSuccess).toBe(false);
+      expect((await run({ grpc: { port } })).isSuccess).toBe(false);
     });
   });
 

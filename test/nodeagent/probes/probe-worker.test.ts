@@ -38,7 +38,11 @@ describe('ProbeWorker', () => {
       attempt: async () => {
         asked.push((clock.now() - startMs) / 1000);
         const answer = (answers.length > 1 ? answers.shift() : answers[0]) ?? true;
-        return { good: answer === true, message: 'no', ...(answer === 'unknown' ? { isUnknown: true } : {}) };
+        return {
+          isSuccess: answer === true,
+          message: 'no',
+          ...(answer === 'unknown' ? { isUnknown: true } : {}),
+        };
       },
       onChange: () => {},
       onFailure: (kind) => failures.push(kind),

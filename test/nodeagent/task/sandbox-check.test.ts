@@ -46,12 +46,12 @@ describe.each([
     const record = leftoverRecord();
     const [init, side, main] = record.containers;
     const check = checkOf(record, node);
-    await check.attend();
+    await check.sync();
     main!.life = crashed;
-    await check.attend();
+    await check.sync();
     expect(stepsOf(record)).not.toContain('start main');
     side!.life = crashed;
-    await check.attend();
+    await check.sync();
     expect(stepsOf(record)).toEqual(['start init']);
     init!.life = ended;
     expect(stepsOf(record)).toEqual(['start side']);
@@ -62,16 +62,16 @@ describe.each([
   it('a task whose main container is not restarted terminates', async () => {
     const record = leftoverRecord();
     const check = checkOf(record, node);
-    await check.attend();
+    await check.sync();
     for (const each of record.containers) each.life = ended;
-    await check.attend();
+    await check.sync();
     expect(stepsOf(record)).toEqual(['clean']);
   });
 });
 
 it("a sidecar stops right after the main containers when the task's network is lost", async () => {
   const record = leftoverRecord();
-  await checkOf(record, { bootId: 'first', networks }).attend();
+  await checkOf(record, { bootId: 'first', networks }).sync();
   expect(stepsOf(record)).toEqual(['signal main']);
   record.containers[2]!.life = crashed;
   expect(stepsOf(record)).toEqual(['signal side']);
@@ -88,7 +88,7 @@ it('a restarting task does not take a device that has since been assigned to ano
   expect(pool.assign(wish, main!)).toBeDefined();
   const check = checkOf(own, { bootId: 'second' });
   side!.life = main!.life = crashed;
-  await check.attend();
+  await check.sync();
   expect(pool.assign(wish, init!)).toBeDefined();
   expect(init!.devices).toEqual(['example.com/gpu=b']);
 });
@@ -97,12 +97,12 @@ it('a container in back-off is retried immediately after a reboot', async () => 
   const record = leftoverRecord();
   for (const each of record.containers) each.life = { ...crashed, retryAtMs: 300_000 };
   const check = checkOf({ ...record, containers: record.containers.slice(2) }, { bootId: 'second' });
-  await check.attend();
+  await check.sync();
   expect(record.containers[2]!.life).toMatchObject({ retryAtMs: 0 });
 });
 
 it('a task whose sandbox is intact keeps running after an agent restart', async () => {
   const record = leftoverRecord();
-  await checkOf(record, { bootId: 'first', networks: { check: async () => undefined } }).attend();
+  await checkOf(record, { bootId: 'first', networks: { check: async () => undefined } }).sync();
   expect(record).toEqual(leftoverRecord());
 });

@@ -17,7 +17,7 @@ async function applied(cpu: string): Promise<string | undefined> {
   const spec = { type: 'Service', template: { spec: { containers } } };
   const object = { apiVersion: Job.apiVersion, kind: Job.kind, metadata: key, spec };
   const wanted = { resource: Job, object } as unknown as DesiredObject;
-  return (await applyTogether(cluster.client, [wanted], { parameters: {}, pretend: false }))[0]?.verb;
+  return (await applyTogether(cluster.client, [wanted], { parameters: {}, clientDryRun: false }))[0]?.verb;
 }
 
 it('apply does not count a status update between its read and its patch as a change', async () => {

@@ -9,7 +9,7 @@ beforeEach(async () => {
   line = await commandLine();
   const cell = new SchedulerCluster(line.cluster);
   const allocatable = { cpu: '4', memory: '8Gi', pods: '10', 'ephemeral-storage': '10Gi' };
-  await cell.createNode('n1', { allocatable, labels: { disk: 'ssd' }, givesVolumes: true });
+  await cell.createNode('n1', { allocatable, labels: { disk: 'ssd' }, provisionsVolumes: true });
 });
 afterEach(() => line.stop());
 

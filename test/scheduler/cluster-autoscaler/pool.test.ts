@@ -31,7 +31,7 @@ it('a machine that the controller is releasing is excluded, unless the autoscale
   const stranger: Node = { ...templateNode(pool, 'stranger'), metadata: { name: 'stranger' } };
   const seen = poolOf({ ...pool, status } as NodePool, {
     nodes: [...nodes, stranger],
-    told: undefined,
+    lastDecision: undefined,
     nowMs,
     monotonicMs: 0,
   });
@@ -43,16 +43,20 @@ it('a machine that the controller is releasing is excluded, unless the autoscale
 
 it('the latest decision overrides the status, and a failed provider is not used before its retry time', () => {
   const failing = { ...pool, status: { ...pool.status, retryTime: '2030-01-01T01:01:00Z' } } as NodePool;
-  const told = { wanted: 7, leaving: [] };
-  expect(poolOf(failing, { nodes: [], told, nowMs, monotonicMs: 0 })).toMatchObject({
+  const lastDecision = { wanted: 7, leaving: [] };
+  expect(poolOf(failing, { nodes: [], lastDecision, nowMs, monotonicMs: 0 })).toMatchObject({
     wanted: 7,
     leaving: [],
     outage: "the node pool's machines cannot be provisioned",
   });
-  expect(poolOf(failing, { nodes: [], told, nowMs: nowMs + 61_000, monotonicMs: 0 }).outage).toBeUndefined();
+  expect(
+    poolOf(failing, { nodes: [], lastDecision, nowMs: nowMs + 61_000, monotonicMs: 0 }).outage,
+  ).toBeUndefined();
 });
 
 it("a NodePool's balancedBy label is passed on for choosing the machines to remove", () => {
   const balanced = { ...pool, spec: { ...pool.spec, balancedBy: 'zone' } };
-  expect(poolOf(balanced, { nodes: [], told: undefined, nowMs, monotonicMs: 0 }).balancedBy).toBe('zone');
+  expect(poolOf(balanced, { nodes: [], lastDecision: undefined, nowMs, monotonicMs: 0 }).balancedBy).toBe(
+    'zone',
+  );
 });

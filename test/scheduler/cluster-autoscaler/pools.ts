@@ -28,7 +28,7 @@ export function poolOf(name: string, words: TestPoolOptions = {}): Pool {
       images: new Map(),
       ready: true,
       unschedulable: false,
-      givesVolumes: true,
+      provisionsVolumes: true,
     },
     cost: 1,
     min: 0,
@@ -99,7 +99,7 @@ export class AutoscaledCluster {
   look(afterMs = 0): ScalingOutcome {
     this.nowMs += afterMs;
     const waiting = [...this.waiting.values()].map((task) => schedulingTask(task));
-    const outcome = this.scaler.look({ pools: this.pools, waiting, nowMs: this.nowMs });
+    const outcome = this.scaler.evaluate({ pools: this.pools, waiting, nowMs: this.nowMs });
     for (const pool of this.pools) Object.assign(pool, outcome.decisions.get(pool.name));
     return outcome;
   }

@@ -16,7 +16,7 @@ import { batchTaskOf, serviceOf } from './pools.ts';
 let world: PoolWorld;
 let fork: ClusterCopy;
 let scaler: PoolScaler;
-let told: PoolDecision | undefined;
+let lastDecision: PoolDecision | undefined;
 let waiting: Task[];
 let machinesCome: boolean;
 
@@ -24,7 +24,7 @@ beforeEach(() => {
   world = new PoolWorld(newPool({ max: 6, idleAfter: '1m' }));
   fork = new ClusterCopy();
   scaler = new PoolScaler(fork, new Profile());
-  told = undefined;
+  lastDecision = undefined;
   waiting = [];
   machinesCome = true;
 });
@@ -39,10 +39,16 @@ function turn(): void {
   const nodes = [...world.nodes.values()];
   for (const node of nodes) fork.set(node);
   const withData = new Set(world.volumes.keys());
-  const pool = poolOf(world.pool, { nodes, withData, told, nowMs: world.nowMs, monotonicMs: world.nowMs });
+  const pool = poolOf(world.pool, {
+    nodes,
+    withData,
+    lastDecision,
+    nowMs: world.nowMs,
+    monotonicMs: world.nowMs,
+  });
   const look = { pools: [pool], waiting: waiting.map((task) => schedulingTask(task)), nowMs: world.nowMs };
-  told = scaler.look(look).decisions.get('big')!;
-  world.want(told.wanted, [...told.leaving]);
+  lastDecision = scaler.evaluate(look).decisions.get('big')!;
+  world.want(lastDecision.wanted, [...lastDecision.leaving]);
   world.settle();
   for (const { metadata } of nodes)
     if (!world.nodes.has(metadata.name)) fork.remove(templateNode(world.pool, metadata.name));
@@ -143,7 +149,7 @@ describe('a machine that holds a volume', () => {
     'it is idle': endTask,
     'it was chosen to leave before the volume was provisioned': () => {
       endTask();
-      told = { wanted: 1, leaving: [name] };
+      lastDecision = { wanted: 1, leaving: [name] };
       world.volumes.clear();
       world.want(1, [name]);
       world.turn();
@@ -207,7 +213,7 @@ describe('a machine that holds a volume', () => {
     const left = new Set<string>();
     for (let one = 0; one < 200 && left.size === 0; one++) {
       turn();
-      for (const node of told?.leaving ?? []) left.add(node);
+      for (const node of lastDecision?.leaving ?? []) left.add(node);
     }
     expect([...left]).toEqual([other]);
   });

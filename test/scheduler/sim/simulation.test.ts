@@ -13,14 +13,14 @@ const nodes = (count: number, cpu = 4) =>
   );
 const trace = (...lines: string[]) =>
   parseTrace(['arrival,duration,cpu,memory,count', ...lines].join('\n'), 'trace.csv');
-const waits = ({ fates }: SimResult) =>
-  fates.map(({ placedAt, arrival }) => (placedAt === undefined ? undefined : placedAt - arrival));
+const waits = ({ histories }: SimResult) =>
+  histories.map(({ placedAt, arrival }) => (placedAt === undefined ? undefined : placedAt - arrival));
 
 describe('a simulation', () => {
   it('keeps a task pending until another has finished', () => {
     const result = simulate(nodes(1), trace('0,100,3,1Gi,1', '10,50,3,1Gi,1'));
     expect(waits(result)).toEqual([0, 90]);
-    expect(result.fates.map(({ endedAt }) => endedAt)).toEqual([100, 150]);
+    expect(result.histories.map(({ endedAt }) => endedAt)).toEqual([100, 150]);
     expect(result.utilisation['cpu']).toEqual({ mean: 0.75, peak: 0.75 });
   });
 
@@ -47,7 +47,7 @@ describe('a simulation', () => {
       taskOf(name, { job: 'mpi', gang: { minMember: 3 }, requests: { cpu: '3' } });
     const gang = ['m0', 'm1', 'm2'].map((name) => ({ task: member(name), arrival: 10, duration: 50 }));
     const result = simulate(nodes(3), [...trace('0,100,3,1Gi,1'), ...gang]);
-    expect(result.fates.map(({ placedAt }) => placedAt)).toEqual([0, 100, 100, 100]);
+    expect(result.histories.map(({ placedAt }) => placedAt)).toEqual([0, 100, 100, 100]);
   });
 
   it('never places any part of a gang that is larger than the cluster', () => {
@@ -70,7 +70,7 @@ describe('a simulation', () => {
       parseNodes(JSON.stringify([nodeOf('n0'), nodeOf('n1')]), 'nodes.json'),
       checkpoint,
     );
-    expect(result.fates.map(({ asked }) => asked.task.metadata.name)).toEqual(['runs', 'waits']);
+    expect(result.histories.map(({ asked }) => asked.task.metadata.name)).toEqual(['runs', 'waits']);
     expect(result.samples.at(-1)).toMatchObject({ running: 2, waiting: 0 });
   });
 
@@ -91,8 +91,8 @@ describe('a simulation', () => {
   it('requeues a preempted task and restarts its work, unless preemption is disabled', () => {
     const lines = ['arrival,duration,cpu,memory,priority', '0,100,3,1Gi,0', '40,10,3,1Gi,200000'];
     const asked = () => parseTrace(lines.join('\n'), 'trace.csv');
-    const { fates } = simulate(nodes(1), asked());
-    expect(fates.map(({ placedAt, endedAt, displaced }) => [placedAt, endedAt, displaced])).toEqual([
+    const { histories } = simulate(nodes(1), asked());
+    expect(histories.map(({ placedAt, endedAt, displaced }) => [placedAt, endedAt, displaced])).toEqual([
       [50, 150, [{ from: 0, until: 40 }]],
       [40, 50, []],
     ]);
@@ -100,7 +100,7 @@ describe('a simulation', () => {
   });
 
   it('returns an empty result for an empty trace and no nodes', () => {
-    expect(simulate([], [])).toMatchObject({ fates: [], utilisation: {} });
+    expect(simulate([], [])).toMatchObject({ histories: [], utilisation: {} });
   });
 
   const anyTrace = fc.array(
@@ -120,7 +120,7 @@ describe('a simulation', () => {
         const result = simulate(nodes(2), parsed());
         expect(simulate(nodes(2), parsed()).decisionHash).toBe(result.decisionHash);
         expect(result.utilisation['cpu']?.peak ?? 0).toBeLessThanOrEqual(1);
-        const never = result.fates.filter(({ placedAt }) => placedAt === undefined);
+        const never = result.histories.filter(({ placedAt }) => placedAt === undefined);
         expect(never).toHaveLength(records.filter(({ cpu }) => cpu > 4).length);
       }),
       { numRuns: 100 },

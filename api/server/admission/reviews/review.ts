@@ -105,7 +105,9 @@ export function reviewOf(
 }
 
 const components: readonly string[] = Object.values(componentNames);
-const vital = new Set([names.Lease, names.Event, names.Node].map(({ plural }) => plural as string));
+const criticalResources = new Set(
+  [names.Lease, names.Event, names.Node].map(({ plural }) => plural as string),
+);
 
 /**
  * Returns whether a request bypasses admission webhooks and policies. If a webhook is down, it must still be
@@ -117,5 +119,5 @@ const vital = new Set([names.Lease, names.Event, names.Node].map(({ plural }) =>
  */
 function isExempt({ served: { kind }, user, path: { subresource } }: Call): boolean {
   if (kind.group === names.MutatingWebhookConfiguration.group || nodeNameOf(user) !== undefined) return true;
-  return components.includes(user.name) && (subresource === 'status' || vital.has(kind.plural));
+  return components.includes(user.name) && (subresource === 'status' || criticalResources.has(kind.plural));
 }

@@ -99,8 +99,8 @@ async function runMutatingWebhook(
 ): Promise<AnyObject | 'unchanged' | undefined> {
   const called = await callHook(hook, subject, { ...objects, mayChange: true });
   if (!called) return undefined;
-  const { answer, form, request } = called;
-  if (!answer.patch?.length) return 'unchanged';
+  const { response, form, request } = called;
+  if (!response.patch?.length) return 'unchanged';
   const { object } = objects;
   if (!object || !request.object || subject.isFixed)
     throw internal(
@@ -108,7 +108,7 @@ async function runMutatingWebhook(
     );
   const changed = copyOf(request.object) as AnyObject;
   try {
-    applyOperations(changed, answer.patch);
+    applyOperations(changed, response.patch);
   } catch (error) {
     throw internal(messageOf(error));
   }
@@ -138,7 +138,7 @@ export async function runValidatingWebhooks(
 }
 
 interface Called {
-  answer: WebhookResponse;
+  response: WebhookResponse;
   form: Form;
   request: AdmissionRequest;
 }
@@ -155,14 +155,14 @@ async function callHook(
   const request = admissionRequest(subject, form, (await form.convert?.(objects)) ?? objects);
   if (!matchesConditions(hook, subject, request)) return undefined;
   try {
-    const answer = readWebhookResponse(await ask(webhook, subject, request), {
+    const response = readWebhookResponse(await ask(webhook, subject, request), {
       webhook,
       uid: request.uid,
       mayChange,
     });
-    call.warnings.push(...answer.warnings);
-    Object.assign(call.audit.annotations, answer.annotations);
-    return { answer, form, request };
+    call.warnings.push(...response.warnings);
+    Object.assign(call.audit.annotations, response.annotations);
+    return { response, form, request };
   } catch (error) {
     if (!(error instanceof CallFailure) || webhook.failurePolicy === 'Fail') throw error;
     const type = mayChange ? 'mutating' : 'validating';
@@ -180,7 +180,7 @@ async function ask(webhook: Webhook, { call }: Subject, request: AdmissionReques
   const body = { kind: 'AdmissionReview', apiVersion: reviewVersionOf(webhook), request };
   const { signal } = call.request;
   try {
-    return await call.backend.extensions.ask(webhook.clientConfig, {
+    return await call.backend.extensions.post(webhook.clientConfig, {
       body,
       timeoutMs: webhook.timeoutSeconds * 1000,
       signal,

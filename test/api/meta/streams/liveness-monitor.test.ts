@@ -7,7 +7,7 @@ const pulseOf = (answers: boolean) => {
   const told = { asked: 0, silentMs: [] as number[] };
   const pulse = new LivenessMonitor({
     clock,
-    ask: async () => {
+    probe: async () => {
       told.asked++;
       if (!answers) throw new Error('no answer');
     },
@@ -34,7 +34,7 @@ it('the liveness check keeps a peer that responds, and pings only a quiet peer w
   pulse.begin();
   for (let second = 0; second < 10; second++) {
     await clock.advance(1_000);
-    pulse.heard();
+    pulse.recordContact();
   }
   expect(told).toEqual({ asked: 0, silentMs: [] });
   await clock.advance(7_000);
@@ -59,7 +59,7 @@ it.each([
   let silent = 0;
   const pulse = new LivenessMonitor({
     clock,
-    ask: () => new Promise<void>((resolve) => answer === 'late' && clock.after(2_100, resolve)),
+    probe: () => new Promise<void>((resolve) => answer === 'late' && clock.after(2_100, resolve)),
     timeoutMs: 2_000,
     quietMs: () => 1_000,
     onUnresponsive: () => {

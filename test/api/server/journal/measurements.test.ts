@@ -141,7 +141,7 @@ it('leaves out a step that began before the earliest time that a user may see', 
   const read = (notBeforeMs: number) =>
     readMeasured(server.store, 'job', { fromMs: 0, toMs: endMs, notBeforeMs, isWanted: () => true });
   expect((await read(startMs)).times).toEqual([endMs]);
-  expect(await read(startMs + 1000)).toEqual({ times: [], things: new Map() });
+  expect(await read(startMs + 1000)).toEqual({ times: [], objects: new Map() });
 });
 
 it('aggregates samples to the requested step', async () => {

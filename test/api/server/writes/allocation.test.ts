@@ -46,10 +46,12 @@ test('tasks on reclaimed resources are counted separately from the guaranteed ca
     volumeDirectory: undefined,
     sharesPorts: false,
   };
-  const room = { cpu: 1000, pods: 9, 'lent cpu': 500 };
-  expect(whyNotFitting({ ...space, room }, { ...small, requests: { cpu: 900 } })).toBeUndefined();
-  expect(whyNotFitting({ ...space, room }, { ...small, requests: { cpu: 200 }, lent: true })).toBeUndefined();
-  expect(whyNotFitting({ ...space, room }, { ...small, requests: { cpu: 900 }, lent: true })).toBe(
+  const capacity = { cpu: 1000, pods: 9, 'lent cpu': 500 };
+  expect(whyNotFitting({ ...space, capacity }, { ...small, requests: { cpu: 900 } })).toBeUndefined();
+  expect(
+    whyNotFitting({ ...space, capacity }, { ...small, requests: { cpu: 200 }, lent: true }),
+  ).toBeUndefined();
+  expect(whyNotFitting({ ...space, capacity }, { ...small, requests: { cpu: 900 }, lent: true })).toBe(
     'it needs lent cpu 900m, but only 200m of the total 500m is free',
   );
   expect(readAllocation({ value: written(allocation), modRevision: 1 })).toEqual(allocation);

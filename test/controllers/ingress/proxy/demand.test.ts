@@ -53,7 +53,7 @@ const get = async (name: string): Promise<number> => {
 
 async function look(): Promise<string[]> {
   told = [];
-  await demand.look();
+  await demand.poll();
   return told;
 }
 

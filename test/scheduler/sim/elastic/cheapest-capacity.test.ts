@@ -10,18 +10,19 @@ const amounts = (least: number, most: number) =>
     memory: fc.integer({ min: least, max: most }).map((gibibytes) => gibibytes * 2 ** 30),
   });
 const kind = fc.record({
-  room: amounts(1, 32),
+  allocatable: amounts(1, 32),
   cost: fc.integer({ min: 1, max: 50 }),
   atMost: fc.integer({ min: 1, max: 4 }),
 });
 
 function bruteForceCost([first, ...others]: readonly MachineKind[], cpu: number, memory: number): number {
   if (!first) return cpu <= 0 && memory <= 0 ? 0 : Number.POSITIVE_INFINITY;
-  const { room, cost, atMost } = first;
+  const { allocatable, cost, atMost } = first;
   const costs = Array.from(
     { length: atMost + 1 },
     (_, count) =>
-      count * cost + bruteForceCost(others, cpu - count * room['cpu']!, memory - count * room['memory']!),
+      count * cost +
+      bruteForceCost(others, cpu - count * allocatable['cpu']!, memory - count * allocatable['memory']!),
   );
   return Math.min(...costs);
 }
