@@ -5,7 +5,7 @@ export interface CommandFlag {
   flags: string;
   description: string;
   default?: string | boolean;
-  /** The allowed values. */
+  /** The values that the flag accepts. */
   choices?: readonly string[];
   /** Whether the flag may be repeated. If so, the option's value is a string[]. */
   repeatable?: boolean;

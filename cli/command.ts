@@ -43,7 +43,7 @@ export interface CommandRow {
   /** The positional arguments in commander's syntax: `<file>`, `[name...]`. */
   arguments?: string;
   summary: string;
-  /** Shown after the flags in `--help`. */
+  /** Usage examples, which `--help` shows after the flags. */
   examples?: string;
   flags?: readonly CommandFlag[];
   aliases?: readonly string[];

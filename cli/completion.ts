@@ -20,11 +20,14 @@ interface Language {
 /** The parsed command line before the cursor. */
 export interface Line {
   row?: CommandRow | undefined;
-  /** The command's arguments so far. */
+  /** The positional arguments that the user has typed so far. */
   operands: string[];
   /** The flag whose value is being completed, if any. */
   flag?: CommandFlag | undefined;
-  /** The values of global flags on the line, such as `--namespace`, `--context` and `--kubeconfig`. */
+  /**
+   * The values of the global flags on the command line that is being completed, such as `--namespace`,
+   * `--context` and `--kubeconfig`.
+   */
   globals: Record<string, string>;
   current: string;
 }

@@ -23,9 +23,9 @@ export interface CliEnvironment {
   signal: AbortSignal;
   stdin: () => Promise<Buffer>;
   terminal: Terminal;
-  /** Called by a command that needs extra time to exit after Ctrl-C. */
+  /** Sets how long the command may take to exit after Ctrl-C. Called by commands that need extra time. */
   setExitTimeout: (ms: number) => void;
-  /** Opens a session with the cluster. This is `openSession`, except in tests. */
+  /** Opens a session with the cluster. Outside of tests, this is the function `openSession`. */
   connect: (context: CommandContext, options: GlobalOptions) => Promise<Session>;
 }
 

@@ -20,10 +20,14 @@ stdout.on('error', (error: NodeJS.ErrnoException) => {
   throw error;
 });
 
-/** How long an interrupted command has to report its progress before the process exits. */
+/**
+ * How long the process waits before it exits after an interrupt. The command can use this time to report how
+ * far it got.
+ */
 let interruptGraceMs = 500;
 const interrupted = new AbortController();
-// Many concurrent requests listen to this signal, so lift the listener limit.
+// Many concurrent requests listen to this AbortSignal, so remove Node.js's limit on the number of its
+// listeners.
 setMaxListeners(0, interrupted.signal);
 // The handler runs only once, so a second Ctrl-C terminates the process immediately.
 for (const signal of ['SIGINT', 'SIGTERM'])

@@ -26,14 +26,14 @@ export interface ClientCall {
   writes: boolean;
   resource?: Resource<KubeObject>;
   key?: Partial<ObjectKey>;
-  /** The request path. Set only for `raw` and `stream`. */
+  /** The request path. Set only for calls of the client's `raw` and `stream` methods. */
   path?: string;
 }
 
 export interface Interception {
   /** Wraps every non-streaming call. It may invoke `proceed` any number of times, or not at all. */
   call?: <R>(call: ClientCall, proceed: () => Promise<R>) => Promise<R>;
-  /** Wraps calls of `watch` and `stream`. */
+  /** Intercepts the client's streaming methods, `watch` and `stream`. */
   stream?: <R>(call: ClientCall, open: () => AsyncIterable<R>) => AsyncIterable<R>;
 }
 

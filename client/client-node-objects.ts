@@ -47,7 +47,10 @@ export function wireObject(resource: Resource<KubeObject>, value: unknown): Kube
   return object;
 }
 
-/** The fields whose values are user data. Keys inside these values are never renamed. */
+/**
+ * The names of fields whose values are user data. When this file converts client-node's field names to the
+ * API's field names, it leaves the keys inside these values unchanged.
+ */
 const userData = new Set(['default', 'enum', 'example']);
 
 /**

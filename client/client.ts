@@ -59,8 +59,9 @@ export interface WatchParameters
    */
   resourceVersion?: string | undefined;
   /**
-   * The time since the caller received `resourceVersion`. The server uses it to detect and reject a version
-   * that was issued before the store was restored from a backup.
+   * The time that has passed since the caller received `resourceVersion`. The server uses this time to detect
+   * a resourceVersion that was issued before the store was restored from a backup. The server rejects such a
+   * resourceVersion.
    */
   heldMs?: number | undefined;
   /**
@@ -162,16 +163,17 @@ export interface Plan {
   revision?: string;
   binds: readonly Bind[];
   /**
-   * The tasks to preempt for the plan as a whole, rather than for one bind. Allowed only in an AllOrNothing
-   * plan. If such a plan preempts any task, the tasks in `binds` are not bound yet, but only nominated for
-   * their nodes.
+   * The tasks to preempt for this plan of binds as a whole, rather than for a single bind. Allowed only in an
+   * AllOrNothing plan. If such a plan preempts any task, the tasks in `binds` are not bound yet. They are
+   * only nominated for their nodes.
    */
   evictions?: readonly Eviction[];
 }
 
 /**
- * The result of one of the bind requests in a scheduler's plan. It is an error if the request failed, or
- * `undefined` if the task was bound to or nominated for its node.
+ * The result of one bind request in a scheduler's plan, which binds many tasks in one API call. The result is
+ * an error if the bind failed. It is `undefined` if the task was bound to its node, or was nominated for that
+ * node.
  */
 export type BindResult = Error | undefined;
 

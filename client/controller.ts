@@ -198,8 +198,8 @@ export class ControllerBuilder<T extends KubeObject> {
   }
 
   /**
-   * Completes the definition. `reconcile` receives the latest cached object, and is not called for deleted
-   * objects.
+   * Sets the reconcile function and returns the finished controller definition. The function receives the
+   * latest cached object, and is not called for deleted objects.
    */
   reconcile(reconcile: (object: T, context: ReconcileContext) => Reconciliation): ControllerDefinition {
     return this.reconcileKey((key, context) => {
@@ -208,7 +208,10 @@ export class ControllerBuilder<T extends KubeObject> {
     });
   }
 
-  /** Like `reconcile`, but passes the key, and is also called for deleted objects. */
+  /**
+   * Like `reconcile`, but the reconcile function receives the object's key instead of the object. The
+   * function is also called for objects that have been deleted.
+   */
   reconcileKey(reconcile: (key: string, context: ReconcileContext) => Reconciliation): ControllerDefinition {
     const { name = this.#resource.plural, concurrency = 4, timeoutMs = 60_000 } = this.#options;
     const { backoff = { baseMs: 5, maxMs: 300_000 }, gatherMs = 0 } = this.#options;

@@ -45,8 +45,8 @@ export interface EventRecorderOptions {
   random?: Random;
   logger?: Logger;
   /**
-   * The per-object rate limit: a burst of `burst` writes (default 25), then one every `refillSeconds`
-   * (default 300).
+   * The rate limit for writing Events about one object. The recorder may write `burst` Events at once
+   * (default 25). After that, it may write one Event every `refillSeconds` seconds (default 300).
    */
   burst?: number;
   refillSeconds?: number;
@@ -64,7 +64,10 @@ interface Entry {
   details: Happening;
   firstMs: number;
   lastMs: number;
-  /** The number of occurrences. `written` is how many of them have been sent to the server. */
+  /**
+   * `count` is the number of times that the event has occurred. `written` is how many of those occurrences
+   * have been reported to the API server.
+   */
   count: number;
   written: number;
 }
@@ -108,7 +111,10 @@ export class EventRecorder {
   readonly #queue: WorkQueue;
   readonly #buckets: TokenBuckets;
   readonly #similar: SimilarEvents;
-  /** The entries by deduplication key. The work queue uses the same keys. */
+  /**
+   * The recently recorded events, indexed by the key that is used to detect duplicate events. The recorder's
+   * work queue uses the same keys.
+   */
   readonly #entries = new RecentMap<string, Entry>(maxEntries);
   /** The deduplication keys of the queued events, grouped by namespace. */
   readonly #waiting = new Map<string, Set<string>>();
@@ -260,8 +266,8 @@ export class EventRecorder {
   }
 
   /**
-   * Handles the case in which an identical Event already exists on the server. Adds the local occurrences to
-   * that Event's count.
+   * Handles the case in which an identical Event already exists on the server. Adds the occurrences that this
+   * recorder has counted to the existing Event's count.
    */
   async #adopt(entry: Entry): Promise<number> {
     const before = (await this.#client.get(Event, entry.key)).count ?? 1;
@@ -278,7 +284,8 @@ export class EventRecorder {
       return count;
     } catch (error) {
       if (!hasReason(error, 'NotFound')) throw error;
-      // The Event expired on the server, so start a new count.
+      // The Event object has expired on the server. Create a new Event that counts only the occurrences that
+      // were not written to the old one.
       entry.count -= entry.written;
       entry.written = 0;
       entry.firstMs = entry.lastMs;

@@ -101,7 +101,8 @@ export class HttpClient implements Client {
     const path = withQuery(collectionPath(resource, namespace), { ...query });
     const list = (await this.#call(path, { signal })) as ObjectList<T>;
     const { apiVersion, kind } = resource;
-    // Kubernetes omits `apiVersion` and `kind` from the items of a typed list.
+    // Add `apiVersion` and `kind` to each item, because Kubernetes omits them from the items of a typed list
+    // such as PodList.
     if (list.items[0]?.kind === undefined)
       for (const item of list.items) Object.assign(item, { apiVersion, kind });
     return list;

@@ -161,7 +161,8 @@ export class Informer<T extends KubeObject> {
 
   #drop(arrived: T, changes: Change<T>[]): void {
     const known = this.#cache.get(keyOf(arrived));
-    // Ignore the deletion of an earlier object with the same name but a different UID.
+    // Ignore the deletion event if the cached object has a different UID. The event is then about an earlier
+    // object with the same name.
     if (!known || known.metadata.uid !== arrived.metadata.uid) return;
     this.#cache.remove(keyOf(arrived));
     changes.push({ type: 'deleted', object: this.#transform ? this.#transform(arrived) : arrived });

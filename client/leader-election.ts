@@ -15,7 +15,7 @@
  * The one exception occurs when the Lease is deleted. A candidate that has never seen the Lease may then
  * become a second leader, until the old leader next tries to renew. A candidate that has seen the Lease does
  * not take over immediately. It recreates the Lease with a dummy holder identity, and waits for the new Lease
- * to expire. Recreating the Lease lets all candidates tell one deletion from the next.
+ * to expire. Because the Lease exists again, all candidates can notice if it is deleted a second time.
  */
 import { Lease } from '../api/kinds/resources.ts';
 import { ApiError, hasReason } from '../api/meta/api-error.ts';
@@ -86,7 +86,10 @@ export class LeaderElection {
   readonly #logger: Logger;
   readonly #loop: Loop;
   #term: Term | undefined;
-  /** Resolves when the previous term's work has stopped. A new term must wait for it. */
+  /**
+   * Resolves when the work that this process started during its previous term as leader has stopped. A new
+   * term must wait for this promise.
+   */
   #endingWork: Promise<void> = Promise.resolve();
   /** The last observed Lease, retained even after the Lease is deleted. */
   #observed: Lease | undefined;
@@ -169,7 +172,8 @@ export class LeaderElection {
     try {
       await this.#acquireOrRenew(request.signal);
     } catch (error) {
-      // Another candidate won the race. The next attempt reads the updated Lease.
+      // Ignore a conflict, which means that another candidate wrote the Lease first. The next attempt reads
+      // the updated Lease.
       if (!hasReason(error, 'Conflict', 'AlreadyExists')) throw error;
     } finally {
       limit.cancel();

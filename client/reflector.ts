@@ -89,8 +89,8 @@ export class Reflector<T extends KubeObject> {
   #versionMs = 0;
   #isRestored = false;
   /**
-   * The number of requests that took at least `slowFailureMs` to fail. The count is reset whenever the server
-   * sends data.
+   * The number of failed requests to the API server that each took at least `slowFailureMs`. The count is
+   * reset whenever the server sends data.
    */
   #slowFailures = 0;
 
@@ -110,7 +110,7 @@ export class Reflector<T extends KubeObject> {
     });
   }
 
-  /** The resourceVersion that the sink is synced to. */
+  /** The resourceVersion up to which the reflector has delivered changes to its consumer. */
   get resourceVersion(): string | undefined {
     return this.#version;
   }
@@ -210,9 +210,9 @@ export class Reflector<T extends KubeObject> {
 }
 
 /**
- * Returns whether the error shows that the store was restored from a backup. The server reports this error in
- * two cases. Either the resourceVersion is newer than the store's revision, or it now refers to a different
- * state than before.
+ * Returns whether the error shows that the store was restored from a backup. The server reports this error if
+ * the requested resourceVersion is newer than the store's current revision. The server also reports it if
+ * that resourceVersion now identifies a different state than it did before the restore.
  */
 function isRestoreError(error: unknown): boolean {
   return (

@@ -73,11 +73,15 @@ export class ControllerRuntime {
     setMaxListeners(0, this.#abort.signal);
   }
 
-  /** Returns the informer for a kind, which all controllers share. `start` starts it. */
+  /**
+   * Returns the informer for a kind. All controllers share this informer, and the runtime's `start` method
+   * starts it.
+   */
   informer<T extends KubeObject>(resource: Resource<T>): Informer<T> {
     const key = `${resource.apiVersion}/${resource.plural}`;
     const known = this.#informers.get(key);
-    // The cast is safe, because the map key is derived from the resource and so determines T.
+    // The cast is safe, because each resource has its own key in the map. An informer found under this key is
+    // therefore an informer for type T.
     if (known) return known as unknown as Informer<T>;
     const informer = this.#newInformer(resource);
     this.#informers.set(key, informer);

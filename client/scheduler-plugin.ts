@@ -17,8 +17,9 @@ export interface SchedulerPlugin {
    */
   readsFree?: boolean;
   /**
-   * Returns undefined if the node is feasible, or else the reason. The reason is printed after a node count,
-   * as in "3 without a licence".
+   * Returns undefined if the task can run on the node. Otherwise returns the reason why it cannot. Messages
+   * print the reason after the number of rejected nodes. For example, the reason "without a licence" is
+   * printed as "3 without a licence".
    */
   filter?(task: PluginTask, node: PluginNode): string | undefined;
   /** Scores a feasible node from 0 (worst) to 100 (best). */

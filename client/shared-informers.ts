@@ -27,7 +27,8 @@ export class SharedInformers {
     const key = keyOf(resource);
     const origin = this.#informers.get(key) ?? new Informer<KubeObject>({ ...this.#options, resource });
     this.#informers.set(key, origin);
-    // The cast is safe, because the map key is derived from the resource and so determines T.
+    // The cast is safe. The informer is stored under a key that is derived from the resource, so its object
+    // type is always the resource's type `T`.
     return new BorrowedInformer<T>(origin as unknown as Informer<T>, { ...this.#options, resource });
   }
 

@@ -33,8 +33,9 @@ export class SimilarEvents {
   }
 
   /**
-   * Records an event's message. Returns whether the event should be aggregated with the similar events in
-   * `group`.
+   * Remembers an event's message. `group` is a key that identifies a set of similar events. Returns true if
+   * the group has recently had so many distinct messages that this event should be aggregated with the
+   * others.
    */
   shouldAggregate(group: string, message: string): boolean {
     const { clock, most, windowMs } = this.#options;

@@ -32,7 +32,10 @@ interface Delayed {
 }
 
 export class WorkQueue {
-  /** Metrics: `adds` counts accepted keys, and `retries` counts calls of `retry`. */
+  /**
+   * Counters for metrics. `adds` is the number of keys that the queue has accepted, and `retries` is the
+   * number of calls to `retry`.
+   */
   adds = 0;
   retries = 0;
   readonly #clock: Clock;
@@ -79,7 +82,7 @@ export class WorkQueue {
     return this.#inFlight.size;
   }
 
-  /** The number of keys whose delay has not yet elapsed. */
+  /** The number of keys that were added with a delay and are still waiting for that delay to elapse. */
   get delayed(): number {
     return this.#delayed.size;
   }

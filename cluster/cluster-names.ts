@@ -1,4 +1,7 @@
-/** Derives a local cluster's directory, machine-wide name and kubeconfig context from its `--name`. */
+/**
+ * Derives three things from a local cluster's `--name`: the cluster's directory, a name that is unique on
+ * this machine, and the name of the kubeconfig context.
+ */
 import { createHash } from 'node:crypto';
 import { join, resolve } from 'node:path';
 

@@ -37,7 +37,8 @@ export async function boundLog(file: string, maxBytes: number): Promise<void> {
   );
   if (size <= maxBytes) return;
   await copyFile(file, `${file}.1`).catch((error: NodeJS.ErrnoException) => {
-    // If the disk is full, truncate anyway: freeing space matters more than keeping old lines.
+    // If the copy fails because the disk is full, truncate the log file anyway. Freeing space matters more
+    // than keeping old log lines.
     if (error.code !== 'ENOSPC') throw error;
   });
   // Components open their log files in append mode. After the truncation, they therefore continue writing at

@@ -58,8 +58,8 @@ export async function waitForApiServer(
 }
 
 /**
- * `gantry server` and `gantry join` wait for the node agent to become ready. This type describes the agent
- * that they expect.
+ * Describes the node agent that `gantry server` or `gantry join` expects to become ready. Both commands wait
+ * for that agent.
  */
 export interface ExpectedAgent {
   address: string;
@@ -99,7 +99,8 @@ export async function waitForNodes(
   const wanted = new Set(nodes);
   if (wanted.size === 0) return;
   const missing = async (): Promise<string | undefined> => {
-    // Select by name, because a node's credentials may only list its own Node.
+    // When waiting for a single node, select it by name. The client may be using that node's credentials,
+    // which are only allowed to list that one Node.
     const own = wanted.size === 1 ? { fieldSelector: `metadata.name=${nodes[0]}` } : {};
     const { items } = await client.list<Node>(NodeResource, own);
     const { parts } = await readComponents(waiting.home);
@@ -114,7 +115,7 @@ export async function waitForNodes(
   await waitFor('nodes', waiting, missing);
 }
 
-/** Waits until the Mesos master is the leader and reports healthy. */
+/** Waits until the Mesos master has won its leader election and reports that it is healthy. */
 export async function waitForMesos(
   { mesosPort }: { mesosPort?: number },
   waiting: WaitOptions,

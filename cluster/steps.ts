@@ -18,8 +18,8 @@ export class Steps {
   }
 
   /**
-   * Runs one step, prints its line, and returns its result. `body` can call `note` to append a detail to the
-   * line.
+   * Runs one step of a command, prints a progress line for the step, and returns the result of `body`. `body`
+   * can call `note` to append a detail to that line.
    */
   async run<T>(title: string, body: (note: (text: string) => void) => Promise<T>): Promise<T> {
     const startMs = this.#clock.monotonicMs();

@@ -26,11 +26,17 @@ import {
 } from './host/process-identity.ts';
 
 export interface SupervisorIdentity extends ProcessIdentity {
-  /** Whether the supervisor runs inside a `--foreground` command, and exits with that command. */
+  /**
+   * Whether the supervisor runs inside a `gantry` command that was started with `--foreground`. If so, the
+   * supervisor exits with that command.
+   */
   inForeground?: boolean;
 }
 
-/** The contents of parts.json: the running supervisor and components. */
+/**
+ * The contents of parts.json, the file that records the running processes of the supervisor and of the
+ * components that it manages.
+ */
 export interface ComponentsRecord {
   supervisor?: SupervisorIdentity;
   parts: Record<string, RunningComponent>;
@@ -86,7 +92,10 @@ export class Supervisor {
   readonly #states = new Map<string, ComponentState>();
   /** Components that were removed from the configuration but not yet terminated. */
   #dropped: RunningComponent[] = [];
-  /** Whether parts.json needs to be written. Stays true while writes fail, for example on a full disk. */
+  /**
+   * Whether parts.json, the file that records the running components, is out of date. This flag stays true
+   * while writes to the file fail, for example on a full disk.
+   */
   #isUnsaved = false;
   readonly #loop: Loop;
   readonly #logs: Loop;
@@ -166,7 +175,8 @@ export class Supervisor {
   }
 
   async #check(): Promise<number> {
-    // Import lazily, because CLI commands load this module only to read parts.json.
+    // Import execa lazily. CLI commands load this module only to read the state file parts.json, and do not
+    // need execa.
     const { execa } = await import('execa');
     const dropped = this.#dropped;
     this.#dropped = [];

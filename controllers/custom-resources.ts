@@ -30,7 +30,10 @@ export function customResources(definitions: readonly CustomResourceDefinition[]
     });
 }
 
-/** Returns a fingerprint that is equal for equal sets of resources. */
+/**
+ * Returns a string that identifies a set of API resource types. Two sets with the same types get the same
+ * string, regardless of order.
+ */
 export function resourcesFingerprint(resources: readonly Resource<KubeObject>[]): string {
   return JSON.stringify(
     resources

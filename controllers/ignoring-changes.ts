@@ -8,7 +8,10 @@ export async function ignoringChanges(write: () => Promise<unknown>): Promise<un
   await isWritten(write);
 }
 
-/** Like `ignoringChanges`, but returns whether the write succeeded. */
+/**
+ * Runs the write and returns whether it succeeded. As in `ignoringChanges`, a Conflict or NotFound error is
+ * not rethrown.
+ */
 export async function isWritten(write: () => Promise<unknown>): Promise<boolean> {
   try {
     await write();

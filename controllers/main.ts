@@ -1,6 +1,6 @@
 /**
- * The `gantry-controllers` process. It runs all controllers while it holds the leader election Lease of the
- * same name.
+ * The `gantry-controllers` process. It runs all controllers while it is the elected leader. Its leader
+ * election Lease is also named `gantry-controllers`.
  */
 import { randomUUID } from 'node:crypto';
 import { readFile } from 'node:fs/promises';

@@ -13,7 +13,10 @@ import { messageOf } from '../lib/errors.ts';
 import { maxResponseBytes, sanitizeOutput } from './node-pool/provider/request.ts';
 
 export interface ProgramCall {
-  /** The directory that the operator has designated for these programs. */
+  /**
+   * The directory that contains the program. The cluster operator sets this directory with a flag, and only
+   * programs in it can be run.
+   */
   directory: string;
   /** The program's file name, followed by its arguments. */
   command: readonly string[];
@@ -26,7 +29,7 @@ export interface ProgramCall {
 
 export type ProgramResult = { ok: true; text: string } | { ok: false; message: string };
 
-/** The time between SIGTERM and SIGKILL. */
+/** How long the program has to exit after SIGTERM, before it is sent SIGKILL. */
 const graceMs = 3_000;
 /**
  * How long to wait for remaining output after the program exits. Its child processes may keep the pipes open.
@@ -35,8 +38,9 @@ const outputDrainMs = 500;
 const path = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
 
 /**
- * Checks that the program can be run. If not, returns a message that tells the operator how to fix it. `flag`
- * is the command line flag that sets the directory.
+ * Checks that a program supplied by the cluster operator can be run. If it cannot, returns a message that
+ * tells the operator how to fix the problem. `flag` is the command line flag that sets the directory for such
+ * programs.
  */
 export async function programProblem(
   { directory, flag }: { directory: string | undefined; flag: string },

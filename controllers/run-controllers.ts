@@ -1,7 +1,7 @@
 /**
- * Runs all controllers for one leadership term, until `signal` aborts. They all restart when a custom
+ * Runs all controllers for one leadership term, until `signal` aborts. All controllers restart when a custom
  * resource type is added or removed, because the garbage collector must watch every kind. The informer caches
- * are retained across restarts and terms.
+ * are retained across these restarts, and from one leadership term to the next.
  */
 import { builtinResources, CustomResourceDefinition } from '../api/kinds/resources.ts';
 import type { Client } from '../client/client.ts';
@@ -150,9 +150,12 @@ export interface RunOptions {
   clusterRanges?: readonly ClusterRange[];
   /** The address pool for Services of type LoadBalancer, used if the cluster's ConfigMap specifies none. */
   loadBalancerPool?: AddressPool | undefined;
-  /** Returns whether the controller with this name is enabled. Defaults to all controllers. */
+  /**
+   * Returns whether the controller with this name is enabled. If this option is unset, all controllers are
+   * enabled.
+   */
   isChosen?: ControllerFilter;
-  /** Options for alert delivery, including the addresses that receivers may use. */
+  /** Options for alert delivery, including the addresses to which alerts may be sent. */
   alerts?: DeliveryOptions;
   /** The directory of the provider programs that node pools may use. If unset, no program is run. */
   machineProviders?: string | undefined;
@@ -161,8 +164,8 @@ export interface RunOptions {
 /** Runs the controllers. Resolves once `signal` has aborted and all of them have stopped. */
 export async function runControllers(options: RunOptions): Promise<void> {
   const { clock, random, logger, signal, machineProviders: directory } = options;
-  // Create this object outside the loop that restarts the controllers, so that a restart does not interrupt
-  // machine provisioning.
+  // Create the object that calls machine providers only once, outside the loop that restarts the controllers.
+  // A restart of the controllers then does not interrupt machine provisioning.
   const calls = new ProviderCalls({ directory, signal });
   const restartLoop = new Loop({
     name: 'controllers',
@@ -181,7 +184,7 @@ export async function runControllers(options: RunOptions): Promise<void> {
   await restartLoop.stop();
 }
 
-/** Runs the controllers until the set of custom resource types changes or `ended` aborts. */
+/** Runs the controllers until the set of custom resource types changes or the `ended` signal is aborted. */
 async function runUntilKindsChange(
   options: RunOptions,
   { calls, ended }: { calls: ProviderCalls; ended: AbortSignal },

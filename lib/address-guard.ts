@@ -42,8 +42,8 @@ export interface AddressGuardOptions {
   /** Returns additional addresses to block. */
   own?: () => Iterable<string>;
   /**
-   * Defines exceptions to the addresses that the `own` option blocks. Returns true if requests may reach the
-   * address anyway.
+   * Returns true if requests may reach the address even though it is among the blocked addresses that the
+   * `own` option returns.
    */
   isOffered?: (address: string) => boolean;
   /** The DNS resolver. Defaults to the system's resolver. */

@@ -13,8 +13,8 @@ export class InFlightLimit {
     try {
       return await call();
     } finally {
-      // If a call is waiting, start it now without incrementing the free count. Otherwise a new caller could
-      // overtake the waiting call.
+      // If a call is waiting, start it now and leave the count of free slots unchanged. If the count were
+      // incremented, a new caller could take the slot ahead of the waiting call.
       const next = this.#waiting.shift();
       if (next) next();
       else this.#free++;

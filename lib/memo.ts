@@ -26,7 +26,10 @@ export class Memo<K, V> {
 /** Values whose JSON is longer than this are not cached, to save memory. */
 const maxTextLength = 10_000;
 
-/** A Memo keyed by the JSON text of a value. Useful because thousands of tasks often have identical specs. */
+/**
+ * Caches computed results like `Memo`, using the JSON text of a value as the key. This is useful because
+ * thousands of tasks often have identical specs.
+ */
 export class JsonMemo<V> {
   readonly #results: Memo<string, V>;
 

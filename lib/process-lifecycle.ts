@@ -11,8 +11,8 @@ export function terminated(): Promise<void> {
 /** Runs `main`. If it throws, prints the error message to stderr and exits with code 1. */
 export function runProcess(main: () => Promise<void>): void {
   main().catch((error: unknown) => {
-    // Exit explicitly. Loops that already started would keep the process alive, and its supervisor would
-    // consider it healthy.
+    // Exit explicitly. Otherwise any background loops that have already started would keep the failed process
+    // alive, and its supervisor would consider it healthy.
     const text = `${messageOf(error)}\n`;
     process.stderr.write(text, () => process.exit(1));
   });

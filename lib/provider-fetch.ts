@@ -14,7 +14,10 @@ interface FetchOptions {
   signal?: AbortSignal | null | undefined;
 }
 
-/** The provider could not be reached, or its response was late, incomplete or too large. */
+/**
+ * The error that is thrown when an OpenID Connect provider cannot be reached, or when its response is late,
+ * incomplete or too large.
+ */
 export class ProviderUnavailableError extends Error {}
 
 export type ProviderFetch = (url: string, options?: FetchOptions) => Promise<Response>;

@@ -4,8 +4,8 @@
 import { isUtf8 } from 'node:buffer';
 
 /**
- * Decodes a file's bytes and strips the byte order mark. Throws if the encoding is invalid, naming the line
- * for UTF-8.
+ * Decodes a file's bytes and strips the byte order mark. Throws if the bytes are not valid in the detected
+ * encoding. For UTF-8, the error includes the number of the first invalid line.
  */
 export function decodeText(bytes: Uint8Array): string {
   const encoding = encodingOf(bytes);

@@ -37,9 +37,12 @@ export interface MesosServiceOptions {
   mayUseRole?: RoleAccess;
   /** Principals that may see all frameworks and change agents. Default: none. */
   operators?: readonly string[];
-  /** The master ignores frameworks in other namespaces. */
+  /**
+   * The namespace that holds the master's Framework objects. The master ignores frameworks in other
+   * namespaces.
+   */
   namespace: string;
-  /** The host and port that this replica advertises to schedulers. */
+  /** The host and port that this replica of the Mesos master advertises to framework schedulers. */
   address: { hostname: string; port: number };
 }
 
@@ -122,9 +125,9 @@ export class MesosService {
   }
 
   /**
-   * Returns the two annotations for the leader election Lease. One holds the master's address. The other
-   * holds the Task resourceVersion up to which status updates have been delivered. That annotation is a
-   * getter, so each Lease renewal writes its current value.
+   * Returns the two annotations for the leader election Lease. The first holds the master's address. The
+   * second holds the Task resourceVersion up to which status updates have been delivered to frameworks. The
+   * second annotation is defined as a getter, so that each Lease renewal writes the latest value.
    */
   #leaseAnnotations(address: string): Record<string, string> {
     const deliveredVersion = (): string =>

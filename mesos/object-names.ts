@@ -24,7 +24,8 @@ export function taskName(framework: string, taskId: string): string {
   if (name.length <= maxTaskLength && sanitizeName(taskId) === taskId) return name;
   const digest = createHash('sha256').update(taskId).digest('hex').slice(0, 8);
   const maxLength = maxTaskLength - framework.length - digest.length - 2;
-  // Many task IDs already start with the framework name. Do not repeat it.
+  // Many Mesos task IDs already start with the framework name. Strip that prefix, so that the framework name
+  // does not appear twice in the Task object's name.
   const own = sanitizeName(taskId).replace(new RegExp(`^${framework}-`), '');
   const start = own.slice(0, maxLength).replace(/-+$/, '');
   return [framework, ...(start === '' ? [] : [start]), digest].join('-');

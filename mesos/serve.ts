@@ -26,8 +26,9 @@ export interface MesosFlags {
   tlsKey?: string;
   credentials?: string;
   /**
-   * Whether a master with no configured credentials serves every process that can connect to its loopback
-   * address. This includes tasks and the processes of other users.
+   * Applies to a Mesos master that has no credentials configured. If true, the master serves every process
+   * that can connect to the master's loopback address. These processes include tasks and the processes of
+   * other users.
    */
   trustLoopback?: boolean;
   /**
@@ -48,7 +49,7 @@ export interface MesosFlags {
 export interface MesosOptions extends MesosFlags {
   client: Client;
   logger: Logger;
-  /** The namespace in which to create frameworks. */
+  /** The namespace in which the Mesos master creates Framework objects. */
   namespace: string;
 }
 

@@ -121,8 +121,8 @@ export class NodeAgent {
   async start(): Promise<void> {
     const { runtime, executors, logger } = this.#options;
     await this.#adopt();
-    // Only log a failure: an orphaned container or file that cannot be removed must not prevent the agent
-    // from managing its tasks.
+    // If this cleanup fails, only log the error. An orphaned container or file that cannot be removed must
+    // not prevent the agent from managing its tasks.
     await this.#removeOrphans().catch((error: unknown) =>
       logger.warn({ err: error }, 'failed to remove orphaned containers or files'),
     );
@@ -238,8 +238,9 @@ export class NodeAgent {
   async #removeOrphans(): Promise<void> {
     const { node, runtime, logger } = this.#options;
     const found = await runtime.list();
-    // Read the task records after listing the containers. The agent records a container before creating it,
-    // so in this order a new container is never mistaken for an orphan.
+    // Read the agent's stored task records only after listing the containers. The agent adds a container to
+    // its task's record before it creates the container. Every listed container that belongs to a task is
+    // therefore already recorded, and is never mistaken for an orphan.
     const named = new Set(this.records.flatMap(({ containers }) => containers.map(liveCid)));
     const strays = found.filter((cid) => !named.has(cid));
     for (const cid of strays) logger.info({ cid }, 'removing an orphaned container that belongs to no task');
@@ -266,8 +267,8 @@ export class NodeAgent {
   }
 
   #syncOnce(): void {
-    // Do nothing until a complete task list has been received and verified. Before that, a task missing from
-    // the cache may still exist.
+    // Do nothing until the agent has received and verified a complete list of its tasks. Until then, a task
+    // that is missing from the cache may still exist in the API server.
     if (this.#lists === 0 || this.#confirmedLists !== this.#lists || this.#stopped) return;
     const tasks = this.#tasks.cache.list();
     const own = this.#options.executors?.follow(tasks) ?? tasks.filter(({ spec }) => !spec.executor);
@@ -334,8 +335,8 @@ export class NodeAgent {
   }
 
   /**
-   * Retries deferred resizes. An empty resize patch makes the API server check again whether the node has
-   * enough free resources.
+   * Retries in-place task resizes that were deferred. To do so, it sends an empty resize patch, which makes
+   * the API server check again whether the node has enough free resources.
    */
   async #retryResizes(): Promise<void> {
     for (const { uid } of this.records) {

@@ -65,8 +65,8 @@ export async function tryCommand(
     maxBuffer: maxOutputBytes,
   });
   let stopReason: string | undefined;
-  // Do not use execa's timeout option. It waits for the pipes to close, and a child process of the tool may
-  // keep them open.
+  // Do not use the execa library's timeout option, because execa then waits for the command's pipes to close.
+  // A child process of the command may keep those pipes open.
   const stop = (reason: string, killSignal: NodeJS.Signals): void => {
     if (child.pid !== undefined && child.kill(killSignal)) stopReason ??= reason;
     child.stdout.destroy();

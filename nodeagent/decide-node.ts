@@ -8,7 +8,7 @@ import type { TaskRecord } from './task/task-record.ts';
 
 export type Action =
   | { do: 'run'; task: Task }
-  /** The Task object changed, so the runner must use the new version. */
+  /** The Task object changed, so the agent's task runner must switch to the new version of the object. */
   | { do: 'update'; task: Task }
   | { do: 'stop'; uid: string; graceSeconds: number }
   /**

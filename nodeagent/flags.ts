@@ -332,8 +332,8 @@ export function processFlags(): AgentFlags {
 }
 
 /**
- * Parses the agent's flags, but does not exit the process on an error. It is meant for callers that are about
- * to start an agent. Throws ApiError BadRequest if a flag is missing or invalid.
+ * Parses the agent's flags without exiting the process on an error. Other components use this function to
+ * check flags before they start an agent. Throws ApiError BadRequest if a flag is missing or invalid.
  */
 export function parseFlags(args: readonly string[]): AgentFlags {
   const command = agentCommand()

@@ -22,8 +22,9 @@ export class KnownCluster {
   }
 
   /**
-   * Checks the cluster's identity. Throws ApiError Conflict if the node has tasks and the API server belongs
-   * to a different cluster. Also throws the client's errors.
+   * Checks that the API server belongs to the same cluster as this node's tasks. Throws ApiError Conflict if
+   * the node has tasks and the API server belongs to a different cluster. Errors from the API client are also
+   * thrown.
    */
   async confirm(hasTasks: boolean): Promise<void> {
     const uid = await this.#uid();
@@ -37,7 +38,10 @@ export class KnownCluster {
     await writeFile(this.#file, `${uid}\n`);
   }
 
-  /** Returns the uid of `kube-system`, or undefined if the API server is too old to let nodes read it. */
+  /**
+   * Returns the uid of the `kube-system` namespace, which identifies the cluster. Returns undefined if the
+   * API server is too old to let nodes read that namespace.
+   */
   async #uid(): Promise<string | undefined> {
     try {
       return (await this.#client.get(Namespace, { name: systemNamespace })).metadata.uid;

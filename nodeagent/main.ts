@@ -82,7 +82,8 @@ async function main(): Promise<void> {
     ...onRenewal,
   });
 
-  // Listen only after all components exist, because a request may need any of them.
+  // Start the agent's server only after all of the agent's components have been created, because a request
+  // may need any of them.
   await server.listen(address, port);
   // Start renewing the lease now. The rest of startup may take minutes, and without a lease the node would be
   // declared lost.
@@ -123,7 +124,8 @@ async function startComponents({
   // If this node was deleted and is now rejoining, it gets a new task CIDR. Wait for the CIDR, so that no
   // task starts with an address from the old CIDR.
   await setup.network.whenSettled();
-  // Register last, so that tasks are scheduled to a new node only after its images are loaded.
+  // Register the node as the last step, so that tasks are scheduled to a new node only after its images are
+  // loaded.
   registration.start();
 }
 
@@ -216,8 +218,8 @@ async function createComponents(base: Omit<AgentContext, 'records'>) {
 }
 
 /**
- * Returns the configured log destinations. Each gets its own copy loop, so that an outage of one does not
- * block the other.
+ * Returns the configured destinations for container logs. A separate loop copies logs to each destination, so
+ * that an outage of one destination does not block the other.
  */
 function logDestinations({ flags, logger }: AgentContext, archive: LogArchive | undefined): LogDestination[] {
   const { logExport: url, logExportHeaders: headersFile, name: node, cell } = flags;

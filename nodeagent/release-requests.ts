@@ -62,7 +62,8 @@ export class ReleaseRequests {
     const { machine = [], programs } = this.#options;
     const data = this.#data();
     const release = await takeRelease(archive, { directory: releasesIn(data), version });
-    // Remove the result of an earlier upgrade, so that it is not mistaken for this one's.
+    // Remove the result file of any earlier upgrade, so that it is not mistaken for the result of this
+    // upgrade.
     await rm(outcomeFile(data), { force: true });
     const { execa } = await import('execa');
     const log = openSync(join(data, 'logs/upgrade.log'), 'a');
@@ -81,8 +82,8 @@ export const releasesIn = (data: string): string => join(data, 'releases');
 export const outcomeFile = (data: string): string => join(releasesIn(data), 'outcome.json');
 
 /**
- * Unpacks a build archive under `directory` and returns its path. Throws ApiError BadRequest if the archive
- * is incomplete.
+ * Unpacks the archive of a Gantry build into a subdirectory of `directory`, and returns the subdirectory's
+ * path. Throws ApiError BadRequest if the archive is incomplete.
  */
 export async function takeRelease(
   archive: Readable,
@@ -103,7 +104,8 @@ export async function takeRelease(
     await rm(draft, { recursive: true, force: true });
     throw new ApiError('BadRequest', `the build archive is incomplete or corrupt: ${stderr.trim()}`);
   }
-  // Do not replace an existing directory for this version. It has the same content and may be in use.
+  // If this version has already been unpacked, keep the existing directory. That directory has the same
+  // content as the new copy, and may be in use.
   const isThere = (await readdir(directory)).includes(version);
   await (isThere ? rm(draft, { recursive: true }) : rename(draft, release));
   return release;

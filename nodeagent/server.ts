@@ -31,7 +31,7 @@ import type { StreamServer } from './streams/stream-server.ts';
 export interface AgentServerOptions extends LogRequestsOptions {
   nodeName: string;
   tls: { ca: string; cert: string; key: string };
-  /** The components that register additional routes. */
+  /** The agent components that register their own routes on the agent's HTTP server. */
   parts: readonly { serve(server: HttpServer): void }[];
   /** Serves resource usage. If unset, the usage routes return NotFound. */
   stats?: Pick<StatsServer, 'summary' | 'resourceMetrics' | 'containerMetrics'>;

@@ -36,8 +36,8 @@ export interface KnownTasks {
 
 const writers = 8;
 /**
- * The maximum backoff is short, so that terminal statuses are reported soon after the API server becomes
- * reachable again.
+ * The backoff for retrying failed task status reports. Its maximum is short, so that terminal statuses are
+ * reported soon after the API server becomes reachable again.
  */
 const backoff = { baseMs: 5, maxMs: 5000 };
 

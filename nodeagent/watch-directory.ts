@@ -5,8 +5,8 @@
 import { type FSWatcher, watch } from 'node:fs';
 
 /**
- * Returns the watcher, or undefined if it cannot be created (as when the inotify limit is reached). The
- * caller must then poll.
+ * Watches the directory and returns the watcher. Returns undefined if the watch cannot be created, for
+ * example because the inotify limit has been reached. The caller must then poll the directory instead.
  */
 export function watchDirectory(
   directory: string,

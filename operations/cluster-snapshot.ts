@@ -81,7 +81,10 @@ export async function readNamespaces(
   return { nodes: [], tasks, namespaces: own, jobs, podBudgets: [], claims, priorityClasses: [] };
 }
 
-/** Awaits a read. If it is forbidden, reports a warning and resolves to undefined. */
+/**
+ * Awaits an API read request. If the request fails with Forbidden, reports a warning and resolves to
+ * undefined.
+ */
 export function ifReadable<T>(answer: Promise<T>, onWarning: WarningHandler): Promise<T | undefined> {
   return answer.catch((error: unknown) => {
     if (!hasReason(error, 'Forbidden')) throw error;

@@ -1,6 +1,7 @@
 /**
- * Applies objects other than tasks (nodes, volumes, jobs and so on) to the scheduler's cluster state. Used
- * for live clusters, plans and traces.
+ * Applies objects other than tasks (nodes, volumes, jobs and so on) to the scheduler's cluster state. The
+ * same code is used when scheduling a live cluster, when previewing placements, and when replaying a workload
+ * trace.
  */
 import { disruptionBudget, jobDeadlineMs } from '../api/kinds/jobs/job-state.ts';
 import {
@@ -83,8 +84,8 @@ export interface ClusterObjects {
 }
 
 /**
- * Returns the objects in an order in which they can be applied to the cluster state. The caller must apply
- * these objects before it applies any task.
+ * Returns the cluster's nodes, namespaces, jobs and other objects, in an order in which they can be added to
+ * the scheduler's cluster state. The caller must add these objects before it adds any task.
  */
 export function objectsOf({
   nodes,

@@ -38,7 +38,10 @@ import {
   startedMsOf,
 } from './placed-task.ts';
 
-/** An open transaction: the steps that undo it on rollback, and the events to emit on commit. */
+/**
+ * An uncommitted transaction on the scheduler's in-memory state. It holds the steps that undo the transaction
+ * on rollback, and the events to emit on commit.
+ */
 interface Attempt {
   undo: (() => void)[];
   events: ClusterEvent[];
@@ -84,8 +87,8 @@ export class ClusterState {
   }
 
   /**
-   * Runs `act` as a transaction, in which it can assume tasks and hold or release capacity. Unless `act`
-   * returns true, all of its changes are rolled back and no events are emitted.
+   * Runs the callback `act` as a transaction. The callback can assume tasks on nodes, and can hold or release
+   * capacity. If it does not return true, all of its changes are rolled back and no events are emitted.
    */
   attempt(act: () => boolean): boolean {
     const outer = this.#attempt;
@@ -97,8 +100,8 @@ export class ClusterState {
       isCommitted = act();
     } finally {
       if (!isCommitted) {
-        // An undo step can itself record new undo steps and events. These new steps and events are discarded
-        // together with the rolled-back transaction.
+        // Roll back the transaction by running its undo steps. Running a step can record further undo steps
+        // and events. Those are discarded together with the transaction.
         for (const undo of attempt.undo.splice(0).reverse()) undo();
         this.#table.capacityGeneration = capacityGeneration;
       }
@@ -167,14 +170,16 @@ export class ClusterState {
   }
 
   /**
-   * Invalidates cached preemption results after changes to a job's gang or disruption budget. This applies to
-   * every node that runs a task of such a job.
+   * Invalidates the cached preemption results that depend on a job whose gang or disruption budget has
+   * changed. The results are invalidated for every node that runs a task of such a job.
    */
   settleJobs(): void {
     this.#table.settleJobs();
   }
 
-  /** Charges the task to the node while its bind request is in flight. */
+  /**
+   * Counts the task's resources as used on the node while the request to bind the task is still in flight.
+   */
   assume(task: SchedulingTask, node: string): void {
     const devices = this.#table.devicesFor(node, task);
     const own = devices ? { ...task, devices } : task;
@@ -194,8 +199,8 @@ export class ClusterState {
   }
 
   /**
-   * Removes an assumed task after its bind failed. Does nothing if the task has been seen bound in the
-   * meantime.
+   * Removes a task that was assumed on a node, after its bind request has failed. Does nothing if the
+   * scheduler has meanwhile observed that the task is bound.
    */
   forget(uid: string): void {
     if (this.isAssumed(uid)) this.#release(uid);
@@ -304,8 +309,8 @@ export class ClusterState {
   }
 
   /**
-   * Releases the capacity held for a task without emitting an event. Returns the hold so that it can be
-   * restored.
+   * Releases the capacity that the scheduler holds on a node for a pending task. Does not emit the event that
+   * announces free capacity. Returns a record of the held capacity, so that the caller can restore it.
    */
   takeHold(uid: string): CapacityHold | undefined {
     const hold = this.holds.get(uid);

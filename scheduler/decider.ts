@@ -39,16 +39,19 @@ import { RejectionCache } from './rejection-cache.ts';
 
 interface ParkRequest {
   explanation: Explanation;
-  /** The capacity that was held for these tasks before this decision. */
+  /** The node capacity that the scheduler was holding for the tasks before it found them unschedulable. */
   holds: readonly CapacityHold[];
-  /** If the tasks form a gang, the job that they belong to. */
+  /** If the unschedulable tasks form a gang, this field identifies the gang's job. */
   gang?: string;
   /**
-   * The queue groups equivalent unschedulable tasks and retries them together. This optional key splits those
-   * groups further: tasks are grouped only if they also have the same value here.
+   * An optional extra grouping key. The scheduling queue groups equivalent unschedulable tasks and retries
+   * each group together. Tasks are put in the same group only if they also have the same value in this field.
    */
   need?: string | number;
-  /** Whether the rejection was reused from an equivalent task. */
+  /**
+   * Whether the scheduler copied this rejection from an equivalent task, instead of evaluating the nodes
+   * again for this task.
+   */
   isReused?: boolean;
   /**
    * The reason why the task also does not fit on reclaimed resources (capacity that other tasks request but
@@ -71,8 +74,9 @@ export interface DeciderOptions {
 }
 
 /**
- * The maximum number of cluster-wide searches for victims or moves in one batch. The remaining tasks wait for
- * the next batch.
+ * When a task fits nowhere, the scheduler may search the whole cluster for tasks to preempt or move. This is
+ * the maximum number of those searches in one scheduling batch. Once it is reached, the remaining pending
+ * tasks wait for the next batch.
  */
 const maxSearches = 8;
 
@@ -316,8 +320,9 @@ export class Decider {
   }
 
   /**
-   * Picks a node with free capacity. If there is none, picks capacity that is held for another pending task,
-   * provided that this task will finish before the other needs it (backfill).
+   * Picks a node with free capacity for the task. If there is none, tries to backfill: the task may use
+   * capacity that is held for another pending task, provided that it will finish before that other task needs
+   * the capacity.
    */
   #choose(task: SchedulingTask, known: Explanation | undefined): Decision {
     const decision: Decision = known ? { node: undefined, explanation: known } : this.#index.schedule(task);
@@ -345,9 +350,9 @@ export class Decider {
   }
 
   /**
-   * Releases the capacity that the scheduler holds for this pending task, so that the task can be placed
-   * there. Capacity held for lower-priority tasks on the same node is released too, if that is all that keeps
-   * this task from fitting.
+   * Releases the capacity that the scheduler holds on a node for this pending task, so that the task can be
+   * placed on that node. The node may also hold capacity for lower-priority pending tasks. That capacity is
+   * released too if it is the only reason why this task does not fit.
    */
   #takeHold({ uid }: SchedulingTask): CapacityHold | undefined {
     const inTheWay = this.#state.holds.isReady(uid) ? this.#state.holds.lowerPriorityThan(uid) : [];
@@ -357,8 +362,8 @@ export class Decider {
   }
 
   /**
-   * Releases capacity that was held for other pending tasks, and requeues those tasks. Also emits an event
-   * that capacity has become free on each affected node.
+   * Releases the capacity that was held for the given pending tasks, and requeues those tasks. For each
+   * affected node, also emits an event that signals that the node has free capacity.
    */
   #displaceHolds(holds: readonly Resident[]): void {
     for (const { uid, key } of holds) {

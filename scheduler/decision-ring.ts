@@ -10,7 +10,7 @@ export interface DecisionRecord {
   /** The task's `namespace/name`. */
   task: string;
   node: string;
-  /** The job of the gang that the task was placed with, if any. */
+  /** The task's job, if the task was placed as a member of a gang. */
   gang?: string;
   /** The node's weighted total score. `scores` holds each plugin's score. Both are unset for gang members. */
   score?: number;

@@ -17,9 +17,9 @@ import type { Snapshot } from './core/snapshot/snapshot.ts';
 
 export interface GangTools {
   state: ClusterState;
-  /** Runs the real scheduling algorithm for one task. */
+  /** Runs the scheduler's normal scheduling algorithm for a single task. */
   schedule(task: SchedulingTask): Decision;
-  /** Finds a preemption for the task. Returns undefined if preemption cannot help. */
+  /** Finds tasks to preempt so that this task fits. Returns undefined if preemption cannot help. */
   preempt(task: SchedulingTask): Preemption | undefined;
   addHold(task: SchedulingTask, preemption: Preemption): void;
 }
@@ -45,8 +45,8 @@ interface PlacementAttempt {
 }
 
 /**
- * The maximum number of gang members that are bound in one transaction, which keeps the transaction small. If
- * the gang's minimum size is larger, that many members are bound instead.
+ * The maximum number of gang members that are bound in one transaction. The limit keeps the transaction
+ * small. If the gang's minimum size exceeds the limit, the minimum size is used as the limit instead.
  */
 const maxMembersPerBind = 250;
 

@@ -1,11 +1,12 @@
 /**
- * Reports why tasks are pending. It writes `status.pending` and the condition Scheduled=False, and records a
- * FailedScheduling event. It runs asynchronously and never delays scheduling.
+ * Reports why tasks are pending. The reporter writes `status.pending` and the condition Scheduled=False, and
+ * records a FailedScheduling event. It runs asynchronously and never delays scheduling.
  *
- * Invariant: a reason is reported only when it changes. If only numbers change, such as node counts or
- * missing amounts, the status is written at most every 30 seconds and no event is recorded. If the cached
- * task is known to be stale, a write would conflict. The write then waits until the cache has the newer
- * version.
+ * Invariant: a reason is reported only when it changes. If only the numbers in the reason change, such as
+ * node counts or missing amounts, the status is written at most every 30 seconds and no event is recorded.
+ *
+ * If the cached copy of a task is known to be stale, a status write would conflict. The reporter therefore
+ * waits until the cache has the newer version.
  */
 import { Task } from '../api/kinds/resources.ts';
 import { ApiError, hasReason } from '../api/meta/api-error.ts';
@@ -43,14 +44,15 @@ interface Report {
 const workers = 8;
 const refreshMs = 30_000;
 /**
- * The delay before writing a pending status for a task that is preempting others. If the task is bound within
- * this time, the write is skipped. During the delay, the task's status already shows the node for which the
- * task was nominated.
+ * How long to wait before writing a pending status for a task that is preempting other tasks. If the task is
+ * bound within this time, the write is skipped. The task's nominated node is visible in its status even
+ * during the delay.
  */
 const preemptionReportDelayMs = 1_000;
 /**
- * How long to wait for the cache to receive a newer version of a task. The wait is limited because that
- * version may never arrive, for example after the store was restored from a backup.
+ * When the cached copy of a task is known to be outdated, the scheduler waits for the cache to receive a
+ * newer version. This is the maximum wait. A limit is needed because the newer version may never arrive, for
+ * example after the store was restored from a backup.
  */
 const longestLagMs = 10_000;
 
@@ -99,7 +101,7 @@ export class PendingReporter {
     report.outdated = { version: metadata.resourceVersion, untilMs };
   }
 
-  /** Drops the report for a task that is no longer pending. */
+  /** Discards the report of why a task is pending. Called when the task is no longer pending. */
   forget(key: string): void {
     this.#reports.delete(key);
     this.#queue.forget(key);
@@ -135,7 +137,8 @@ export class PendingReporter {
     report.writtenMs = clock.monotonicMs();
     if (!hasChanged) return;
     const { reason, message } = pending;
-    // A scheduling gate is intentional, so it needs no event.
+    // Do not record an event for a task that has a scheduling gate, because the task is being held back on
+    // purpose.
     if (reason === 'SchedulingGated') return;
     if (reason === 'Preempting') events.record(task, { type: 'Normal', reason, message });
     else events.record(task, { type: 'Warning', reason: 'FailedScheduling', message });
@@ -155,8 +158,8 @@ export class PendingReporter {
   }
 
   /**
-   * Retries a failed status write. A conflict is not logged: it only means that the cache is stale, and a
-   * retry sees the newer task.
+   * Schedules a retry after a failed write of a pending task's status. Conflict errors are not logged. They
+   * only mean that the cached task is stale, and the retry will use the newer version.
    */
   #failed(key: string, error: unknown): void {
     if (hasReason(error, 'NotFound')) return;

@@ -23,15 +23,15 @@ export interface PlacedTask extends Resident {
   /** The latest version of the task from the API server. Undefined until the bind is confirmed. */
   task: Task | undefined;
   /**
-   * The version of the spec from which the task's resource usage was computed. Undefined until the bind is
-   * confirmed.
+   * The version of the task's spec from which the scheduler computed the task's resource usage. Undefined
+   * until the API server confirms the binding.
    */
   specVersion: string | undefined;
   /** Whether the scheduler has placed the task but the API server has not confirmed the bind yet. */
   assumed: boolean;
   /**
-   * Whether the API server reports the task as serving. It then counts as available for disruption budgets
-   * until it starts terminating.
+   * Whether the API server reports the task as serving. A serving task counts as available for disruption
+   * budgets until the task starts terminating.
    */
   serving: boolean;
 }
@@ -84,9 +84,9 @@ export function boundTo(node: string, task: Task): PlacedTask {
 }
 
 /**
- * Creates an entry for a node's task list. The entry represents capacity that the scheduler holds on that
- * node for a pending task. It names no job or gang, because releasing the held capacity does not stop any
- * gang member.
+ * Creates an entry for the scheduler's list of tasks on a node. The entry represents capacity that the
+ * scheduler holds on that node for a pending task. Its `job` and `gang` are unset, because releasing the held
+ * capacity terminates no task and so cannot break up a gang.
  */
 export function holdEntryFor({
   key,
@@ -114,10 +114,10 @@ export function holdEntryFor({
 }
 
 /**
- * Returns the resources that would be freed by terminating a task that is involved in a Reservation. The task
- * is either a placeholder, which only holds capacity for the Reservation, or a task that runs in a
- * placeholder's capacity. `left` is the placeholder's unused capacity, or undefined if the placeholder does
- * not exist.
+ * Returns the resources that terminating a task would free, taking Reservations into account. A Reservation
+ * holds capacity through placeholder tasks. The given task is either such a placeholder, or a task that runs
+ * in a placeholder's capacity. `left` is the placeholder's unused capacity, or undefined if the placeholder
+ * does not exist.
  */
 export function freedBy({ requests, unitUse }: Footprint, left: Footprint['requests'] | undefined) {
   if (!left) return requests;
@@ -138,8 +138,9 @@ export function specVersionOf(task: Task): string {
 }
 
 /**
- * Reports whether the resources, ports and claims that a task reports (`reported`) equal those already
- * charged to its node (`counted`). If `reported` lists no GPU devices, the devices are not compared.
+ * Reports whether two records of a task's resources, ports and PersistentVolumeClaims are equal. `counted` is
+ * what the scheduler has already charged to the task's node, and `reported` is what the task now reports. If
+ * `reported` lists no GPU devices, the devices are not compared.
  */
 export function areAlike(counted: Footprint, reported: Footprint): boolean {
   const compared = ({ requests, ports, claims, identity, devices, unitUse }: Footprint): unknown[] => [

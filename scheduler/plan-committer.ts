@@ -19,7 +19,7 @@ export interface CommitListener {
   onEvictionFailed(displacement: Displacement, error: Error): void;
 }
 
-/** Counters since the start of the process. */
+/** Counts the binds and evictions that the scheduler has sent to the API server since the process started. */
 export interface CommitMetrics {
   plans: number;
   bound: number;
@@ -28,7 +28,10 @@ export interface CommitMetrics {
    * change first.
    */
   conflicts: number;
-  /** The number of discarded decisions, including conflicts. */
+  /**
+   * The number of bind and preemption decisions that were discarded because submitting them to the API server
+   * failed. This includes the binds counted in `conflicts`.
+   */
   thrownAway: number;
   /** The number of tasks evicted. */
   evicted: number;
@@ -41,11 +44,11 @@ export interface PlanCommitterOptions {
   listener: CommitListener;
 }
 
-/** The maximum number of concurrent requests. */
+/** The maximum number of requests that the plan committer sends to the API server concurrently. */
 const maxInFlight = 4;
 /**
- * The minimum interval between batches of binds. The overhead of one API request equals the cost of many
- * binds. This delay lets tasks that arrive close together share a request.
+ * The minimum interval between two batches of task bindings. The fixed overhead of one API request costs as
+ * much as many bindings, so the delay lets tasks that arrive close together share a request.
  */
 const gatherMs = 10;
 const evictionsPerCall = 250;
@@ -116,8 +119,8 @@ export class PlanCommitter {
   }
 
   /**
-   * Submits a plan. If the whole request fails, every bind in it is reported as failed, although it may have
-   * taken effect.
+   * Sends a scheduling plan to the API server. If the request as a whole fails, every bind in the plan is
+   * reported as failed, although the server may have applied the plan.
    */
   async #commit(plan: Plan): Promise<BindResult[]> {
     try {

@@ -57,8 +57,9 @@ export async function chooseProfile({ profile = 'pack' }: ProfileFlags): Promise
 }
 
 /**
- * Builds a profile from its settings. The `plugins` path is used as given. Throws ApiError Invalid, naming
- * the invalid field.
+ * Builds a scheduler profile from its settings. The path in `settings.plugins` is used as given, without
+ * being resolved against the profile file's directory. Throws ApiError Invalid with the name of the invalid
+ * field.
  */
 export async function profileOf(settings: ProfileSettings): Promise<ProfileChoice> {
   const { extends: base = 'pack', weights = {}, requestedToCapacityRatio: ratio, plugins } = settings;

@@ -64,7 +64,10 @@ export interface ParkingReason {
 export interface QueueOptions {
   clock: Pick<Clock, 'monotonicMs'>;
   sort: QueueSort['queueSort'];
-  /** Reports whether the event could make one of these filters accept the task. */
+  /**
+   * Reports whether a cluster event could make an unschedulable task pass one of `filters`, the filter
+   * plugins that rejected the task.
+   */
   hint: (event: ClusterEvent, task: SchedulingTask, filters: ReadonlySet<string>) => boolean;
   /**
    * How often to retry one task from each group of equivalent unschedulable tasks, even if no cluster event
@@ -90,8 +93,8 @@ export class SchedulingQueue {
   readonly #longWaitMs: number;
   readonly #tasks = new Map<string, QueuedTask>();
   /**
-   * The active tasks. This heap and the backoff heap may contain stale entries, which are dropped when they
-   * are popped.
+   * A heap of the tasks that are ready for a scheduling attempt. This heap and the backoff heap may contain
+   * stale entries, which are dropped when they are popped.
    */
   #active: Heap<QueuedTask>;
   readonly #backoff = new Heap<{ queued: QueuedTask; dueMs: number }>(
@@ -140,7 +143,10 @@ export class SchedulingQueue {
     return depths;
   }
 
-  /** Adds or updates a task. If its requirements and labels are unchanged, a queued task keeps its state. */
+  /**
+   * Adds a task to the queue, or updates it. If the task is already queued and its scheduling requirements
+   * and labels are unchanged, it keeps its state in the queue, such as its backoff.
+   */
   add(task: SchedulingTask): void {
     const known = this.#tasks.get(task.key);
     if (known?.task.uid === task.uid && areAlike(known.task, task)) return;
@@ -176,7 +182,8 @@ export class SchedulingQueue {
   }
 
   /**
-   * Takes up to `max` active tasks in queue order. The caller must pass each to `park`, `retry` or `remove`.
+   * Removes up to `max` tasks from the active queue, and returns them in queue order. The caller must later
+   * pass each task to one of three methods: `park` (mark as unschedulable), `retry` or `remove`.
    */
   take(max: number): QueuedTask[] {
     const taken: QueuedTask[] = [];
@@ -191,8 +198,9 @@ export class SchedulingQueue {
   }
 
   /**
-   * Takes all pending members of a gang in queue order, whatever their state, to schedule them together. As
-   * with `take`, the caller must pass each to `park`, `retry` or `remove`.
+   * Takes all pending members of a gang from the queue, so that they can be scheduled together. Members are
+   * taken whatever their state in the queue, and are returned in queue order. As with `take`, the caller must
+   * later pass each member to `park`, `retry` or `remove`.
    */
   takeGang(job: string): QueuedTask[] {
     const members = [...(this.#gangs.get(job) ?? [])];
@@ -212,9 +220,9 @@ export class SchedulingQueue {
     if (queued.place !== 'deciding') return;
     if (!alike) this.#countFailure(queued);
     queued.refusedMs = this.#clock.monotonicMs();
-    // Unschedulable tasks are grouped by equivalence class. If this task's class has changed since the task
-    // was last found unschedulable, the tasks in its previous group may no longer be equivalent to each other
-    // either. Retry all of them in that case.
+    // Unschedulable tasks are grouped by equivalence class. This task's class may have changed since the task
+    // was last found unschedulable. If so, the tasks in its previous group may also no longer be equivalent
+    // to each other, so retry all of them.
     if (queued.parkedAs !== undefined && queued.parkedAs !== key)
       this.#wakeClass(queued.parkedAs, Number.POSITIVE_INFINITY);
     const parked = this.#parked.get(key) ?? { filters: new Set(), tasks: new Set() };
@@ -256,9 +264,9 @@ export class SchedulingQueue {
   }
 
   /**
-   * Retries a few more of the unschedulable tasks that are equivalent to the given task. Call this method
-   * when the given task has been placed or has started a preemption. Also call it if the given task leaves
-   * the queue before it could be retried.
+   * Retries a few of the unschedulable tasks that have the same scheduling requirements as the given task.
+   * Call this method when the given task has been placed or has started a preemption. Also call it if the
+   * given task leaves the queue before the scheduler could retry it.
    */
   wakeEquivalent({ parkedAs }: QueuedTask): void {
     if (parkedAs !== undefined) this.#wakeClass(parkedAs, wokenByOne);
@@ -295,8 +303,8 @@ export class SchedulingQueue {
   }
 
   /**
-   * Moves tasks to the active queue if their backoff has expired, or if they have been set aside as
-   * unschedulable for the maximum time.
+   * Moves a task to the active queue if its backoff has expired. Also moves a task that has been waiting as
+   * unschedulable for the maximum time (`parkedForMs`).
    */
   flush(): void {
     const nowMs = this.#clock.monotonicMs();

@@ -1,7 +1,8 @@
 /**
- * Records every input to the scheduler, and replays such recordings. If a replay makes the same decisions, it
- * shows that the scheduler is deterministic. A replay with another profile or version shows how that one
- * would have handled the same cluster.
+ * Records every input to the scheduler, and replays such recordings. A replay that makes the same decisions
+ * as the original run shows that the scheduler is deterministic. A recording can also be replayed with
+ * another scheduler profile or version, to see how that profile or version would have handled the same
+ * cluster.
  *
  * The format is JSON Lines: first the profile, then one `[milliseconds, method, …arguments]` per call. The
  * line for a `decide` call ends with the placements that the call made.
@@ -74,8 +75,8 @@ export interface Replay {
 }
 
 /**
- * Replays the lines written by `recorded`. Throws ApiError BadRequest, with the line number, for a malformed
- * line.
+ * Replays a recording of the scheduler's inputs and decisions, as written by the `recorded` function. If a
+ * line of the recording is malformed, throws ApiError BadRequest with the line number.
  */
 export async function replay(
   lines: AsyncIterable<string> | Iterable<string>,

@@ -11,7 +11,10 @@ import type { Snapshot } from './core/snapshot/snapshot.ts';
 
 export class RejectionCache {
   readonly #snapshot: Snapshot;
-  /** The cached explanations, by equivalence class key. */
+  /**
+   * The cached explanations of why a task fits on no node. Equivalent tasks share an entry, which is keyed by
+   * their equivalence class.
+   */
   readonly #explanations = new Map<string, { explanation: Explanation; changes: number }>();
   readonly #unresolvable = new Set<string>();
   #capacityGeneration = -1;
@@ -20,7 +23,10 @@ export class RejectionCache {
     this.#snapshot = snapshot;
   }
 
-  /** Returns the cached explanation for the task's equivalence class `key`, if it is still valid. */
+  /**
+   * Returns the cached explanation of why the task is unschedulable, if that explanation is still valid.
+   * `key` identifies the task's equivalence class.
+   */
   of(task: SchedulingTask, key: string): Explanation | undefined {
     const { capacityGeneration, changes } = this.#snapshot;
     if (capacityGeneration !== this.#capacityGeneration) {
@@ -40,7 +46,10 @@ export class RejectionCache {
     return this.#unresolvable.has(key);
   }
 
-  /** Records that preemption cannot help the task's equivalence class. */
+  /**
+   * Records that preemption cannot free capacity for this task, or for any other task in its equivalence
+   * class.
+   */
   giveUp(task: SchedulingTask, key: string): void {
     if (!waitsForOthers(task)) this.#unresolvable.add(key);
   }

@@ -108,7 +108,7 @@ export class SchedulerCore {
     return this.#decider.hash.toString();
   }
 
-  /** Adds or updates an object from the API server. */
+  /** Adds an API object to the scheduler's state, or updates the object if it is already there. */
   set(object: KubeObject): void {
     if (object.kind === Task.kind) this.#setTask(object as Task);
     else if (object.kind === PriorityClass.kind) this.#setPriorityClass(object as PriorityClass);
@@ -161,16 +161,16 @@ export class SchedulerCore {
   }
 
   /**
-   * Sets the current time, in milliseconds since the epoch. The scheduler needs this time in order to hold
-   * capacity that running tasks will free when they reach their deadlines.
+   * Sets the current time, in milliseconds since the epoch. The scheduler can hold capacity that will become
+   * free when running tasks reach their deadlines, and it needs the current time to do so.
    */
   setTime(nowMs: number): void {
     this.state.holds.nowMs = nowMs;
   }
 
   /**
-   * Schedules up to `max` tasks from the queue. Each placement stays assumed until its bind is confirmed or
-   * fails.
+   * Schedules up to `max` tasks from the queue. The scheduler treats each placed task as bound to its node
+   * until the API server confirms the bind or the bind fails.
    */
   decide(max: number): Batch {
     this.queue.flush();

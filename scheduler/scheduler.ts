@@ -1,11 +1,15 @@
 /**
- * The scheduler. Informers feed the cluster state and the queue. While this process is the leader, a loop takes
- * batches of tasks from the queue, chooses their nodes (decider.ts), and submits each batch to the API server as a plan.
+ * The scheduler. Informers update its model of the cluster (the cluster state) and its queue of pending
+ * tasks. While this process is the leader, a loop takes batches of tasks from the queue and chooses their
+ * nodes (decider.ts). The loop submits the decisions for each batch to the API server in one request, called
+ * a plan.
  *
  *   watch → cluster state, queue → decideBatch → plan → watch
  *
- * Invariants: every decision is applied to the cluster state before the next one is made; a bind that fails is undone
- * there, and its task is tried again; only the API server knows whether a task is bound.
+ * Invariants:
+ * - Every decision is applied to the cluster state before the next decision is made.
+ * - If a bind fails, it is undone in the cluster state, and the task is tried again.
+ * - Only the API server knows for certain whether a task is bound.
  */
 import { defaultScheduler, names, systemNamespace } from '../api/kinds/names.ts';
 import { Lease, NodePool, PriorityClass, Task } from '../api/kinds/resources.ts';
@@ -202,7 +206,7 @@ export class Scheduler {
     return this.#core.queue;
   }
 
-  /** Returns a rolling hash of all decisions so far. */
+  /** Returns a rolling hash of all scheduling decisions that have been made so far. */
   get decisionHash(): string {
     return this.#core.decisionHash;
   }
@@ -323,15 +327,17 @@ export class Scheduler {
     this.#logger.info({ task: key, node, err: error }, 'failed to bind the task to the node');
     this.#core.bindFailed({ key, uid }, hasReason(error, 'NotFound') && !this.#tasks.cache.get(key));
     this.#setAgain([key]);
-    // Retrying cannot fix these errors, so report them in the task's status for the user to act on.
+    // Retrying the bind cannot fix these errors. Report them in the task's status, so that the user can act
+    // on them.
     if (hasReason(error, 'BadRequest', 'Invalid', 'Forbidden', 'RequestEntityTooLarge'))
       reporter.report(key, uid, bindFailure(node, error, this.#core.state.snapshot.nodeCount));
     loop.wake();
   }
 
   /**
-   * Reloads these tasks from the informer cache into the scheduler's state. The scheduler had assumed a bind
-   * or eviction that did not happen. It may have ignored updates to the tasks in the meantime.
+   * Reloads these tasks from the informer cache into the scheduler's state. Called when a bind or eviction
+   * fails. The scheduler had assumed that the operation would succeed, and may have ignored updates to the
+   * tasks while it waited for the result.
    */
   #setAgain(keys: readonly string[]): void {
     for (const key of keys) {
@@ -340,7 +346,10 @@ export class Scheduler {
     }
   }
 
-  /** Handles a failed eviction. The victims keep running, so the task must be scheduled again. */
+  /**
+   * Handles a failure to evict preemption victims. The victims keep running, so the preempting task must be
+   * scheduled again.
+   */
   #evictionFailed({ loop }: Term, { queued, preemption }: Displacement, error: Error): void {
     const { key, uid } = queued.task;
     this.#logger.warn(

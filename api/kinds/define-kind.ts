@@ -23,7 +23,7 @@ export interface Column<T> {
   cell: (object: T, nowMs: number) => string | number | boolean | null | undefined;
 }
 
-/** The first column of a table. */
+/** The Name column, which comes first in an object's `kubectl get` table. */
 export const nameColumn: Column<{ metadata: ObjectMeta }> = {
   name: 'Name',
   type: 'string',
@@ -32,7 +32,10 @@ export const nameColumn: Column<{ metadata: ObjectMeta }> = {
   cell: ({ metadata }) => metadata.name,
 };
 
-/** The last column of a table, apart from those shown only with `-o wide`. */
+/**
+ * The Age column. It comes last in an object's `kubectl get` table, apart from the columns that are shown
+ * only with `-o wide`.
+ */
 export const ageColumn: Column<{ metadata: ObjectMeta }> = {
   name: 'Age',
   type: 'date',
@@ -131,7 +134,10 @@ export interface KindDefinition<T extends KubeObject = KubeObject> extends KindN
    */
   view?: View;
   statusSubresource: boolean;
-  /** The supported verbs, if not all. Computed kinds, for example, are read-only. */
+  /**
+   * The API verbs that the kind supports. If unset, it supports all verbs. For example, a kind whose objects
+   * are computed rather than stored supports only read verbs.
+   */
   verbs?: readonly string[];
   scale?: ScaleSubresource<T>;
   /** For custom kinds, the version in which objects are stored. Defaults to `version`. */
@@ -139,9 +145,9 @@ export interface KindDefinition<T extends KubeObject = KubeObject> extends KindN
   /** For custom kinds, the conversion webhook. If unset, versions differ only in apiVersion. */
   conversion?: ConversionWebhook;
   /**
-   * The older API versions of a built-in kind that are still served, newest first. Objects in these versions
-   * differ only in their apiVersion field. The API server serves the versions without a
-   * CustomResourceDefinition.
+   * The older API versions of a built-in kind that are still served, newest first. An object is identical in
+   * all of these versions, except for its apiVersion field. Unlike the versions of a custom kind, they are
+   * not declared in a CustomResourceDefinition.
    */
   earlierVersions?: readonly string[];
   strategy: Strategy<T>;
@@ -151,7 +157,9 @@ export interface KindDefinition<T extends KubeObject = KubeObject> extends KindN
 export type AnyKind = KindDefinition<AnyObject>;
 
 /**
- * Erases a kind's object type. This is safe because a kind only receives objects that passed its own schema.
+ * Converts a kind definition to `AnyKind`, which hides the TypeScript type of the kind's objects. The cast is
+ * safe, because the definition's functions only receive objects that have passed the kind's own schema
+ * validation.
  */
 export function anyKind<T extends KubeObject>(kind: KindDefinition<T>): AnyKind {
   return kind as unknown as AnyKind;

@@ -1,6 +1,6 @@
 /**
- * The names of the gateway, networking, storage, device, flow control, certificate and runtime class kinds;
- * merged into names.ts.
+ * The names of the kinds for gateways, networking, storage, devices, flow control, certificates and runtime
+ * classes. names.ts merges them with the names of the other kinds.
  */
 
 const networking = {

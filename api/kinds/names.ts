@@ -396,8 +396,8 @@ export const followAnnotation = 'gantry.dev/follow';
 export const runPolicyAnnotation = 'gantry.dev/run-policy';
 
 /**
- * The default run policy, which determines what happens to a task when its node is lost
- * (tasks/run-policy.ts).
+ * A task's run policy determines what happens to the task when its node is lost (tasks/run-policy.ts). This
+ * is the default policy.
  */
 export const defaultRunPolicy = 'AtLeastOnce';
 

@@ -10,7 +10,10 @@ import { apiVersionOf, type KindNames, names } from './names.ts';
 export interface Resource<T extends KubeObject> extends KindNames {
   /** The `group/version` string, as in an object's apiVersion. */
   apiVersion: string;
-  /** Carries the object type for the compiler; never set at run time. */
+  /**
+   * This field only tells the TypeScript compiler the type of the resource's objects. It is never set at run
+   * time.
+   */
   readonly objectType?: T;
 }
 
@@ -23,8 +26,8 @@ export type Job = import('./jobs/job.ts').Job;
 export const Task = resource<import('./tasks/task.ts').Task>(names.Task);
 export type Task = import('./tasks/task.ts').Task;
 /**
- * The handle for reading and writing tasks as Kubernetes Pods. The `builtinResources` list omits this handle,
- * because the list's Task entry covers the same objects.
+ * The resource descriptor that clients use to read and write tasks as Kubernetes Pods. It is not in the
+ * `builtinResources` list, because the Task entry in that list covers the same objects.
  */
 export const Pod = resource<import('./pods/pod-schema.ts').Pod>(names.Pod);
 export type Pod = import('./pods/pod-schema.ts').Pod;

@@ -66,10 +66,12 @@ export const count = (description: string, options: { minimum?: number; maximum?
 export const flag = (description: string) => Type.Boolean({ description });
 
 /**
- * A schema key that specifies what an unset field means. It is needed because many typed clients cannot
- * distinguish unset from empty. The value `empty` means that unset is the same as false, '', or an empty list
- * or map. The value `other` means that unset differs from empty. Numbers default to `other`, and all other
- * types to `empty`.
+ * A key that a field's schema can set to specify what it means when the field is unset. It is needed because
+ * many typed clients cannot distinguish an unset field from an empty one. There are two values:
+ * - `empty`: unset is the same as false, '', or an empty list or map.
+ * - `other`: unset differs from empty.
+ *
+ * The default is `other` for numbers, and `empty` for all other types.
  */
 export const absentMeans = Symbol('meaning of an unset field');
 

@@ -182,7 +182,10 @@ export class ApiError extends ExpectedError {
   }
 }
 
-/** Converts any error to an ApiError. Other errors become an InternalError with the original as its cause. */
+/**
+ * Converts any error to an ApiError. An ApiError is returned unchanged. Any other error becomes an
+ * InternalError that has the original error as its cause.
+ */
 export function asApiError(error: unknown): ApiError {
   if (error instanceof ApiError) return error;
   return new ApiError('InternalError', messageOf(error), {}, error);

@@ -140,8 +140,8 @@ export function microTimestamp(epochMs: number): string {
 }
 
 /**
- * Adds the finalizer if it is missing, which also restores it if an update removed it. Does nothing if the
- * object is being deleted.
+ * Adds the finalizer if it is missing, for example because an update removed it. Does nothing if the object
+ * is being deleted.
  */
 export function keepFinalizer(metadata: ObjectMeta, finalizer: string): void {
   const { deletionTimestamp, finalizers = [] } = metadata;

@@ -197,12 +197,12 @@ export function addAmounts(sum: ResourceAmounts, amounts: ResourceAmounts, times
   for (const name in amounts) sum[name] = (sum[name] ?? 0) + amounts[name]! * times;
 }
 
-/** Reports whether every amount is at most the corresponding amount in `most`. */
+/** Reports whether, for every resource, the quantity in `amounts` does not exceed the limit in `most`. */
 export function isWithin(amounts: ResourceAmounts, most: ResourceAmounts): boolean {
   return Object.entries(amounts).every(([name, amount]) => amount <= (most[name] ?? 0));
 }
 
-/** Returns the per-resource maximum. */
+/** Returns, for each resource, the larger of the two given amounts. */
 export function largerAmounts(one: ResourceAmounts, other: ResourceAmounts): ResourceAmounts {
   const larger = { ...one };
   for (const [name, amount] of Object.entries(other)) larger[name] = Math.max(larger[name] ?? 0, amount);

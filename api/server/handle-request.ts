@@ -123,9 +123,9 @@ async function runPipeline(pipeline: Pipeline, facts: RequestFacts, rawPath: str
   if (!verb) throw methodNotAllowed(request.method);
   authorizeResource(pipeline, { user, verb, path, query });
   if (remote) return proxyWithinLimits(pipeline, remote, { request, path, user });
-  // Check whether the request creates a review object, such as a TokenReview. The lookup takes the namespace
-  // into account, so that a namespaced path never matches a cluster-scoped review. Otherwise a RoleBinding in
-  // one namespace could grant access to that review.
+  // Check whether the request creates a review object, such as a TokenReview. The lookup includes the
+  // request's namespace, so that a namespaced URL never matches a cluster-scoped review kind. Otherwise a
+  // RoleBinding in one namespace could grant permission to create a cluster-scoped review.
   const review = reviewKindOf(path.group, path.version, path.resource, path.namespace);
   requireServable(request.headers['accept'], Boolean(review) || plainSubresources.has(path.subresource));
   const handle = review
@@ -199,8 +199,8 @@ function splitUrl(url: string): { rawPath: string; query: URLSearchParams } {
 }
 
 /**
- * Authenticates a request that carries a bearer token from an external issuer. For any other request, returns
- * undefined immediately, so that the request never waits for the issuer.
+ * Authenticates a request whose bearer token comes from an external token issuer. For any other request,
+ * returns undefined immediately, so that other requests never wait for an external issuer.
  */
 function issuedUser({ issuers }: Pipeline, { certificate, headers }: ApiRequest): Promise<User> | undefined {
   return certificate ? undefined : issuers?.userOf(headers['authorization']);

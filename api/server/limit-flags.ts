@@ -78,8 +78,9 @@ export function addLimitFlags(command: Command): () => ServerLimits {
 }
 
 /**
- * Parses the limit flags. `given` returns a flag's value, or undefined to use the default. Throws ApiError
- * BadRequest naming the invalid flag.
+ * Parses the command line flags that set the API server's limits. The `given` callback returns a flag's
+ * value, or undefined to use the default. If a value is invalid, throws an ApiError BadRequest that names the
+ * flag.
  */
 export function limitsOf(given: (name: LimitFlag) => string | undefined): ServerLimits {
   const textOf = (name: LimitFlag): string => given(name) ?? String(rows[name][2]);
@@ -96,7 +97,8 @@ export function limitsOf(given: (name: LimitFlag) => string | undefined): Server
     return wholeUnits(text);
   };
   const messageBytes = count('max-stream-message') * 1024;
-  // The stream message limit cannot be raised above its default, because node agents reject larger messages.
+  // Reject a `--max-stream-message` value above the default, because node agents do not accept larger
+  // messages.
   if (messageBytes > defaultStreamLimits.messageBytes) throw invalid('max-stream-message', 'at most 1024');
   const streams = count('max-streams');
   return {

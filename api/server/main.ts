@@ -120,9 +120,9 @@ async function main(): Promise<void> {
 }
 
 /**
- * Returns advice on how to recover from an etcd outage. The advice applies only if `gantry server` set up
- * etcd. Returns undefined otherwise, for example in a local cluster, whose etcd listens on the loopback
- * interface.
+ * Returns advice on how to recover from an etcd outage. The advice applies only if etcd was set up by the
+ * `gantry server` command, so the function returns undefined in all other cases. One such case is a local
+ * cluster, whose etcd listens on the loopback interface.
  */
 function outageAdvice(): string | undefined {
   if (flags.etcdDataDir === undefined || flags.store.startsWith('etcd://127.0.0.1:')) return undefined;
@@ -155,7 +155,7 @@ function followCertificates(known: ServerFiles, onChange: (renewed: ServerFiles)
   });
 }
 
-/** Exits so that the supervisor restarts the process, which reopens the store. */
+/** Exits the process, so that its supervisor restarts it. The new process then reopens the store. */
 function exitOnBrokenStore(): void {
   logger.error('exiting because the store rejects all writes until it is reopened');
   process.exit(1);

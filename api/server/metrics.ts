@@ -89,7 +89,10 @@ export class Metrics {
   readonly #latencies: readonly Histogram[];
   readonly #rejected: Counter;
   readonly #binds: Counter;
-  /** Caches series by label combination, because the lookup costs more than the increment. */
+  /**
+   * Caches the metric series for each combination of request labels. Looking up a series in the metrics
+   * library costs more than incrementing it.
+   */
   readonly #series = new Map<string, RequestSeries>();
 
   constructor() {

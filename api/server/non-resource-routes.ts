@@ -44,7 +44,10 @@ export interface AuthenticatedRequest extends PathRequest {
 }
 
 interface Route<Request> {
-  /** As in a Role's nonResourceURLs, a final `*` matches any suffix. */
+  /**
+   * The URL paths that this route handles. A trailing `*` matches any suffix, as in the nonResourceURLs of an
+   * RBAC rule.
+   */
   paths: readonly string[];
   handle(services: RouteServices, request: Request): ApiResponse | Promise<ApiResponse>;
 }

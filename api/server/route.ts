@@ -49,7 +49,8 @@ export function route(
   const resource = isBinding ? names.Pod.plural : path.resource;
   const served = backend.kinds.byPlural(path.group, path.version, resource) ?? computedKind(path, verb);
   if (!served) throw noSuchResource();
-  // List the fields explicitly: in V8, an object spread takes longer than the rest of this function.
+  // Build the `call` object by listing its fields, instead of using an object spread. In V8, the spread would
+  // take longer than the rest of this function.
   const { user, audit } = details;
   serveEndpoints(backend, details);
   const call: Call = { backend, served, path, verb, query, user, request, warnings: [], audit };

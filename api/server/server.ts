@@ -86,7 +86,7 @@ export interface ApiServerOptions {
   audit?: AuditLog;
   /** Returns the current audit policy; called for each request. If unset, the default policy applies. */
   auditPolicy?: () => AuditPolicy;
-  /** How many requests tenants may have in flight. */
+  /** The limits on the number of requests that clients may have in flight. */
   capacities?: Capacities;
   /** The per-namespace limits on stored bytes and write rate. */
   storage?: StorageSettings;

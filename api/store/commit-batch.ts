@@ -42,7 +42,10 @@ export class CommitBatch implements LogBatch {
     return this.entries.map(({ event }) => event);
   }
 
-  /** Throws ApiError NotFound when a put names a lease that does not exist. */
+  /**
+   * Adds a transaction's operations to the batch if all of its comparisons hold. Throws ApiError NotFound if
+   * a put operation refers to a lease that does not exist.
+   */
   transact({ compares, operations }: Transaction): TransactionResult {
     const current = compares.map(({ key }) => this.#head(key));
     const holds = compares.every(({ modRevision }, at) => (current[at]?.modRevision ?? 0) === modRevision);
@@ -58,8 +61,8 @@ export class CommitBatch implements LogBatch {
   }
 
   /**
-   * Revokes a lease and deletes its keys, at most `maxOperations` per revision. Does nothing if the lease
-   * does not exist.
+   * Revokes a lease and deletes the keys that are attached to it. The deletions are split across store
+   * revisions, with at most `maxOperations` in each. Does nothing if the lease does not exist.
    */
   revoke(id: number): void {
     if (!this.#hasLease(id)) return;

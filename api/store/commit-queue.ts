@@ -11,7 +11,7 @@ export interface CommitSteps {
   begin(): CommitBatch;
   /** Writes the batch durably and atomically. */
   append(batch: CommitBatch): Promise<void>;
-  /** Makes the batch visible to readers and watchers. */
+  /** Makes a batch of writes visible to the store's readers and watchers. */
   publish(batch: CommitBatch): void;
 }
 

@@ -31,15 +31,18 @@ export interface EmbeddedOptions extends MvccOptions {
    */
   reserveBytes?: number;
   /**
-   * Called when the store can be reopened after a failed write. Until it is reopened, all writes are
-   * rejected.
+   * After a write has failed, the store rejects all writes until it is reopened. This callback asks the
+   * caller to reopen the store. It is called only when there is enough disk space for reopening.
    */
   onBroken?: () => void;
 }
 
 const defaultReserveBytes = 32 << 20;
 
-/** Throws ApiError ServiceUnavailable when the directory is in use, cannot be opened or has another format. */
+/**
+ * Opens the embedded store in `directory`. Throws ApiError ServiceUnavailable if the directory is in use,
+ * cannot be opened, or holds data in a different storage format.
+ */
 export async function openEmbeddedStore(directory: string, options: EmbeddedOptions): Promise<EmbeddedStore> {
   const database: Database = new ClassicLevel<Buffer, Buffer>(directory, {
     keyEncoding: 'buffer',
@@ -106,8 +109,9 @@ async function assertFormat(database: Database, directory: string): Promise<void
 async function recover(database: Database): Promise<Recovered> {
   const compactRevision = Number((await database.get(compactRevisionKey)) ?? 0);
   const index = new KeyIndex();
-  // Start from the revision of the last compaction, because the log's newest entry may be older than that.
-  // This happens if the last write was a deletion and the compaction removed its entry.
+  // Recover the store's current revision from the log, but never go below the revision of the last
+  // compaction. The log's newest entry may be older than the compaction. This happens if the last write was a
+  // deletion and the compaction removed its entry.
   let revision = Math.max(1, compactRevision);
   const range = { gte: Buffer.from('L'), lt: Buffer.from('M'), highWaterMarkBytes: readAheadBytes };
   for await (const [key, record] of database.iterator(range)) {

@@ -1,7 +1,10 @@
-/** Free space on the disk of an etcd member that runs on this machine. etcd exits when it cannot write. */
+/**
+ * Checks the free disk space of an etcd member that runs on this machine. The check matters because etcd
+ * exits when it cannot write to its disk.
+ */
 import { statfsSync } from 'node:fs';
 
-/** etcd allocates its write-ahead log in files of this size. */
+/** The minimum free disk space that etcd needs. etcd allocates its write-ahead log in files of this size. */
 const reserveBytes = 64 << 20;
 
 /**

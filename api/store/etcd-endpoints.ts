@@ -45,8 +45,8 @@ interface Member {
   liveness: LivenessMonitor;
   streams: Set<MonitoredStream>;
   /**
-   * The peer name that a gRPC call to this etcd member reports while the call has no connection yet. A call
-   * that still reports this name was never sent.
+   * The address that a gRPC call to this etcd member reports as its peer until the call has a connection. If
+   * a call still reports this address, the call was never sent.
    */
   target: string;
 }
@@ -66,7 +66,8 @@ const maxInFlight = 128;
 const channelOptions = {
   'grpc.keepalive_time_ms': 10_000,
   'grpc.keepalive_timeout_ms': 3_000,
-  // Do not send keepalive pings while no call is active. etcd closes a connection that does so.
+  // Do not send keepalive pings while no call is active, because etcd closes connections that send pings
+  // while idle.
   'grpc.keepalive_permit_without_calls': 0,
   'grpc.max_receive_message_length': -1,
   'grpc.max_send_message_length': -1,
@@ -83,7 +84,7 @@ export class EtcdEndpoints {
   readonly #options: EndpointOptions;
   readonly #members: readonly Member[];
   readonly #clock: Clock;
-  /** The deadline of a unary call. */
+  /** The timeout for a non-streaming gRPC call to etcd. */
   readonly deadlineMs: number;
   readonly #inFlight = new InFlightLimit(maxInFlight);
   readonly #memberOf = new WeakMap<MonitoredStream, Member>();
@@ -116,7 +117,10 @@ export class EtcdEndpoints {
     return use(member).finally(() => member.close());
   }
 
-  /** Opens a stream that fails with UNAVAILABLE, rather than stalling, if the member loses its leader. */
+  /**
+   * Opens a gRPC stream to the current etcd member. If that member loses its leader, the stream fails with
+   * UNAVAILABLE instead of stalling.
+   */
   openStream<T>(open: (client: Etcd3, options: CallOptions) => Promise<T>): Promise<T> {
     this.#assertOpen();
     return open(this.#members[this.#current]!.client, { interceptors: [requireLeader] });
@@ -136,7 +140,7 @@ export class EtcdEndpoints {
     streams.add(stream);
     liveness.begin();
     stream.on('data', () => liveness.recordContact());
-    // `status` is the last event that gRPC emits on any stream.
+    // Stop tracking the stream when it emits `status`, which is the last event that gRPC emits on any stream.
     stream.on('status', () => {
       if (streams.delete(stream)) liveness.end();
     });
@@ -144,8 +148,8 @@ export class EtcdEndpoints {
   }
 
   /**
-   * Directs the next call away from the etcd member that serves this stream. Has no effect if there is only
-   * one member.
+   * Makes the next call use a different etcd member than the one that serves this stream. Has no effect if
+   * there is only one member.
    */
   leave(stream: MonitoredStream): void {
     if (this.#members[this.#current] === this.#memberOf.get(stream)) this.#failOver();
@@ -183,9 +187,9 @@ export class EtcdEndpoints {
   }
 
   /**
-   * Sends a call, first queuing it if too many calls are in flight. A call that times out in this queue was
-   * never sent, so the timeout is harmless. If the call timed out in gRPC's own queue instead, it would be
-   * unknown whether a write was applied.
+   * Sends a call to etcd. If too many calls are in flight, the call first waits in a local queue. A call that
+   * times out in this queue was never sent, so it certainly had no effect. If calls waited in gRPC's own
+   * queue instead, a timeout would leave it unknown whether a write was applied.
    */
   #attempt<T>(call: (client: Etcd3, options: CallOptions) => Promise<T>, mutates: boolean): Promise<T> {
     const arrivedAtMs = this.#clock.monotonicMs();
@@ -197,8 +201,8 @@ export class EtcdEndpoints {
 
   async #send<T>(call: (client: Etcd3, options: CallOptions) => Promise<T>, mutates: boolean): Promise<T> {
     const deadline = this.deadline();
-    // Make one more attempt than there are etcd members. A failing call may have reset the connection to a
-    // healthy member, so that member needs a second attempt.
+    // Allow one more attempt than there are etcd members. A failing call may have reset the connection to a
+    // healthy member, and that member then needs a second attempt.
     for (let left = this.#members.length; ; left--) {
       this.#assertOpen();
       const at = this.#current;

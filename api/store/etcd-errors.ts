@@ -7,7 +7,7 @@ import { status as grpcStatus } from '@grpc/grpc-js';
 import { messageOf } from '../../lib/errors.ts';
 import { ApiError, type Reason } from '../meta/api-error.ts';
 
-/** What the gRPC interceptor observed about one call. */
+/** What the client's gRPC interceptor observed about one call to etcd. */
 export interface CallRecord {
   /** gRPC status code; undefined when the call never began. */
   code?: number;

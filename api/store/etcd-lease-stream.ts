@@ -62,7 +62,10 @@ export class EtcdLeaseStream {
 class KeepAliveSession {
   ended = false;
   readonly stream: Stream;
-  /** The pending requests of each lease, in the order sent, which is also the order of the responses. */
+  /**
+   * The pending keepalive requests of each lease, in the order in which they were sent. etcd responds in the
+   * same order.
+   */
   readonly #waiters = new Map<string, Waiter[]>();
 
   constructor(stream: Stream) {

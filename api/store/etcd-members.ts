@@ -5,10 +5,13 @@ import type { EtcdEndpoints } from './etcd-endpoints.ts';
 
 export interface KnownMember {
   id: string;
-  /** Empty until the member has started. */
+  /** The etcd member's name. Empty until the member has started. */
   name: string;
   peerUrl: string;
-  /** `host:port` for clients, as the member announced it at its last start. */
+  /**
+   * The `host:port` at which the etcd member serves clients. The member announced this address when it last
+   * started.
+   */
   endpoint?: string;
   isLearner: boolean;
 }
@@ -27,7 +30,7 @@ export interface MemberStatus {
 }
 
 export interface ProbedMember extends KnownMember {
-  /** Undefined if the member does not respond. */
+  /** The etcd member's status, or undefined if the member does not respond. */
   status: MemberStatus | undefined;
 }
 

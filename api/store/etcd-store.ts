@@ -37,7 +37,7 @@ import { expired, futureRevision, storeClosed } from './store-errors.ts';
 import { checkTransaction } from './transaction-check.ts';
 
 export interface EtcdOptions {
-  /** `host:port` of each member. */
+  /** The `host:port` of each etcd member. */
   endpoints: readonly string[];
   clock: Clock;
   logger: Logger;
@@ -45,7 +45,7 @@ export interface EtcdOptions {
   /** Prepended to every key, so that several clusters can share one etcd. Default `/gantry/`. */
   prefix?: string;
   tls?: EtcdTls;
-  /** The deadline of one call. Defaults to 2000. */
+  /** The timeout for each request to etcd, in milliseconds. Defaults to 2000. */
   deadlineMs?: number;
   /**
    * The compaction interval. Compaction is disabled by default. It affects the whole etcd cluster, so enable
@@ -64,8 +64,8 @@ export interface EtcdOptions {
 /** etcd's default limit on operations per transaction (--max-txn-ops). */
 const defaultMaxOperations = 128;
 /**
- * The maximum number of keys in one page of a list. In measurements, pages of 500 keys made a list three
- * times as expensive. Pages that are much larger than this limit may miss the request deadline.
+ * The maximum number of keys in one page of a list. Smaller pages are inefficient: in measurements, pages of
+ * 500 keys made a list three times as expensive. Much larger pages may miss the request deadline.
  */
 const pageSize = 2000;
 /** The approximate size limit of a list page, so that pages of large values still meet the deadline. */
@@ -118,7 +118,10 @@ export class EtcdStore implements Store {
     return { revision: revision ?? Number(header.revision), kv: kv && this.#keys.keyValue(kv) };
   }
 
-  /** Large results are read in pages, all at the revision of the first one. */
+  /**
+   * Lists the keys under a prefix. A large result is read in pages, and every page is read at the same
+   * revision as the first page.
+   */
   async list(prefix: string, options: ListOptions = {}): Promise<ListResult> {
     const { limit = Number.POSITIVE_INFINITY } = options;
     let { revision, after } = options;
@@ -260,8 +263,9 @@ export class EtcdStore implements Store {
   }
 
   /**
-   * Polls etcd's NOSPACE alarm for a short time. Polling is needed because etcd first rejects a write that
-   * exceeds its quota, and raises the alarm only just afterwards.
+   * Checks repeatedly, for a short time, whether etcd has raised its NOSPACE alarm. A single check is not
+   * enough: when a write exceeds etcd's quota, etcd rejects the write first and raises the alarm shortly
+   * afterwards.
    */
   async #shortageSoon(): Promise<string | undefined> {
     for (let tries = 1; tries < alarmTries; tries++) {
@@ -285,7 +289,8 @@ export class EtcdStore implements Store {
       return await this.#endpoints.read((client, options) => client.kv.range(full, options));
     } catch (error) {
       if (revision === undefined || !hasReason(error, 'Expired')) throw error;
-      // etcd returns the same status code for compacted and for future revisions.
+      // etcd returns the same status code for a compacted revision and for a future revision. Read the
+      // current revision to tell the two cases apart.
       const current = await this.#currentRevision();
       if (revision > current) throw futureRevision(revision, current);
       throw expired(revision, await this.#findCompactRevision());

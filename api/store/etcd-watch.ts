@@ -2,16 +2,18 @@
  * An etcd watch that survives reconnects without losing or repeating events. The field `next` holds the first
  * revision that has not been delivered yet.
  *
- * Each of these rules avoids a fault observed in the etcd3 package's own watcher or in etcd 3.4.23:
+ * Each of the following rules avoids a fault that was observed in the etcd3 package's own watcher or in etcd
+ * 3.4.23:
  * - `next` advances only when events are delivered, never because of a response header. Events older than
  *   `next` are dropped.
- * - etcd may split a response into fragments. They are joined before any event is delivered.
+ * - etcd may split a response into fragments. The fragments are joined before any event is delivered.
  * - The watch fails with Expired if its start revision was compacted. It also fails if etcd's revision has
  *   gone backward, or if a different etcd cluster responds.
- * - After a reconnect, the watch resumes one revision before `next`. The reason is that etcd lets a watch
- *   start at the compact revision, although the deletes of that revision may already be lost.
- * - etcd must then send the last delivered event again. If it does not, etcd was restored from a backup and
- *   has since reached the same revision number.
+ * - After a reconnect, the watch resumes one revision before `next`. Resuming at `next` would be unsafe if
+ *   etcd had compacted exactly that revision. etcd would accept the watch, although that revision's delete
+ *   events may already be lost.
+ * - Because the watch resumes one revision early, etcd must send the last delivered event again. If it does
+ *   not, etcd was restored from a backup and has since reached the same revision number.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Etcd3, IDuplexStream, IWatchRequest, IWatchResponse } from 'etcd3';
@@ -39,26 +41,27 @@ export interface EtcdWatchOptions {
 
 const reconnectPauseMs = 20;
 /**
- * etcd may report a revision that is older than one that this watch has already delivered. A single such
- * report may just come from a lagging member. After this many reports in a row, the watch concludes that etcd
- * has lost data.
+ * The number of consecutive revision regressions after which the watch concludes that etcd has lost data. A
+ * regression means that etcd reports an older revision than the watch has already delivered. A single
+ * regression may just come from a lagging etcd member.
  */
 const maxRegressions = 6;
 
 export class EtcdWatch implements Watch {
   readonly #options: EtcdWatchOptions;
   readonly #loop: Loop;
-  /** The first revision not delivered yet. */
+  /** The next revision that this watch has to deliver to its handler. */
   #next: Revision;
   /**
-   * `#seen` is the last revision that this watch delivered. etcd's current revision must be at least `#seen`.
-   * `#last` is the last event of that delivered revision.
+   * `#seen` is the last revision that this watch delivered to its handler, and `#last` is the last event in
+   * that revision. The current revision that etcd reports must never be lower than `#seen`.
    */
   #seen: Revision = 0;
   #last: StoreEvent | undefined;
   /**
-   * Whether etcd is known to have the same history as before the reconnect. It is true once the new stream
-   * has sent the last delivered event again, or if no event has been delivered yet.
+   * Whether etcd is known to have the same history as before this watch reconnected. After a reconnect, it
+   * becomes true once etcd has resent the last event that this watch delivered. It is also true if the watch
+   * has not delivered any event yet.
    */
   #isSameHistory = true;
   #clusterId: string | undefined;

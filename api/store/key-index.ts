@@ -18,8 +18,8 @@ export interface LogPosition {
 export interface Version extends LogPosition {
   deleted: boolean;
   /**
-   * The key's value and metadata at this version. Undefined if this version is a deletion (tombstone), or if
-   * a newer version exists.
+   * The key's value and metadata at this version. Undefined if this version is a deletion (tombstone). Also
+   * undefined if a newer version exists, because the index holds only the newest value of each key.
    */
   kv: KeyValue | undefined;
 }

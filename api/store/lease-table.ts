@@ -12,7 +12,7 @@ interface Lease {
   ttlMs: number;
   deadlineMs: number;
   keys: Set<string>;
-  /** Undefined once the lease has expired. */
+  /** The timer that expires the lease. Undefined once the lease has expired. */
   timer: Timer | undefined;
 }
 

@@ -43,8 +43,9 @@ const maxReadBytes = 8 << 20;
 const worthReclaiming = 10_000;
 /**
  * If a write fails while the disk has fewer free bytes than this, the cause is assumed to be a full disk. The
- * threshold is above zero because LevelDB compacts about 25 MiB at a time. By the time the error arrives
- * here, LevelDB has already deleted the unfinished output and freed that space.
+ * threshold is above zero because the disk may no longer be full when the error is handled. A LevelDB
+ * compaction writes about 25 MiB at a time. If it fails, LevelDB deletes the unfinished output, which frees
+ * that space again.
  */
 const fullBytes = 32 << 20;
 
@@ -122,8 +123,8 @@ export class LevelLog implements RevisionLog {
   }
 
   /**
-   * Deletes compacted entries without syncing. Any that survive a crash are deleted again when the store is
-   * opened.
+   * Deletes compacted entries from the revision log, without syncing the deletion to disk. If a crash loses
+   * the deletion, the entries are deleted again the next time the store is opened.
    */
   forget(places: readonly LogPosition[]): Promise<void> {
     const writes = places.map((place): Write => ({ type: 'del', key: logKey(place) }));
@@ -132,8 +133,8 @@ export class LevelLog implements RevisionLog {
   }
 
   /**
-   * Tells LevelDB to compact the old part of the revision log. LevelDB would not do this automatically,
-   * because new entries are only ever added at the end of the log.
+   * Tells LevelDB to compact the old part of the revision log. LevelDB would not compact that part
+   * automatically, because new entries are added only at the end of the log.
    */
   async reclaim(upTo: Revision): Promise<void> {
     if (this.#forgotten < worthReclaiming) return;
@@ -146,7 +147,7 @@ export class LevelLog implements RevisionLog {
 
   async sizeBytes(): Promise<number> {
     const names = await readdir(this.#directory);
-    // LevelDB may delete a file at any time; count a missing one as empty.
+    // LevelDB may delete a file at any time, so count a missing file as zero bytes.
     const sizes = names.map((name) =>
       stat(join(this.#directory, name)).then(
         ({ size }) => size,
@@ -171,8 +172,8 @@ export class LevelLog implements RevisionLog {
     { sync, reserveBytes }: { sync: boolean; reserveBytes: number },
   ): Promise<void> {
     if (this.#failure) {
-      // After a failed write, the log must be reopened, but reopening may fail on a full disk. Keep the log
-      // open for reads, and request the reopening only when there is free space.
+      // After a failed write, the on-disk log must be closed and reopened. Reopening may fail while the disk
+      // is full, so request it only when there is free space. Until then, the log stays open for reads.
       if (this.#freeBytes() >= fullBytes) this.#onBroken();
       throw this.#failure;
     }

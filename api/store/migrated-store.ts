@@ -34,9 +34,9 @@ export const migrationRecordKey = 'moved';
  * soon as the first key has been copied.
  */
 export interface MigrationRecord {
-  /** The last revision of the source store. */
+  /** The last revision of the store from which the data is migrated. */
   revision: Revision;
-  /** Whether all keys have been copied. */
+  /** Whether the migration has copied all keys from the source store. */
   isComplete: boolean;
 }
 
@@ -45,7 +45,10 @@ export async function readMigrationRecord(store: Store): Promise<MigrationRecord
   return kv && (JSON.parse(kv.value.toString()) as MigrationRecord);
 }
 
-/** A revision that no key ever has, used to make a compare fail. */
+/**
+ * A revision that no key ever has. It is used to force a transaction's revision check (an etcd compare) to
+ * fail.
+ */
 const never = Number.MAX_SAFE_INTEGER;
 
 export class MigratedStore implements Store {
@@ -221,7 +224,10 @@ function compared(modRevision: Revision, offset: Revision): Revision {
   return modRevision > offset ? modRevision - offset : never;
 }
 
-/** Adds the offset to a key's revisions in place, which is safe because etcd responses are not shared. */
+/**
+ * Converts a key's revisions from etcd's numbering to the numbering that callers of the migrated store see,
+ * by adding `offset`. Modifies `kv` in place, which is safe because etcd responses are not shared.
+ */
 function later(kv: KeyValue, offset: Revision): KeyValue {
   kv.createRevision += offset;
   kv.modRevision += offset;

@@ -39,7 +39,7 @@ export interface MvccOptions {
   random?: Random;
 }
 
-/** The state recovered from a log when it is opened. */
+/** The state of the store, as recovered from the store's revision log when the store is opened. */
 export interface Recovered {
   revision: Revision;
   compactRevision: Revision;
@@ -84,7 +84,7 @@ export class MvccStore implements Store {
     });
     this.#leases = new LeaseTable(options.clock, (id) => void this.#expireLease(id));
     for (const lease of recovered.leases) this.#leases.add(lease);
-    // Finish a compaction that a crash may have interrupted.
+    // Finish the last compaction, in case a crash interrupted it.
     this.#compacting = this.#forget(this.#compactRevision).catch((error) => {
       this.#logger.warn(
         { err: error },
@@ -186,7 +186,8 @@ export class MvccStore implements Store {
   async #values(versions: readonly Version[], revision: Revision): Promise<KeyValue[]> {
     const superseded = versions.filter(({ kv }) => kv === undefined);
     if (superseded.length === 0) return versions.map(({ kv }) => kv!);
-    // Capture the in-memory values first, because a write may supersede them while the log is being read.
+    // Capture the in-memory values before reading older values from the on-disk log. A write during that read
+    // may supersede the in-memory values.
     const inMemory = versions.map(({ kv }) => kv);
     const fromLog = (await this.#log.read(superseded)).values();
     if (revision < this.#compactRevision) throw expired(revision, this.#compactRevision);
@@ -229,7 +230,8 @@ export class MvccStore implements Store {
       const events = entries
         .map(({ event }) => event)
         .filter((event) => eventKey(event).startsWith(watcher.prefix));
-      // If the range was compacted during the read, the next iteration fails the watch.
+      // Deliver the events only if their revisions were not compacted during the read. If they were
+      // compacted, the next loop iteration ends the watch with an error.
       if (watcher.next > this.#compactRevision) watcher.deliver(events, entries.at(-1)?.revision ?? to);
     }
   }

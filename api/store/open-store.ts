@@ -19,8 +19,8 @@ export interface OpenStoreOptions extends Pick<EtcdOptions, 'dataDirectory' | 'o
   clock: Clock;
   logger: Logger;
   /**
-   * Called when a write has failed and the store must be reopened. This process cannot reopen the store while
-   * it still holds the store open.
+   * Called when a write has failed and the store must be reopened. This process already has the store open,
+   * so it cannot open the store a second time.
    */
   onBroken?: () => void;
   /**

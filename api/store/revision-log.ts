@@ -40,7 +40,10 @@ export interface RevisionLog {
   /** Called after a compaction, so that the log can release the space of deleted entries. */
   reclaim(upTo: Revision): Promise<void>;
   sizeBytes(): Promise<number>;
-  /** Returns a message if appends are rejected for lack of space, otherwise undefined. */
+  /**
+   * Returns an error message if the log is currently rejecting new entries for lack of space. Otherwise
+   * returns undefined.
+   */
   shortage(): string | undefined;
   close(): Promise<void>;
 }

@@ -32,7 +32,7 @@ export function endOfPrefix(prefix: string): string | undefined {
   return prefix.slice(0, -1) + String.fromCharCode(prefix.charCodeAt(prefix.length - 1) + 1);
 }
 
-/** A sorted map whose keys must be in `byteOrder` form. */
+/** A map that is sorted by key. Callers must first convert each key with the `byteOrder` function. */
 export class SortedMap<V> {
   readonly #blocks: Block<V>[] = [{ keys: [], values: [] }];
   #size = 0;

@@ -17,7 +17,7 @@ export class RevisionError extends ApiError {
     this.#formatMessage = words;
   }
 
-  /** Returns a copy of the error with `offset` added to its revisions. */
+  /** Returns a copy of the error in which each store revision number is increased by `offset`. */
   later(offset: Revision): RevisionError {
     const { revision, bound } = this.#numbers;
     return new RevisionError(

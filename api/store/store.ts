@@ -58,8 +58,8 @@ export interface ListResult {
 }
 
 /**
- * The compare succeeds if the key's modRevision is exactly this value. 0 requires that the key does not
- * exist.
+ * A precondition of a transaction, like a compare in etcd. It holds if the key's modRevision equals
+ * `modRevision`. A value of 0 means that the key must not exist.
  */
 export interface Compare {
   key: string;
@@ -87,7 +87,8 @@ export interface Transaction {
 export type TransactionResult =
   | { succeeded: true; revision: Revision }
   /**
-   * A compare failed. `current` holds the present value of each compared key, in the order of the compares.
+   * The transaction failed because one of its preconditions (compares) did not hold. `current` holds the
+   * present value of each compared key, in the same order as the compares.
    */
   | { succeeded: false; revision: Revision; current: (KeyValue | undefined)[] };
 
@@ -115,14 +116,14 @@ export interface WatchHandler {
 }
 
 export interface Watch {
-  /** Ends the watch; no handler is called after it returns. */
+  /** Ends the watch. No handler is called after this method returns. */
   cancel(): void;
 }
 
 export interface StoreStatus {
   revision: Revision;
   compactRevision: Revision;
-  /** Bytes on disk or in memory, as far as the store knows. */
+  /** The size of the store's data in bytes, on disk or in memory. The value may be an estimate. */
   sizeBytes: number;
 }
 

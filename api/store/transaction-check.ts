@@ -7,7 +7,10 @@ import { maxValueBytes, type Transaction } from './store.ts';
 
 /** Limits the size of a transaction, which every watcher must process as one atomic step. */
 export const maxOperations = 10_000;
-/** The encoding overhead per key, rounded up, which counts toward etcd's request size limit. */
+/**
+ * The number of bytes that encoding adds to a request for each key, rounded up. These bytes count toward
+ * etcd's request size limit.
+ */
 const overheadBytes = 100;
 
 /**

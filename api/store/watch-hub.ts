@@ -14,7 +14,7 @@ import { eventKey, eventRevision } from './store-event.ts';
 
 export class Watcher {
   readonly prefix: string;
-  /** The first revision not delivered yet. */
+  /** The first revision whose events have not been delivered to this watcher yet. */
   next: Revision;
   ended = false;
   readonly #handler: WatchHandler;

@@ -25,7 +25,10 @@ export const root: CommandFunction<object> = async (context) => {
   return 0;
 };
 
-/** Loaded lazily, because `gantry certificate root` does not need this large module. */
+/**
+ * Loads the credential commands on demand. Their module is large, and `gantry certificate root` does not need
+ * it.
+ */
 const loadCredentials = () => import('../../cluster/credentials/commands.ts');
 
 export const renewAdmin: CommandFunction<DirectoryFlags> = async (context, _args, flags) =>

@@ -29,7 +29,10 @@ export interface DiffOptions extends FileOptions {
 
 const longestValue = 2000;
 
-/** Exits like `kubectl diff`: 0 if there are no differences, 1 if there are, and 2 on error. */
+/**
+ * Runs `gantry diff`. The exit code is the same as for `kubectl diff`: 0 if there are no differences, 1 if
+ * there are differences, and 2 on error.
+ */
 export const diff: CommandFunction<DiffOptions> = async (context, args, options) => {
   const { filename, from, to } = options;
   if (filename !== undefined && (args.length > 0 || from !== undefined || to !== undefined))
@@ -150,7 +153,7 @@ async function changedObjects(
 
 interface RevisionRangeQuery extends Target {
   allNamespaces: boolean;
-  /** The two revisions to compare. Undefined means the current state. */
+  /** The two revisions to compare. An undefined entry stands for the current state. */
   revisions: (string | undefined)[];
 }
 

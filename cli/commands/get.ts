@@ -61,7 +61,10 @@ function checkSelectors(
     );
 }
 
-/** Returns one query for the type, or one query for each name. */
+/**
+ * Returns the queries for one target of `gantry get`. If the target names objects, there is one query per
+ * name. Otherwise a single query lists the whole resource type.
+ */
 function queriesOf({ resource, names }: Target, session: Session, options: GetOptions): Query[] {
   const query: Query = {
     resource,

@@ -11,7 +11,7 @@ import type { UpgradeFlags } from '../../cluster/upgrade/upgrade-cluster.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
 import { untilInterrupted } from '../until-interrupted.ts';
 
-/** The time allowed for shutting down all processes in order after Ctrl-C. */
+/** How long the command may take to shut down all of its processes in order after Ctrl-C. */
 const endMs = 30_000;
 
 export const server: CommandFunction<ServerFlags> = (context, _args, flags) =>

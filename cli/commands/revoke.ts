@@ -1,6 +1,6 @@
 /**
- * `gantry certificate revoke` adds entries to the list of revoked client certificates, and `revoked` prints
- * that list.
+ * Implements two commands. `gantry certificate revoke` adds entries to the list of revoked client
+ * certificates. `gantry certificate revoked` prints that list.
  */
 import { readFile } from 'node:fs/promises';
 import {
@@ -47,8 +47,8 @@ export const revoke: CommandFunction<RevokeOptions> = async (context, files, { u
   const nowMs = await serverTimeMs(client);
   const added: Revocation[] = [
     ...certificates.map((pem) => revocationOf(pem, nowMs)),
-    // Set the revocation time one second ahead. Certificate times have one-second resolution, and this also
-    // revokes certificates that are issued while this command runs.
+    // Set the revocation time one second in the future, because certificate timestamps have a resolution of
+    // one second. The later time also revokes certificates that are issued while this command runs.
     ...users.map((user) => ({ user, revokedAt: timestamp(nowMs + secondMs) })),
   ];
   if (!force) refuseLockout(added, clientCertificate);

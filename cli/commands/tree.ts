@@ -34,7 +34,7 @@ export const tree: CommandFunction = async (context, args) => {
   });
 };
 
-/** An object with its Status and Why columns from `gantry get`. */
+/** An object in the tree, with the values that `gantry get` shows for it in the Status and Why columns. */
 interface TreeNode {
   name: string;
   metadata: ObjectMeta;
@@ -59,8 +59,8 @@ type Owned = Map<string, TreeNode[]>;
 /** Returns all objects that have owners, in one namespace or in all namespaces. */
 async function ownedObjects(session: Session, namespace: string | undefined): Promise<Owned> {
   const scope = namespace === undefined ? {} : { namespace };
-  // List only resources that support watch, because the others are computed rather than stored. Skip Pods,
-  // which duplicate Tasks, and Events, which have no owners.
+  // List only the resources that support watch. The other resources are computed on request rather than
+  // stored. Also skip Pods, because they duplicate Tasks, and skip Events, because they have no owners.
   const isAsked = ({ kind, namespaced, verbs }: ApiResource): boolean =>
     verbs.includes('watch') && (namespaced || !namespace) && ![names.Pod.kind, Event.kind].includes(kind);
   const resources = (await session.discovery.all()).filter(isAsked);

@@ -6,7 +6,7 @@ import type { AnyObject, KubeObject } from '../../api/meta/object-meta.ts';
 import { secretSizes } from '../../operations/objects/secret-sizes.ts';
 import { type Entry, line, optionalSection, pairs, timestampWithAge } from './outline.ts';
 
-/** Returns the metadata lines that start every description. */
+/** Returns the metadata lines with which `gantry describe` starts its output for every object. */
 export function metadataEntries({ kind, metadata }: KubeObject, nowMs: number): Entry[] {
   const owner = metadata.ownerReferences?.find(({ controller }) => controller);
   return [

@@ -85,7 +85,10 @@ function templateEntries({ spec: { template } }: Job): Entry[] {
   return [...valueEntries(rest), ...section('Containers', containerEntries)];
 }
 
-/** Returns the Tasks table. Also used for other kinds that own tasks. */
+/**
+ * Returns the Tasks table of a job's description. The descriptions of other kinds that own tasks also use
+ * this table.
+ */
 export function taskEntries(tasks: readonly Task[], nowMs: number): Entry[] {
   if (tasks.length === 0) return [{ key: 'Tasks', value: '<none>' }];
   const rows = [...tasks]

@@ -20,12 +20,18 @@ export function section(key: string, entries: readonly Entry[]): Entry[] {
   return entries.length === 0 ? [{ key, value: '<none>' }] : [{ key, entries }];
 }
 
-/** Like `section`, but omits the heading if there are no entries. */
+/**
+ * Returns a heading with its entries, like the `section` function. If there are no entries, omits the heading
+ * too.
+ */
 export function optionalSection(key: string, entries: readonly Entry[]): Entry[] {
   return entries.length === 0 ? [] : [{ key, entries }];
 }
 
-/** Returns a heading with one `key=value` line per map entry, as used for labels and annotations. */
+/**
+ * Formats a map, such as labels or annotations, for `describe` output. The result is the heading `key`,
+ * followed by one `name=value` line per map entry.
+ */
 export function pairs(key: string, map: Readonly<Record<string, string>> = {}): Entry[] {
   const lines = Object.entries(map).map(([name, value]) => `${name}=${value}`);
   return [{ key, value: lines.length === 0 ? '<none>' : lines.sort() }];

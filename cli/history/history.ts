@@ -106,10 +106,12 @@ function outcomeNotes(object: AnyObject): string[] {
 }
 
 /**
- * Returns the managedFields entry of the write that changed `before` into `after`. This is the newly added
- * entry if there is one, and otherwise the latest entry. Gantry's own components add no entries when they
- * write. Such a write is instead recognized by the fact that the existing entries own fewer fields
- * afterwards.
+ * Returns the managedFields entry of the write that changed `before` into `after`. If the write added an
+ * entry, that entry is returned.
+ *
+ * Gantry's own components add no entries when they write, but their writes can take fields away from the
+ * existing entries. If the entries have shrunk, the result therefore names the cluster itself as the manager.
+ * Otherwise the result is the latest entry.
  */
 function editOf(
   after: AnyObject,

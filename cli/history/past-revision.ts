@@ -36,8 +36,8 @@ export async function pastRevision(
     const message = `${flag} ${text}: converting a time to a revision requires permission to list leases in all namespaces; specify a revision from 'gantry history' instead`;
     throw new ApiError('Forbidden', message, {}, error);
   });
-  // Binary search. Invariant: revision `from` is no later than the requested time, and revision `to` is
-  // later.
+  // Use a binary search to find the store revision that was current at the requested time. Invariant:
+  // revision `from` was written no later than that time, and revision `to` was written later.
   let [from, to, isKnown] = [0, Number(metadata.resourceVersion), false];
   while (to - from > 1) {
     const middle = Math.floor((from + to) / 2);
@@ -49,7 +49,10 @@ export async function pastRevision(
   return `@${Math.trunc(wantedMs)}`;
 }
 
-/** Returns the latest Lease renewal time at a revision, or undefined if the revision has been compacted. */
+/**
+ * Estimates when a store revision was written, by returning the latest Lease renewal time stored at that
+ * revision. Returns undefined if the revision has been compacted.
+ */
 async function timeAt(client: Client, revision: number): Promise<number | undefined> {
   try {
     const { items } = await client.list(Lease, {

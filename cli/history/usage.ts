@@ -67,8 +67,9 @@ export const usage: CommandFunction<UsageOptions> = async (context, _args, optio
   const toMs = options.to === undefined ? nowMs : parsePastTime(options.to, '--to', nowMs);
   const scope = options.allNamespaces ? {} : { namespace: session.namespace };
   const stays: TaskRun[] = [];
-  // Read the journal up to the present, not just to the end of the requested time range. A task that ran
-  // during the range may have finished later, and its run is taken from the entry that records its end.
+  // Read the journal up to the present, not just to the end of the requested time range. A finished task's
+  // usage comes from the journal entry that records its termination. For a task that ran during the range,
+  // that entry may be dated after the range.
   for await (const entry of journalOf(
     session.client,
     { from: fromMs, kind: names.Task.kind, ...scope },

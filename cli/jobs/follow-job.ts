@@ -18,7 +18,7 @@ export async function followJob(context: FollowContext, client: Client, job: Job
   return follow(context, client, jobRollout({ ...context, client }, job));
 }
 
-/** Like `followJob`, for any workload. */
+/** Prints the progress of a workload's rollout. This is like `followJob`, but for any kind of workload. */
 export async function follow(
   { io, clock, signal }: FollowContext,
   client: Client,

@@ -67,8 +67,8 @@ function summaryOf({ gains, frees, allocatable, rightSized, autoscaled, unmeasur
 }
 
 /**
- * Formats the total, such as `frees 1180m of cpu (12% of the cluster) and takes 32Mi of memory (0% of the
- * cluster)`.
+ * Formats the total effect of the recommended resizes, such as `frees 1180m of cpu (12% of the cluster) and
+ * takes 32Mi of memory (0% of the cluster)`.
  */
 function totalText(total: ResourceAmounts, allocatable: ResourceAmounts): string {
   const verbOf = (name: string): string => ((total[name] ?? 0) < 0 ? 'takes' : 'frees');

@@ -47,7 +47,10 @@ export const login: CommandFunction<ProviderOptions & { device?: boolean }> = as
   throw new ApiError('NotFound', 'no kubeconfig context found to store the login in');
 };
 
-/** Chooses among the providers that the API server advertises. --issuer-url and --client-id override them. */
+/**
+ * Chooses one of the OpenID Connect providers that the API server advertises. The --issuer-url and
+ * --client-id flags override the advertised values.
+ */
 function chosenProvider(
   known: readonly Provider[],
   { issuerUrl, clientId, caData }: ProviderOptions,

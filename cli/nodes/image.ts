@@ -28,7 +28,9 @@ interface ImageItem {
   users: string[];
 }
 
-/** An image directory and the nodes that share it. */
+/**
+ * A directory of stored images. Lists the images in the directory, and the nodes that share the directory.
+ */
 interface ImageStore {
   nodes: Node[];
   items: ImageItem[];

@@ -9,14 +9,15 @@ import type { CommandContext } from '../command.ts';
 
 export interface NodeWork<T> {
   /**
-   * Groups of nodes that share an image directory. The request is sent only to the first node of each group.
+   * The nodes to contact, grouped so that the nodes in a group share an image directory. The request is sent
+   * only to the first node of each group.
    */
   groups: readonly (readonly Node[])[];
   /** The subject of the request, such as an image name, for progress and error messages. */
   what: string;
   /**
-   * Creates the request. This function is called once for each group of nodes, because a request body can be
-   * sent only once.
+   * Creates the request to send to a node. The function is called anew for each group in `groups`, because a
+   * request body can be sent only once.
    */
   request: () => NodeRequest;
   onDone: (answer: T, nodes: readonly Node[]) => void;
@@ -25,8 +26,9 @@ export interface NodeWork<T> {
 const groupsAtOnce = 4;
 
 /**
- * Sends the request to the first node of each group. If it fails for one group, the other groups still
- * proceed. Afterwards, throws one ApiError with the messages of all failures.
+ * Sends a request to each group of nodes that share an image directory. Only the first node of a group
+ * receives the request. If the request fails for one group, the other groups still proceed. Afterwards,
+ * throws one ApiError with the messages of all failures.
  */
 export async function workOnNodes<T>(
   context: CommandContext,
@@ -66,8 +68,8 @@ export function nodeNames(nodes: readonly Node[]): string {
 }
 
 /**
- * Sends the request and reads the JSON lines of the response: progress updates, then the result. Older agents
- * send only the result.
+ * Sends a request to a node agent and reads the response, which consists of JSON lines. The lines are
+ * progress updates, followed by the result. Older agents send only the result.
  */
 async function requestWithProgress<T>(
   context: CommandContext,

@@ -1,4 +1,4 @@
-/** Command table rows for `gantry token …`. */
+/** The definitions of the `gantry token …` commands, as entries for the CLI's table of commands. */
 import type { CommandRow } from '../command.ts';
 
 export const tokenRows: readonly CommandRow[] = [

@@ -25,7 +25,8 @@ export function parseCustomColumns(spec: string): CustomColumn[] {
 }
 
 /**
- * Splits the spec at commas, except inside brackets (filters and unions), where commas are part of the path.
+ * Splits the `custom-columns` argument into columns at each comma. A comma inside brackets does not split the
+ * argument, because it is part of a JSONPath filter or union.
  */
 function splitColumns(spec: string): string[] {
   const columns = [''];

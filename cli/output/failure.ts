@@ -72,7 +72,8 @@ interface ReportContext {
 export type PrintResult = () => void;
 
 /**
- * Like `eachReported`, but runs up to `atOnce` items concurrently. Results are still printed in item order.
+ * Calls `act` for up to `atOnce` items concurrently, and prints the results and errors in the order of the
+ * items. This is the concurrent version of `eachReported`.
  */
 export async function severalReported<T>(
   { io, signal }: ReportContext,

@@ -7,7 +7,10 @@ import { keyOf } from '../../api/meta/object-meta.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
 import type { PlannedTask } from '../../operations/plan/manifest-plan.ts';
 
-/** Returns the table followed by a blank line, or an empty string if no tasks are planned. */
+/**
+ * Formats the planned tasks as a table, followed by a blank line. Returns an empty string if no tasks are
+ * planned.
+ */
 export function planTable(planned: readonly PlannedTask[]): string {
   const groups = new Map<string, { count: number; cells: [job: string, node: string, why: string] }>();
   for (const one of planned) {

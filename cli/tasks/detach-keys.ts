@@ -8,7 +8,10 @@ const ctrlQ = 0x11;
 
 /** Yields the input until it contains Ctrl-P Ctrl-Q, then calls `detach` and stops. */
 export async function* detachable(input: AsyncIterable<Buffer>, detach: () => void): AsyncGenerator<Buffer> {
-  /** Whether a trailing Ctrl-P is being held back until the next byte arrives. */
+  /**
+   * Whether the input so far ends with Ctrl-P. That byte is held back until the next byte shows whether it
+   * starts the detach sequence (Ctrl-P Ctrl-Q).
+   */
   let kept = false;
   for await (const typed of input) {
     const bytes: Buffer = kept ? Buffer.concat([Buffer.of(ctrlP), typed]) : typed;

@@ -8,8 +8,8 @@ import { journalOf } from '../../operations/history/journal.ts';
 import type { Session } from '../session.ts';
 
 /**
- * Returns deleted tasks in the order in which they finished. `wanted` selects them either by job or by task
- * name. Tasks that are listed in `present` are excluded.
+ * Returns deleted tasks in the order in which they finished. `wanted` selects the tasks either by job or by
+ * task name. Tasks that are listed in `present` are excluded.
  */
 export async function endedTasks(
   { client, namespace }: Session,

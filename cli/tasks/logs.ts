@@ -30,13 +30,16 @@ export interface LogsOptions {
   allContainers?: boolean;
   selector?: string;
   /**
-   * Whether to prefix lines with their source. If unset, lines are prefixed when there is more than one
-   * source.
+   * Whether to prefix each log line with the task or container that wrote it. If unset, lines are prefixed
+   * only when more than one log is shown.
    */
   prefix?: boolean;
 }
 
-/** The tasks that match a label selector. `job` is set if they are the tasks of one named job. */
+/**
+ * Selects the tasks whose logs are shown, by label selector. `job` is set if the selector stands for the
+ * tasks of one named job.
+ */
 interface TaskSet {
   labelSelector: string;
   job?: string;
@@ -203,8 +206,8 @@ async function showTasks(call: LogCall, scope: TaskSet): Promise<number> {
 }
 
 /**
- * Follows the logs of a set of tasks. The stream is imported lazily, so that `gantry logs` without `--follow`
- * does not load RxJS.
+ * Follows the logs of a set of tasks. The module that merges the logs is imported lazily, so that `gantry
+ * logs` without `--follow` does not load RxJS.
  */
 async function followTasks(call: LogCall, scope: TaskSet, printer: LinePrinter): Promise<number> {
   const { mergedLogs } = await import('../../operations/watch/merged-logs.ts');

@@ -43,7 +43,8 @@ async function sendAll(local: Socket, stream: ChannelSocket): Promise<void> {
         await stream.send(portChannel.data, chunk.subarray(at, at + chunkBytes));
     await stream.closeChannel(portChannel.data);
   } catch {
-    // The local client aborted the connection. The socket's close handler closes the stream.
+    // The local client aborted the connection. No cleanup is needed here, because the local socket's close
+    // handler closes the port-forward stream.
   }
 }
 

@@ -1,4 +1,4 @@
-/** Command table rows for logs, exec, attach, cp and port-forward. */
+/** The entries in the CLI's command table for logs, exec, attach, cp and port-forward. */
 import type { CommandRow } from '../command.ts';
 import { selector } from '../command-flags.ts';
 

@@ -1,4 +1,4 @@
-/** Command table rows for `gantry top`. */
+/** Defines the `gantry top` commands and their flags. Each command is a row in the CLI's command table. */
 import type { CommandRow } from '../command.ts';
 import { allNamespaces, type CommandFlag, selector } from '../command-flags.ts';
 

@@ -16,8 +16,8 @@ export function boundTaskText({ task, leaving, nodes }: BoundTaskExplanation): s
 }
 
 /**
- * Explains a bound task's placement. The scores are computed now, and may differ from those at the time it
- * was scheduled.
+ * Explains why a bound task was placed on its node. The node scores in the explanation are computed now, so
+ * they may differ from the scores at the time when the task was scheduled.
  */
 function placementText(task: Task, nodes: readonly RankedNode[]): string {
   const { nodeName } = task.spec;

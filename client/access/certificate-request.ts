@@ -19,7 +19,10 @@ export interface CertificateSpec {
   signer: string;
   commonName: string;
   organizations?: readonly string[];
-  /** Subject alternative names: IP addresses and host names, told apart by their form. */
+  /**
+   * The certificate's subject alternative names. Each entry is an IP address or a host name, and its syntax
+   * determines which.
+   */
   hosts?: readonly string[];
   /** The key usages, such as `digital signature` and `client auth`. */
   usages: readonly string[];

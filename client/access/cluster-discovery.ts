@@ -27,8 +27,8 @@ export function serverUrlOf(text: string): string {
       `${JSON.stringify(text)} is not a valid server address: expected HOST, HOST:PORT or an https URL`,
     );
   const path = pathname === '/' ? '' : (pathname ?? '');
-  // The URL parser reports no port for `:443`, so check the original text for that suffix. A full URL without
-  // a port also means port 443.
+  // The URL parser omits the default HTTPS port, so check whether the original text ends in `:443`. Also use
+  // port 443 if the text is a full URL that has no port.
   const given = port || (text.includes('://') || text.endsWith(':443') ? '443' : String(defaultPort));
   return `https://${hostname}:${given}${path}`;
 }

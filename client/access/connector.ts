@@ -40,7 +40,10 @@ export class Connector {
   #agent: Promise<HttpAgent>;
   #secureContext: SecureContext;
 
-  /** Throws ApiError BadRequest if a certificate is invalid or the proxy scheme is unsupported. */
+  /**
+   * Prepares the TLS settings and credentials for connections to the API server. Throws ApiError BadRequest
+   * if a certificate is invalid or the proxy URL has an unsupported scheme.
+   */
   constructor(config: ClusterConfig, clock: Clock, pooling: AgentOptions = {}) {
     this.#config = config;
     this.#pooling = pooling;

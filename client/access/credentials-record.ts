@@ -15,8 +15,8 @@ export async function readCredentialsRecord(
 }
 
 /**
- * Sets the given entries in a single write and deletes the entries whose value is null. Other entries are
- * unchanged.
+ * Updates the ConfigMap that holds the cluster's credentials record, in a single write. Sets each given
+ * entry, or deletes it if its value is null. Other entries are unchanged.
  */
 export async function writeCredentialsRecord(
   client: Pick<Client, 'create' | 'patch'>,

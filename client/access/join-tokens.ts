@@ -1,6 +1,6 @@
 /**
  * Creates the tokens that machines use to join a cluster. A token lets a machine obtain certificates, so the
- * user who creates the token needs permission to approve those certificates.
+ * user who creates the token needs permission to approve the machine's certificate signing requests.
  */
 import {
   type BootstrapTokenOptions,

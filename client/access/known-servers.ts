@@ -48,12 +48,18 @@ export class KnownServers {
     if (server === this.#current) this.#current = this.inOrder()[1] ?? server;
   }
 
-  /** The known server URLs, formatted as the value of `serversHeader`. */
+  /**
+   * The URLs of the known API servers, formatted as in the `gantry-servers` response header
+   * (`serversHeader`).
+   */
   get text(): string {
     return this.#reported.join(' ');
   }
 
-  /** Updates the server list, and the kubeconfig, from the value of `serversHeader` in a response. */
+  /**
+   * Updates the list of known API servers, and saves the list in the kubeconfig. `text` is the value of the
+   * response header (`serversHeader`) in which an API server reports the current list.
+   */
   async learn(text: string | readonly string[] | undefined): Promise<void> {
     if (typeof text !== 'string' || text === this.text) return;
     const advertised = text.split(' ').filter(isHttpsUrl);

@@ -1,6 +1,9 @@
-/** The types of a kubeconfig file. */
+/** TypeScript types that describe the contents of a kubeconfig file. */
 
-/** The cluster extension that lists the URLs of all API servers. Clients keep it up to date. */
+/**
+ * The name of the extension, in a kubeconfig's cluster entry, that lists the URLs of all API servers. Clients
+ * keep the list up to date.
+ */
 export const serversExtension = 'gantry.dev/servers';
 
 export interface KubeconfigCluster {

@@ -177,8 +177,9 @@ function parse(text: string, path: string, yaml: Yaml): Document {
 }
 
 /**
- * Switches the document to block style. Some tools parse any file that begins with `{` as JSON, and the
- * edited document is no longer valid JSON.
+ * Switches the YAML document from flow style (`{…}`) to block style. This matters for a kubeconfig that was
+ * written as JSON, because it is no longer valid JSON after editing. Some tools parse any file that begins
+ * with `{` as JSON, and would fail on it.
  */
 function writeAsBlocks(document: Document, yaml: Yaml): void {
   yaml.visit(document, {

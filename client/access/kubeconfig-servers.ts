@@ -12,8 +12,8 @@ export interface ServersFile {
 }
 
 /**
- * Saves the new server list on a best-effort basis. Never throws; a read-only or locked file is left
- * unchanged.
+ * Saves the new list of API servers in the kubeconfig file, on a best-effort basis. Never throws. A read-only
+ * or locked file is left unchanged.
  */
 export async function rememberServers(
   { path, cluster: name }: ServersFile,

@@ -21,7 +21,8 @@ export interface Provider {
 export interface Tokens {
   idToken: string;
   /**
-   * Unset if the provider issues no refresh token. The user must then log in again when the ID token expires.
+   * The OAuth refresh token. Unset if the provider issues none, in which case the user must log in again when
+   * the ID token expires.
    */
   refreshToken?: string;
 }
@@ -160,7 +161,10 @@ const logInByCode: Flow = async ([library, config], { signal, showInstructions }
 
 interface Loopback {
   address: string;
-  /** Resolves to the redirect URL, whose query contains the provider's response. */
+  /**
+   * Resolves to the URL to which the identity provider redirected the browser. The URL's query contains the
+   * provider's response.
+   */
   redirectUrl: Promise<URL>;
   close(): void;
 }

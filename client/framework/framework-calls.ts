@@ -22,7 +22,10 @@ export interface CallsOptions {
   onFinished: () => void;
 }
 
-/** Implements FrameworkActions with arrow functions, so that programs can destructure them. */
+/**
+ * Implements the FrameworkActions interface. The methods are arrow functions, so they still work when a
+ * program destructures them from the object.
+ */
 export class FrameworkCalls implements FrameworkActions {
   id: string;
   readonly #options: CallsOptions;
@@ -90,7 +93,8 @@ export class FrameworkCalls implements FrameworkActions {
 
   readonly launch = (offers: Offer | readonly Offer[], tasks: readonly TaskLaunch[]): void => {
     const node = [offers].flat()[0]?.node ?? '';
-    // Convert the tasks first, so that an invalid task throws before the offers are consumed.
+    // Convert the tasks to Mesos TaskInfo messages first. If a task is invalid, the conversion then throws
+    // before the offers are marked as used.
     const task_infos = tasks.map((task) => taskInfoOf(task, node));
     const launched = tasks.map(({ id }) => [id, node] as const);
     for (const [id] of launched) this.#tasks.set(id, node);
@@ -130,7 +134,8 @@ export class FrameworkCalls implements FrameworkActions {
   readonly call = (call: SchedulerCall): void => this.#send(call, () => {});
 
   #send(call: SchedulerCall, failed: () => void): void {
-    // Silently drop calls after `finish`, because a handler may still be responding to an offer.
+    // Silently drop calls to the master once the framework has called `finish`. Such calls are not errors,
+    // because an event handler may still be responding to an offer.
     if (this.#isOver) return;
     this.#sent = this.#sent.then(async () => {
       try {

@@ -15,19 +15,25 @@ export interface FrameworkOptions {
    * cluster of the current kubeconfig context and uses the master that is the leader there.
    */
   master?: string | undefined;
-  /** The framework ID of an earlier run, to take over its tasks. */
+  /** The framework ID from an earlier run of this framework. Set it to take over the tasks of that run. */
   id?: string | undefined;
   /**
    * How long the framework's tasks keep running after `run` returns. During this time, another instance of
    * the framework can take them over. By default, the tasks are killed as soon as `run` returns.
    */
   failoverSeconds?: number;
-  /** The principal to authenticate as, with `secret`, if the master requires authentication. */
+  /**
+   * The principal to authenticate as, if the master requires authentication. `secret` is the principal's
+   * password.
+   */
   principal?: string;
   secret?: string;
   /** The PEM-encoded CA certificate that verifies the master. Defaults to the system's CAs. */
   ca?: string;
-  /** Additional Mesos FrameworkInfo fields, which override the options above. */
+  /**
+   * Additional fields for the Mesos FrameworkInfo message. They override any values that the other options
+   * set.
+   */
   mesos?: Partial<FrameworkInfo>;
   clock?: Clock;
   random?: Random;
@@ -47,14 +53,14 @@ export interface FrameworkActions {
   decline(offers: Offer | readonly Offer[], options?: { refuseSeconds?: number }): void;
   kill(taskId: string): void;
   /**
-   * Tells the Mesos master to stop sending offers until `revive` is called. `revive` also lets the master
-   * offer previously declined resources again, by clearing the offer filters.
+   * Tells the Mesos master to stop sending offers until `revive` is called. Calling `revive` also clears the
+   * framework's offer filters, so the master can again offer resources that the framework declined earlier.
    */
   suppress(): void;
   revive(): void;
   /** Tears down the framework and kills its tasks, after which `run` resolves. */
   finish(): void;
-  /** Sends any other call of the Mesos scheduler API. */
+  /** Sends a raw call of the Mesos scheduler API. Use it for calls that have no dedicated method. */
   call(call: SchedulerCall): void;
 }
 

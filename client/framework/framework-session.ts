@@ -1,11 +1,11 @@
 /**
- * A running framework: subscribes to the Mesos master, dispatches events to the program's handlers, and sends
- * their calls.
+ * A running Mesos framework. It subscribes to the Mesos master and passes the master's events to the
+ * framework's handlers. It then sends the calls that those handlers make to the master.
  *
  *   master ──events──▶ handlers ──▶ calls, in order ──▶ master
  *
- * Invariant: a status update is acknowledged only after its handler has returned. Offers that the handler did
- * not use are declined.
+ * Invariant: a status update is acknowledged only after its handler has returned. Offers that the offer
+ * handler did not use are declined.
  */
 import { ApiError, asApiError } from '../../api/meta/api-error.ts';
 import { systemClock } from '../../lib/clock.ts';
@@ -20,8 +20,9 @@ import { type FrameworkOffer, offerOf } from './offer.ts';
 import { taskUpdateOf } from './task-launch.ts';
 
 /**
- * The minimum failover timeout, which is how long the master waits for a disconnected framework. The minimum
- * ensures that the framework's tasks survive a broken connection.
+ * The lower limit for a framework's failover timeout. The failover timeout is how long the Mesos master waits
+ * for a disconnected framework to reconnect. The lower limit ensures that the framework's tasks survive a
+ * broken connection.
  */
 const shortestFailoverSeconds = 60;
 /** The delay before reconnecting after an established connection closes. */

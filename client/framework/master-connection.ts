@@ -116,8 +116,9 @@ export class MasterConnection {
       const limit = clock.after(deadlineMs, () =>
         outgoing.destroy(new Error('timed out waiting for a response')),
       );
-      // Do not use the `signal` option: after the response completes, it would emit an error on a socket that
-      // has no error listener.
+      // Handle the abort signal here instead of passing it in the request's `signal` option. With that
+      // option, an abort after the response has completed would emit an error on a socket that has no error
+      // listener.
       const abort = (): void => void outgoing.destroy();
       signal?.addEventListener('abort', abort, { once: true });
       outgoing.once('close', () => signal?.removeEventListener('abort', abort));

@@ -19,7 +19,10 @@ export interface TaskLaunch {
   /** The ports to allocate, chosen from the offer's port ranges. */
   ports?: readonly number[];
   labels?: Readonly<Record<string, string>>;
-  /** Additional Mesos TaskInfo fields, which override the fields above. */
+  /**
+   * Additional Mesos TaskInfo fields. They override the TaskInfo fields that are generated from the other
+   * launch options.
+   */
   mesos?: Partial<TaskInfo>;
 }
 

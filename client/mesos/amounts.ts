@@ -29,8 +29,8 @@ export function unitOf(resource: string): readonly [string, number] {
 }
 
 /**
- * Sums the scalar resources as Gantry amounts. Resources not listed in `units` keep their name and are
- * rounded up to whole units.
+ * Converts Mesos scalar resources to Gantry's resource names and units, and sums them by name. A resource
+ * that is not listed in `units` keeps its Mesos name and is rounded up to a whole number.
  */
 export function amountsOf(resources: readonly Resource[]): ResourceAmounts {
   const amounts: ResourceAmounts = {};

@@ -9,8 +9,9 @@ export function parseMesosJson(text: string): unknown {
 }
 
 /**
- * Encodes a message as JSON with all non-ASCII characters escaped, because some clients read a record's byte
- * length as a character count.
+ * Encodes a message as JSON with all non-ASCII characters escaped. Each message in a Mesos stream is prefixed
+ * with its length in bytes, but some clients read that length as a character count. With only ASCII
+ * characters, the two numbers are equal.
  */
 export function mesosJson(message: unknown): Buffer {
   const text = JSON.stringify(message).replace(

@@ -240,7 +240,7 @@ export interface TaskStatus {
   data?: string;
   agent_id?: Value;
   executor_id?: Value;
-  /** Seconds since the epoch. */
+  /** The time of the status update, in seconds since the epoch. */
   timestamp?: number;
   /** The 16-byte ID of the update. If set, the update is resent until the scheduler acknowledges it. */
   uuid?: string;

@@ -57,7 +57,10 @@ function typeOf(name: MessageName): Type {
   return known.lookupType(plainName(name));
 }
 
-/** Translates the compact definitions to .proto source and parses that with the protobuf library. */
+/**
+ * Translates Mesos message definitions from Gantry's compact notation to .proto source. Then parses that
+ * source with the protobuf library.
+ */
 function readDefinitions(text: string): Namespace {
   const lines = text.trim().split(/\n+(?! )/);
   const source = ['syntax = "proto2";', ...lines.map(toProtoSource)].join('\n');

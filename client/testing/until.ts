@@ -15,8 +15,9 @@ export interface UntilOptions {
 const realGraceMs = 5_000;
 
 /**
- * Advances the clock until `condition` returns a truthy value, and returns that value. After `limitMs`, it
- * stops the clock, waits a few real seconds for pending I/O, and then throws.
+ * Advances the virtual clock until `condition` returns a truthy value, and returns that value. After
+ * `limitMs` of virtual time, the function stops advancing the clock. It then waits a few real seconds for
+ * pending I/O, and throws if the condition still does not hold.
  */
 export async function until<T>(
   clock: VirtualClock,

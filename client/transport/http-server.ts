@@ -38,7 +38,10 @@ export interface HttpServerOptions {
  * reuse its connection.
  */
 const keepAliveTimeout = 72_000;
-/** Equal to the header size limit of Node.js, so that path parameters have no separate limit. */
+/**
+ * The maximum length of a URL path parameter. It equals the header size limit of Node.js, so in practice only
+ * that limit applies.
+ */
 const maxParamLength = 16 * 1024;
 /**
  * Replaces Fastify's schema compilers with a stub. The real compilers are large, and these routes have no
@@ -153,8 +156,8 @@ export function endOf({ raw }: FastifyReply): AbortSignal {
 }
 
 /**
- * Streams `body`, and resolves when it has been sent or the client has disconnected. Awaiting the reply
- * itself would hang after a disconnect.
+ * Sends `body` as a streamed response. Resolves when the body has been sent or the client has disconnected.
+ * Callers must not await Fastify's `reply` object instead, because that would hang after a disconnect.
  */
 export async function sendAll(reply: FastifyReply, body: Readable): Promise<void> {
   const ended = endOf(reply);

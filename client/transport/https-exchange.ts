@@ -15,7 +15,7 @@ import { messageOf } from '../../lib/errors.ts';
  */
 export class DeadConnection extends ApiError {}
 
-/** The request was sent but its response was lost, so it may have taken effect. */
+/** The error for a request that was sent but whose response was lost. The request may have taken effect. */
 export class ResponseLost extends ApiError {}
 
 /** When a server fails a liveness probe, the client aborts its requests to that server with this error. */
@@ -29,7 +29,10 @@ export interface ExchangeOptions {
 }
 
 export class HttpsExchange {
-  /** Resolves when the response headers arrive. Pass a rejection to `explain` to get an ApiError. */
+  /**
+   * Resolves when the response headers arrive. If this promise rejects, pass the error to the `explain`
+   * method to convert it to an ApiError.
+   */
   readonly head: Promise<IncomingMessage>;
   readonly #outgoing: ClientRequest;
   readonly #signal: AbortSignal | undefined;

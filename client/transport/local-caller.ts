@@ -31,8 +31,8 @@ export class LocalCallers {
   #recentPids: number[] = [];
 
   /**
-   * Returns the reason to reject the calling process. Returns undefined if the caller belongs to the person
-   * who operates this machine. The result is cached per connection.
+   * Returns the reason to reject the calling process, or undefined if the caller is allowed. Only local
+   * processes of the person who operates this machine are allowed. The result is cached per connection.
    */
   refusalOf(connection: ConnectionEndpoints): Promise<string | undefined> {
     const decision = this.#decided.get(connection) ?? this.#decide(connection);
@@ -83,8 +83,8 @@ function pidNamespaceOf(pid: number | 'self'): Promise<string | undefined> {
 }
 
 /**
- * Returns the PIDs of all processes, highest first. The process that is being searched for has usually just
- * started, so it tends to have a high PID.
+ * Returns the PIDs of all processes, highest first. The list is used to find the process that made a request.
+ * That process has usually just started, so it tends to have a high PID.
  */
 async function allPids(): Promise<number[]> {
   const names = await readdir('/proc').catch(() => []);

@@ -34,8 +34,8 @@ export type AgentEndpoint = Pick<Node, 'metadata'> & {
 const maxErrorBytes = 64 * 1024;
 
 /**
- * Sends the request and returns the response. Throws the agent's ApiError, or ServiceUnavailable if the agent
- * is unreachable.
+ * Sends a request to a node agent and returns the response. If the agent responds with an error, throws that
+ * error as an ApiError. If the agent is unreachable, throws ApiError ServiceUnavailable.
  */
 export async function requestNode(
   config: ClusterConfig,
@@ -54,7 +54,8 @@ export async function requestNode(
     request.once('error', reject);
   });
   try {
-    // Ignore upload errors: an agent that rejects the request responds before it has read the whole body.
+    // Ignore errors from uploading the request body. If the node agent rejects the request, it responds
+    // before it has read the whole body, so the upload may fail.
     if (body) pipeline(body, request).catch(() => {});
     else request.end();
     const answer = await answered;

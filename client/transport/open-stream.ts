@@ -16,8 +16,8 @@ const handshakeTimeoutMs = 15_000;
 const maxErrorBytes = 64 * 1024;
 
 /**
- * Opens a stream to `path`, which includes the query string. Throws the server's error as an ApiError, or
- * ServiceUnavailable if it is unreachable.
+ * Opens a WebSocket stream to `path`, which includes the query string. If the server rejects the request,
+ * throws the server's error as an ApiError. Throws ServiceUnavailable if the server is unreachable.
  */
 export async function openStream(
   config: ClusterConfig,

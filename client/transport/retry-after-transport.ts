@@ -15,7 +15,10 @@ import type {
   TransportStream,
 } from './transport.ts';
 
-/** The same retry limit as in client-go. The last 429 response is returned to the caller. */
+/**
+ * The maximum number of retries after a 429 response, as in client-go. After the last retry, the 429 response
+ * is returned to the caller.
+ */
 const maxRetries = 10;
 /** The longest Retry-After to wait for. With a longer one, the 429 response is returned to the caller. */
 const longestWaitMs = 30_000;

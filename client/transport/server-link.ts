@@ -23,12 +23,16 @@ const quietStreamMs = 2_000;
 export interface ServerLinkOptions extends HttpsTransportOptions {
   server: string;
   /**
-   * The timeout for liveness probes. The connections to all of the cluster's API servers share this object.
+   * The timeout for the liveness probes that the client sends to the API server. The client has one link for
+   * each of the cluster's API servers, and all links share this object.
    */
   probeTimeout: ProbeTimeout;
   /** Creates the underlying transport. Defaults to HttpsTransport. */
   openTransport?: (options: HttpsTransportOptions) => Transport;
-  /** Called when the server misses a liveness probe, after all in-flight requests have been aborted. */
+  /**
+   * Called when the API server does not respond to a liveness probe. By the time of the call, all in-flight
+   * requests have been aborted.
+   */
   onUnresponsive: () => void;
 }
 
@@ -42,7 +46,7 @@ export class ServerLink {
   readonly #exchanges = new Set<LinkedAbort>();
   /**
    * The number of requests that are still waiting for a response. Established streams, such as watches, are
-   * not counted here, although they are in `#exchanges`.
+   * not counted. In contrast, the `#exchanges` set includes those streams.
    */
   #waiting = 0;
 

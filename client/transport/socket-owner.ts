@@ -18,8 +18,8 @@ export interface PeerSocket {
 /** The prefix of an IPv4-mapped address in /proc/net/tcp6. */
 const mappedPrefix = '0000000000000000FFFF0000';
 /**
- * How many times to read a socket table. The kernel produces it in chunks, and can skip a line if sockets
- * close between chunks.
+ * How many times to read the socket table in /proc/net while looking for a socket. One read may not be
+ * enough: the kernel produces the table in chunks, and can skip a line if sockets close between chunks.
  */
 const tableReads = 3;
 

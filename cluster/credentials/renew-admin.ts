@@ -56,8 +56,8 @@ async function renewLocal(home: ClusterHome): Promise<string[] | undefined> {
 }
 
 /**
- * Deletes the saved request for the administrator certificate, which makes `ensureKeyPair` issue a new
- * certificate.
+ * Deletes the saved certificate request of the administrator. When that file is missing, `ensureKeyPair`
+ * issues a new certificate.
  */
 function forgetAdmin(pki: string): Promise<void> {
   return rm(join(pki, 'admin.request.json'), { force: true });

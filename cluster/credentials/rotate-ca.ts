@@ -43,9 +43,9 @@ import { patchTokenSecrets } from './token-secrets.ts';
 const command = 'gantry certificate rotate-ca';
 const isServer = (machine: Machine): boolean => machine.isServer;
 /**
- * Requires every machine to report that it has completed the rotation phase. A machine that is both a server
- * and a node reports only once, as a server. The supervisor process on such a machine replaces the node's
- * certificate files too.
+ * Selects all machines as those that must report the completion of a CA rotation phase. A machine that is
+ * both a server and a node reports only once, as a server. One report is enough, because the supervisor
+ * process on such a machine replaces the node's certificate files too.
  */
 const everyMachine: Reporters = { server: isServer, node: (machine) => !machine.isServer };
 
@@ -93,8 +93,8 @@ Then remove the previous CA:
 }
 
 /**
- * Runs the Finish phase, which removes the previous CA. `ownCertificate` is the PEM client certificate that
- * this command uses; it is undefined with token authentication.
+ * Runs Finish, the last phase of a CA rotation, which removes the previous CA. `ownCertificate` is the PEM
+ * client certificate that this command authenticates with. It is undefined if the command uses a token.
  */
 export async function finishCaRotation(context: RotationContext, ownCertificate?: string): Promise<number> {
   const { client, clock, output } = context;

@@ -17,7 +17,10 @@ import {
 } from './rotation-progress.ts';
 import { patchTokenSecrets } from './token-secrets.ts';
 
-/** Wait only for running servers. A server that is down generates its key when it starts again. */
+/**
+ * Wait only for the servers that are running. A server that is down generates its new token signing key when
+ * it starts again.
+ */
 const servers: Reporters = { server: ({ isServing }) => isServing };
 const nodes: Reporters = { node: ({ node }) => node !== undefined };
 

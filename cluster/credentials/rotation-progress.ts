@@ -1,6 +1,6 @@
 /**
- * Helpers shared by the CA and token key rotations: list the cluster's machines, and wait until all of them
- * report a phase as complete.
+ * Helpers that CA rotation and token key rotation share. They list the cluster's machines, and wait until
+ * every machine reports that it has completed a phase of the rotation.
  */
 import { entryIn, type RecordData } from '../../api/kinds/access/credentials-record.ts';
 import {
@@ -24,14 +24,17 @@ export interface RotationContext {
   client: Client;
   clock: Clock;
   output: Output;
-  /** How long each step may take. */
+  /** The timeout for each step of the rotation. */
   timeoutMs: number;
   /** Names or addresses of machines that the command does not wait for. */
   skip: readonly string[];
 }
 
 export interface Machine {
-  /** The node or etcd member name. For a server whose name is unknown, its IP address. */
+  /**
+   * The machine's node name or etcd member name. If the machine is a server whose name is unknown, this is
+   * its IP address.
+   */
   name: string;
   address: string;
   isServer: boolean;
@@ -48,8 +51,9 @@ export interface Reporters {
 
 const pollMs = 250;
 /**
- * The poll interval grows by this much per machine, because listing the nodes of a large cluster is
- * expensive.
+ * While waiting for machines to complete a rotation phase, the command polls their state. The poll interval
+ * is increased by this amount for each machine in the cluster, because listing the nodes of a large cluster
+ * is expensive.
  */
 const pollMsPerMachine = 2;
 const progressIntervalMs = 15_000;

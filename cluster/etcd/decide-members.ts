@@ -8,8 +8,8 @@ import type { KnownMember } from '../../api/store/etcd-members.ts';
 
 export interface JoinChanges {
   /**
-   * The etcd members to remove because the new member replaces them. They are earlier registrations of the
-   * same machine, from before it lost its data or changed its address.
+   * The etcd members to remove because the joining member replaces them. These members were registered by the
+   * same machine, before the machine lost its etcd data or changed its address.
    */
   remove: readonly KnownMember[];
   /**
@@ -17,7 +17,10 @@ export interface JoinChanges {
    * learner at a time.
    */
   promote: readonly KnownMember[];
-  /** Whether to add the member. False if an earlier attempt added it but never started it. */
+  /**
+   * Whether the joining machine must still be added as an etcd member. False if an earlier join attempt added
+   * the member but never started it.
+   */
   add: boolean;
 }
 

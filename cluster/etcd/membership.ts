@@ -79,8 +79,8 @@ export async function updatePeerUrl(store: EtcdEndpoints, member: StoreMember, c
 }
 
 /**
- * Promotes the learners that should become voting members, and waits until they have caught up and are
- * promoted.
+ * Promotes the etcd learners that should become voting members. A learner must catch up first, so this
+ * function retries until etcd accepts the promotions.
  */
 export async function promoteLearners(store: EtcdEndpoints, clock: Clock): Promise<void> {
   await retryUntilAccepted(clock, async () => {

@@ -2,9 +2,10 @@
  * Copies all data from one store into an empty store. A typical use is moving a single server from its
  * embedded store to etcd. Nothing may write to either store during the move.
  *
- * The move writes a marker key to the target store. The marker records the revision from which the target
- * continues counting (api/store/migrated-store.ts). It is written before the data, and flagged as complete
- * after the data. The next run can therefore detect an interrupted move, and starts over.
+ * The move writes a marker key to the target store. The marker records the revision number from which the
+ * target's own revisions continue (api/store/migrated-store.ts). The marker is written before the data is
+ * copied, and is flagged as complete afterwards. If a move is interrupted, the next attempt finds an
+ * incomplete marker and starts over.
  */
 import { ApiError } from '../../api/meta/api-error.ts';
 import {
@@ -15,7 +16,10 @@ import {
 import type { KeyValue, Operation, Store } from '../../api/store/store.ts';
 
 const pageSize = 1000;
-/** etcd's usual limits for one transaction are 128 operations and 1.5 MiB. */
+/**
+ * The maximum number of operations and bytes to copy in one transaction. Both stay below etcd's usual limits
+ * of 128 operations and 1.5 MiB.
+ */
 const maxOperations = 100;
 const maxBytes = 1024 * 1024;
 /**
@@ -25,8 +29,8 @@ const maxBytes = 1024 * 1024;
 const leaseTtlSeconds = 3600;
 
 /**
- * Copies all keys and returns how many were copied. Throws ApiError Conflict if `from` is empty or `to`
- * already has data. The caller must reopen `to` before using it.
+ * Copies all keys from the store `from` to the store `to`, and returns how many were copied. Throws ApiError
+ * Conflict if `from` is empty or `to` already has data. The caller must reopen `to` before using it.
  */
 export async function moveStore(from: Store, to: Store): Promise<number> {
   if ((await from.list('', { limit: 1 })).items.length === 0)

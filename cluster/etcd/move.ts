@@ -11,8 +11,8 @@ import type { Output } from '../output.ts';
 import { moveStore } from './move-store.ts';
 
 /**
- * Copies the data. `from` and `to` have the format of the API server's `--store` flag. No API server may be
- * using either store.
+ * Copies the cluster's data from one store to another. `from` and `to` have the format of the API server's
+ * `--store` flag. Neither store may be in use by an API server.
  */
 export async function moveData(from: string, to: string, output: Output): Promise<number> {
   const source = parseStoreAddress(from);

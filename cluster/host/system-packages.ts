@@ -7,7 +7,8 @@ import { ApiError } from '../../api/meta/api-error.ts';
  * ServiceUnavailable if packages are still missing afterwards.
  */
 export async function installPackages(script: string, sets: readonly string[]): Promise<void> {
-  // Without arguments, the script would install every package set.
+  // Do not run the install script if no package sets are requested. Without arguments, the script would
+  // install all of them.
   if (sets.length === 0) return;
   // Pass stderr through, so that the user sees the installation progress.
   const { exitCode } = await execa('sh', [script, ...sets], { reject: false, stderr: 'inherit' });

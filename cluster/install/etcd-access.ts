@@ -26,7 +26,8 @@ export async function withEtcd<T>(
   const { EtcdEndpoints } = await import('../../api/store/etcd-endpoints.ts');
   const read = (file: string): Promise<Buffer> => readFile(join(home.storePki, file));
   const [ca, cert, key] = await Promise.all([read('ca.crt'), read('member.crt'), read('member.key')]);
-  // gRPC passes IP addresses as TLS server names, which would make Node.js print a deprecation warning.
+  // Suppress Node.js deprecation warnings. The gRPC library passes IP addresses as TLS server names, which
+  // Node.js has deprecated.
   process.noDeprecation = true;
   const etcd = new EtcdEndpoints({ endpoints, tls: { ca, cert, key }, clock });
   return use(etcd).finally(() => etcd.close());

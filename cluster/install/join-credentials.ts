@@ -72,11 +72,12 @@ export async function joinCredentialsFor(
 
 /**
  * Returns whether the join token belongs to this machine's cluster. The token contains a hash of its
- * cluster's CA certificate. That hash is compared with this machine's copy of the certificate.
+ * cluster's CA certificate. This function first compares the hash with this machine's copy of the CA
+ * certificate.
  *
- * The copy is outdated if this node missed a CA rotation. If the hash does not match the copy, it is
- * therefore also compared with the server's current CA. The current CA is trusted only if the outdated CA
- * cross-signed it.
+ * If the hash does not match, the local copy may be outdated because this node missed a CA rotation. The
+ * function then fetches the current CA certificate from the server, and compares the hash with that
+ * certificate. The fetched certificate is trusted only if the CA in the local copy cross-signed it.
  */
 async function isForOwnCluster(home: MachineHome, token: JoinToken, server?: string): Promise<boolean> {
   const ca = await readFile(join(home.pki, 'ca.crt'), 'utf8');

@@ -1,4 +1,7 @@
-/** Provides what joining machines need from a server: the cluster name and a join token. */
+/**
+ * Prepares the two things that a new machine needs from a server in order to join the cluster: the cluster
+ * name and a join token.
+ */
 import {
   bootstrapSecretType,
   isTokenExpired,
@@ -15,7 +18,7 @@ import type { Clock } from '../../lib/clock.ts';
 
 const description = "of 'gantry server'";
 const lifeMs = 24 * 3_600_000;
-/** An existing join token is reused only if it is valid for at least this long. */
+/** An existing join token is reused only if it remains valid for at least this long. */
 const minRemainingMs = lifeMs / 2;
 
 /**

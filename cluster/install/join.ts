@@ -129,8 +129,8 @@ async function tokenFrom({ token, tokenFile }: JoinFlags): Promise<JoinToken | u
 }
 
 /**
- * Returns the connection settings for joining as a server. Throws ApiError Conflict if the machine is already
- * a node.
+ * Returns the connection settings for joining the cluster as a control plane server. Throws ApiError Conflict
+ * if this machine has already joined as a worker node.
  */
 function requireNotNode(
   known: MachineRecord | undefined,
@@ -156,8 +156,8 @@ async function prepare(
   { home, isRoot, installPackages }: MachineContext,
 ): Promise<MachineRecord> {
   const facts = await machineFacts();
-  // `machineFacts` omits loopback addresses. A node may still use a loopback address if its control plane
-  // server runs on the same machine, so keep that address if the node already has it.
+  // `machineFacts` omits loopback addresses. However, a node may use a loopback address if its control plane
+  // server runs on the same machine. If the node already has a loopback address, keep it.
   const isLoopback = known && (known.address.startsWith('127.') || known.address === '::1');
   const address = isLoopback ? known.address : url && (await addressTowards(url));
   const addresses = [...new Set([...(address ? [address] : []), ...facts.addresses])];

@@ -190,7 +190,8 @@ async function removeMachineFiles(
         .map((name) => join(home.nodeRoot, name))
         .filter((path) => !volumeDirectories(home).includes(path))
     : [home.nodeRoot];
-  // The pattern also matches temporary files left by an interrupted kubeconfig write.
+  // The `ownKubeconfig` file name pattern also matches the temporary files that an interrupted kubeconfig
+  // write leaves behind.
   const kubeconfigs = (await readdir(home.config)).filter((name) => ownKubeconfig.test(name));
   const own = [home.store, ...ofNode, home.logs, home.nodeRun, home.partsFile, home.pki];
   await Promise.all([...own, ...kubeconfigs.map((name) => join(home.config, name))].map(removeFiles));

@@ -52,14 +52,18 @@ export async function ensureOwnCertificates(home: MachineHome, machine: MachineR
 }
 
 /**
- * Returns the CA that this server signs with. On the first server, creates the root CA if it does not exist.
+ * Returns the CA that this server uses to sign certificates. On the cluster's first server, also creates the
+ * root CA if it does not exist yet.
  */
 function authorityOf(directory: string, server: ServerRecord): Promise<KeyPair> {
   const base = signingCaPath(directory, server);
   return base === join(directory, 'ca') ? ensureCa(directory) : readKeyPair(base);
 }
 
-/** Returns this server's URL, followed by the other API server URLs already recorded in the kubeconfig. */
+/**
+ * Returns this API server's URL, followed by the other API server URLs that the kubeconfig `file` already
+ * lists.
+ */
 async function serversIn(file: string, url: string): Promise<string[]> {
   const { servers = [] } = existsSync(file) ? await loadClusterConfig([file]) : {};
   return [...new Set([url, ...servers])];
@@ -87,7 +91,7 @@ async function writeAdminKubeconfig(
 export interface ComponentKubeconfig {
   cluster: string;
   url: string;
-  /** The user name, which also names the file: `<user>.kubeconfig`. */
+  /** The name of the kubeconfig's user. It also determines the file name, `<user>.kubeconfig`. */
   user: string;
   /** The base name of the client certificate and key in pki/, without the extension. */
   certificate: string;

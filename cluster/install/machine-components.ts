@@ -60,9 +60,9 @@ function storeMember(home: MachineHome, { name, address, server }: MachineRecord
 }
 
 /**
- * Returns the path, without extension, of the CA files with which a server signs certificates. Servers that
- * joined later each use an intermediate CA. The first server uses the root CA, until a CA rotation gives it
- * an intermediate CA too.
+ * Returns the path, without extension, of the CA files with which a server signs certificates. The cluster's
+ * first server uses the root CA, until a CA rotation gives it an intermediate CA. Every server that joined
+ * later uses its own intermediate CA.
  */
 export function signingCaPath(directory: string, { hasJoined }: Pick<ServerRecord, 'hasJoined'>): string {
   return join(directory, hasJoined || existsSync(join(directory, 'authority.crt')) ? 'authority' : 'ca');

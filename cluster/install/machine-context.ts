@@ -16,12 +16,13 @@ export interface MachineContext {
   /** Returns the name of a cluster's context in the user's kubeconfig. */
   contextOf: (cluster: string) => string;
   /**
-   * Installs any missing packages of the named sets (cluster/system-packages.sh). Does nothing unless running
-   * as root.
+   * Installs any missing system packages from the named package sets, which are defined in
+   * cluster/system-packages.sh. Does nothing unless the process runs as root.
    */
   installPackages: (sets: readonly string[]) => Promise<void>;
   /**
-   * Starts the components configured in machine.json. Returns a description for the user of how they are run.
+   * Starts the components configured in machine.json. Returns a message that tells the user how the
+   * components are run.
    */
   start: () => Promise<string>;
 }

@@ -42,7 +42,10 @@ export interface JoinFlags extends MachineFlags, ApiServerOptions {
   tokenFile?: string;
   /** Whether the machine joins as a server instead of only as a node. */
   server?: boolean;
-  /** Whether to run a node agent. Like `port`, this applies only with `--server`. */
+  /**
+   * Whether a machine that joins as a server also runs a node agent. This option and the next one, `port`,
+   * apply only with `--server`.
+   */
   agent?: boolean;
   port?: string;
 }

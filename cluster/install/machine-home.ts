@@ -61,13 +61,13 @@ export interface ServerRecord extends ApiServerSettings {
 
 export interface MemberRecord {
   /**
-   * The `--initial-cluster` value for the member's first start (see cluster/etcd). Unset for the first
-   * member.
+   * The value of etcd's `--initial-cluster` flag when this member starts for the first time (see
+   * cluster/etcd). Unset for the member that created the etcd cluster.
    */
   joining?: string;
   /**
-   * Whether the member was removed from etcd. If so, the machine runs no control plane components until it
-   * joins again.
+   * Whether this machine's etcd member was removed from the etcd cluster. If so, the machine runs no control
+   * plane components until it joins the cluster again.
    */
   isRemoved?: boolean;
 }

@@ -1,6 +1,6 @@
 /**
- * Requests a node's certificates: the client certificate with the join token, then the serving certificate
- * with the node's own identity.
+ * Requests a node's two certificates. The request for the client certificate is authenticated with the join
+ * token. The request for the serving certificate is then authenticated with the new client certificate.
  */
 import { existsSync } from 'node:fs';
 import { readFile, rm } from 'node:fs/promises';

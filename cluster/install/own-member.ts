@@ -46,9 +46,10 @@ export async function announceMember(
   if (!machine.server?.member) return;
   const endpoints = endpointsInUrl(machine.server.store);
   await publishMember(client, machine, await readFile(join(context.home.storePki, 'ca.crt'), 'utf8'));
-  // Read the published server list first, and etcd's members second. A joining server becomes an etcd member
-  // before it is added to the list. If the reads were in the opposite order, a server that joins between them
-  // would appear only in the list. It would then be removed from the list as stale.
+  // Read the cluster's published list of servers first, and etcd's members second. The order matters because
+  // a joining server becomes an etcd member before it is added to the published list. In the opposite order,
+  // a server could join between the two reads. It would then appear in the published list but not among the
+  // members, and would wrongly be removed from the list as stale.
   const listed = (await storeDirectory(client)).members;
   const members = await withEtcd(context, endpoints, async (etcd) => {
     await updatePeerUrl(etcd, machine, context.clock);
@@ -65,8 +66,8 @@ export async function announceMember(
 }
 
 /**
- * Rethrows the error from a server that did not become ready. If a likely cause is found, it is added to the
- * error message.
+ * Call this when a control plane server did not become ready. Rethrows `error`, and adds the likely cause to
+ * its message if one is found.
  */
 export async function explainFailure(
   error: unknown,

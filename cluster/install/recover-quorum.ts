@@ -45,7 +45,7 @@ import { stopMachine } from './start-supervisor.ts';
 export interface Recovery {
   /** The directory that holds a copy of etcd's data from before the recovery. */
   copy: string;
-  /** The members that the recovery removes. */
+  /** The lost etcd members that the quorum recovery removes. */
   lost: string[];
 }
 
@@ -98,8 +98,8 @@ export async function recoverQuorum(machine: MachineRecord, context: MachineCont
 }
 
 /**
- * Verifies that the quorum is lost, and returns the names of the other members. Throws ApiError Conflict
- * otherwise.
+ * Verifies that etcd has lost its quorum, and returns the names of the other etcd members. Throws ApiError
+ * Conflict if the quorum is not lost.
  */
 async function checkQuorumIsLost(
   machine: MachineRecord,
@@ -125,8 +125,8 @@ async function checkQuorumIsLost(
 type Candidate = Omit<KnownMember, 'id'>;
 
 /**
- * Infers the other etcd members from the API server's `--store` URL and from the servers in the controllers'
- * kubeconfig. This is needed because earlier Gantry versions did not save the member list.
+ * Infers the other etcd members from two sources: the API server's `--store` URL, and the servers in the
+ * controllers' kubeconfig. This is needed because earlier Gantry versions did not save the member list.
  */
 async function guessPeers({ address, server }: MachineRecord, home: MachineHome): Promise<Candidate[]> {
   const { servers = [] } = await loadClusterConfig([kubeconfigIn(home, 'controllers')]);
@@ -193,8 +193,8 @@ async function copyData(context: OnMachine): Promise<string> {
 }
 
 /**
- * Runs etcd once with `--force-new-cluster`. It listens only on loopback, so that no other server uses the
- * data before it is ready.
+ * Runs etcd once with `--force-new-cluster`. During this run, etcd listens only on the loopback interface, so
+ * that no other server can use etcd's data before the data is ready.
  */
 async function forceNewCluster(
   { name }: MachineRecord,
@@ -241,8 +241,8 @@ async function forceNewCluster(
  * Makes the API servers add a large offset to etcd's revisions from now on. `gantry store move` uses the same
  * mechanism.
  *
- * Clients may have seen revisions that existed only on the lost etcd members. The offset ensures that no such
- * resourceVersion is used again. It also expires all earlier watches.
+ * Clients may have seen revisions that existed only on the lost etcd members. The offset ensures that those
+ * revisions are never reused as resourceVersions. The offset also causes all earlier watches to expire.
  */
 async function skipRevisions(url: string, { clock }: OnMachine): Promise<void> {
   const store = await openStore(url, { clock, logger: silentLogger, isMoveTarget: true });

@@ -15,7 +15,8 @@ const graceMs = 10_000;
 
 /**
  * Terminates the node agent if its Node object no longer exists. The supervisor then restarts the agent,
- * which registers the node again. `before` lists the components that were running when the command started.
+ * which registers the node again. `before` lists the Gantry components that were running on this machine when
+ * the current CLI command started.
  */
 export async function reregisterNode(
   client: Pick<Client, 'get'>,

@@ -49,8 +49,8 @@ export function saveMembers(context: OnMachine, others: readonly string[] = []):
 }
 
 /**
- * Saves the member list, or records in machine.json that the local member was removed. Returns true if it was
- * removed.
+ * Saves the etcd member list to disk. If this machine's member has been removed from etcd, records the
+ * removal in machine.json instead. Returns true if the member has been removed.
  */
 export async function checkMembership(context: OnMachine): Promise<boolean> {
   const { home } = context;
@@ -66,7 +66,8 @@ export async function checkMembership(context: OnMachine): Promise<boolean> {
       : withEtcd(context, [endpoint], (etcd) => hasRemoved(etcd, { peer: id, own: saved.own.id })),
   );
   if (!(await Promise.all(answers)).includes(true)) return false;
-  // Read machine.json again, because a command may have changed it while the peers were queried.
+  // Read machine.json again, because a `gantry` command may have changed the file while the other etcd
+  // members were being queried.
   const current = await readMachine(home);
   if (!current?.server?.member || (await readSavedMembers(home))?.own.id !== saved.own.id) return false;
   await writeJson(home.recordFile, {

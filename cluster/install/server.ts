@@ -137,7 +137,7 @@ async function prepareMember(
       'Conflict',
       `this machine is not a server: run '${recoverCommand}' on a surviving server`,
     );
-  // Validate the flags before stopping anything.
+  // Validate the command's flags now, before quorum recovery stops any component.
   planServer(known, options, { home, facts: await machineFacts() });
   return recoverQuorum(known, context);
 }

@@ -24,7 +24,10 @@ export interface StartSetting {
   clock: Clock;
 }
 
-/** Starts or reloads the supervisor. Returns a description for the user of how it is run. */
+/**
+ * Starts the supervisor, or reloads it if it is already running. Returns text that tells the user how the
+ * supervisor runs: under systemd, or as a background process.
+ */
 export async function startMachine(
   home: MachineHome,
   { installation: own, clock }: StartSetting,
@@ -55,8 +58,9 @@ async function startUnit(): Promise<void> {
 }
 
 /**
- * Replaces the supervisor with one from the release named in machine.json, while the components keep running.
- * A supervisor running with `--foreground` is not replaced; the user must restart it.
+ * Replaces the running supervisor process with a supervisor from the release that machine.json names. The
+ * supervised components keep running. If the supervisor was started with `--foreground`, it is not replaced,
+ * and the user must restart it.
  */
 export async function replaceSupervisor(home: MachineHome, clock: Clock): Promise<void> {
   const { supervisor } = await readComponents(home);

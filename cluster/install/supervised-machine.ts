@@ -1,6 +1,6 @@
 /**
- * Keeps the components configured in machine.json running until the supervisor is stopped. Stopping it leaves
- * containers running.
+ * The supervisor keeps the components that are configured in machine.json running, until the supervisor
+ * itself is stopped. Containers keep running when the supervisor is stopped.
  */
 
 import { chmod } from 'node:fs/promises';
@@ -31,7 +31,9 @@ export interface SupervisedMachine {
    * handlers first, because other processes may signal that PID once it is recorded.
    */
   start: () => Promise<void>;
-  /** Reloads machine.json and applies any changes to the components. */
+  /**
+   * Reloads this machine's configuration (machine.json), and updates the supervised components to match it.
+   */
   reload: () => Promise<void>;
   /** Stops supervising, and leaves the components running for the next supervisor. */
   handOver: () => Promise<void>;
@@ -54,8 +56,8 @@ export function superviseMachine(home: MachineHome, supervision: Supervision): S
     return machine ? machineComponents(home, machine, supervision) : [];
   };
   /**
-   * Returns whether the supervisor runs as root on a server that has no node agent. Without a node agent, the
-   * machine has no service proxy to handle traffic to Service IPs.
+   * Returns whether this machine is a control plane server without a node agent, and the supervisor runs as
+   * root. A machine without a node agent has no service proxy to handle traffic to Service IPs.
    */
   const isWithoutAgent = (machine: MachineRecord | undefined): machine is MachineRecord =>
     supervision.isRoot && machine !== undefined && !machine.agent;

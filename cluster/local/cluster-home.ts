@@ -41,7 +41,7 @@ export interface NodeRecord {
    * has its own network namespace. The range is routable only inside the cluster.
    */
   taskCidr?: string;
-  /** The IPv6 counterpart of `taskCidr`. */
+  /** The node's IPv6 range for task addresses. It is the counterpart of the IPv4 range in `taskCidr`. */
   secondTaskCidr?: string;
   /** Set only for a node that a NodePool provisioned. */
   machine?: MachineRecord;
@@ -168,8 +168,8 @@ export async function createHome(home: ClusterHome): Promise<void> {
   for (const directory of [home.pki, home.kubeconfigs])
     await mkdir(directory, { recursive: true, mode: 0o700 });
   for (const directory of [home.logs, home.images]) await mkdir(directory, { recursive: true });
-  // Restrict the log directory, because logs name objects from all namespaces. Earlier versions left it
-  // world-readable.
+  // Make the log directory accessible only to its owner, because the logs mention objects from all
+  // namespaces. Earlier Gantry versions left the directory world-readable.
   await chmod(home.logs, 0o700);
 }
 

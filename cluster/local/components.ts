@@ -64,7 +64,10 @@ export function componentsOf(
   ];
 }
 
-/** Returns the Mesos master's arguments. It runs with the administrator's kubeconfig. */
+/**
+ * Returns the command-line arguments of the Mesos master. The master runs with the administrator's
+ * kubeconfig.
+ */
 function mesosArgs(home: ClusterHome, port: number): string[] {
   return [
     ...['--kubeconfig', home.kubeconfigFile],
@@ -131,7 +134,8 @@ function apiServerArgs(home: ClusterHome, record: ClusterRecord): string[] {
     ...record.etcd.slice(0, 1).flatMap((member) => ['--etcd-data-dir', etcdDirectory(home, member)]),
     ...record.apiAddresses.flatMap((address) => ['--bind', address]),
     ...['--port', String(record.apiPort)],
-    // Advertise the address that nodes use, which is also the one in their kubeconfigs.
+    // Advertise the API server address that the nodes connect to. The nodes' kubeconfigs contain the same
+    // address.
     ...['--advertise-address', record.apiAddresses.at(-1) ?? '127.0.0.1'],
     ...(serviceRanges.length > 0 ? ['--service-cidr', serviceRanges.join(',')] : []),
     ...['--pki-dir', home.pki],
@@ -203,9 +207,9 @@ export const nodeCgroup = (home: ClusterHome, { name }: NodeRecord): string =>
   `${clusterCgroup(home)}/${name}`;
 
 /**
- * Wraps a component's command so that it runs in the node's network namespace. This uses `nsenter`, which
- * execs the agent, so the PID does not change. `ip netns exec` is not used, because it would hide the cgroup
- * mounts from runc.
+ * Wraps a component's command so that it runs in the node's network namespace. The wrapper is `nsenter`,
+ * which replaces itself with the command (exec), so the PID does not change. `ip netns exec` is not used,
+ * because it would hide the cgroup mounts from runc.
  */
 function inNamespace({ networkNamespace }: NodeRecord, part: Component): Component {
   if (networkNamespace === undefined) return part;

@@ -1,6 +1,6 @@
 /**
- * Re-registers the deleted nodes of a local cluster. After its Node is deleted, an agent does not register
- * again until it restarts. `gantry up` therefore restarts the agents of deleted nodes.
+ * Re-registers the deleted nodes of a local cluster. When a Node object is deleted, the node's agent does not
+ * register again until the agent restarts. `gantry up` therefore restarts the agents of deleted nodes.
  */
 import { Node } from '../../api/kinds/resources.ts';
 import type { Client } from '../../client/client.ts';

@@ -14,8 +14,8 @@ import type { Client } from '../../client/client.ts';
 const namespace = 'monitoring';
 const programs = ['prometheus', 'prometheus-alertmanager'];
 /**
- * A task without an image runs programs from the host. These are the only host directories in which it can
- * find them.
+ * A task without an image runs programs that are installed on the host. The task can find programs only in
+ * these host directories.
  */
 const programDirectories = ['/usr/local/bin', '/usr/bin', '/bin'];
 const installLine = 'apt-get install -y --no-install-recommends prometheus prometheus-alertmanager';
@@ -56,8 +56,8 @@ export async function monitoringManifest({ directory, nodes, client }: Monitorin
   );
   const objects = [await read('prometheus.yaml'), await read('jobs.yaml')]
     .flatMap((text) => parseAllDocuments(text).map((each) => each.toJS() as { kind: string }))
-    // Skip the StatefulSet in the example manifests, because its image must be pulled from a registry. The
-    // objects in jobs.yaml are used instead.
+    // Skip the StatefulSet in the example manifests, because it would need to pull an image from a registry.
+    // The objects in the example's jobs.yaml replace the StatefulSet.
     .filter(({ kind }) => kind !== 'StatefulSet');
   const prometheusData = { 'prometheus.yml': withKnownTargets(config ?? '', nodes), 'rules.yml': rules };
   const all = [
@@ -127,8 +127,8 @@ export function withKnownTargets(text: string, nodes: readonly string[]): string
 }
 
 /**
- * Returns one line per service, such as `prometheus is at http://10.200.3.11:9090`. Returns undefined until
- * both services have an endpoint.
+ * Returns the addresses of Prometheus and Alertmanager as one line each, such as `prometheus is at
+ * http://10.200.3.11:9090`. Returns undefined until both have an endpoint.
  */
 export async function monitoringAddresses(client: Client): Promise<string | undefined> {
   const { items } = await client.list(EndpointSlice, { namespace });

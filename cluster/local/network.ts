@@ -90,8 +90,8 @@ function prefixOf(digest: Buffer): string {
 }
 
 /**
- * Returns the IPv6 address `<prefix>::<last>` in the bridge's network. The host's own address has `last`
- * equal to 1. Returns undefined if the cluster has no IPv6.
+ * Returns the IPv6 address `<prefix>::<last>` in the network of the cluster's bridge. The host itself has the
+ * address `<prefix>::1`. Returns undefined if the cluster has no IPv6.
  */
 export function ipv6AddressOf({ prefix }: Bridge, last: number): string | undefined {
   return prefix && `${prefix}::${last}`;

@@ -99,8 +99,8 @@ async function schedulersOf(flags: readonly string[]): Promise<Record<string, st
 }
 
 /**
- * Validates the `--controllers` list here, because the controllers process would just exit on an invalid
- * name.
+ * Validates the controller names in the `--controllers` flag. This is done before the cluster starts, because
+ * an invalid name would just make the controllers process exit.
  */
 async function controllersOf(list: string): Promise<string> {
   if (list !== '*')
@@ -208,7 +208,8 @@ async function planApiPort({ options, known, hasPort, ports }: Plan): Promise<nu
 async function planMesosPort({ options, known, hasPort, ports }: Plan): Promise<number | undefined> {
   const { mesos } = options;
   if (!mesos && known?.mesosPort === undefined) return undefined;
-  // Port 0 means any free port. Choose the port here, because frameworks need to know it.
+  // `--mesos 0` means any free port. Choose that port now, because Mesos frameworks need to know the port
+  // number.
   const given = typeof mesos === 'string' && !/^0+$/.test(mesos) ? mesos : undefined;
   const port = wholeNumber('--mesos', given, known?.mesosPort ?? localPorts.mesos, 65535);
   if (port === known?.mesosPort && (await hasPort('mesos', port))) return port;
@@ -225,7 +226,9 @@ async function planMetricsPort({ known, hasPort, ports }: Plan): Promise<number>
   return (await hasPort('scheduler', port)) ? port : ports.reserve(port);
 }
 
-/** Returns the record of a new node. Its addresses are derived from `index`. */
+/**
+ * Returns the configuration of a new node in a local cluster. The node's addresses are derived from `index`.
+ */
 export async function planNode(
   { home, ports, bridge }: Pick<Plan, 'home' | 'ports'> & { bridge: Bridge | undefined },
   index: number,

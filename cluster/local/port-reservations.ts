@@ -30,7 +30,8 @@ export class PortReservations {
 }
 
 /**
- * Returns the cluster's ports in the host network namespace, where they could conflict with other clusters.
+ * Returns the ports that the cluster uses in the host network namespace. These ports could conflict with
+ * those of other clusters on this machine.
  */
 export function machinePorts({
   apiPort,

@@ -1,11 +1,11 @@
 /**
  * Retains persistent volume data after `gantry down`. The data is moved out of the cluster's directory, so
- * that the next `gantry up` can create a new cluster with any flags:
+ * that the next `gantry up` can create a new cluster with any flags. The new location is:
  *
  *   $GANTRY_HOME/<name>.volumes/<time>/<volume>/       the data
  *   $GANTRY_HOME/<name>.volumes/<time>/<volume>.json   a manifest that binds it to a claim of the original name
  *
- * Invariant: rerunning an interrupted `gantry down` uses the same directory.
+ * Invariant: if `gantry down` is interrupted and run again, it moves the data to the same `<time>` directory.
  */
 
 import { mkdir, readdir, stat, writeFile } from 'node:fs/promises';
@@ -43,7 +43,8 @@ export async function keepVolumes(home: ClusterHome, record: ClusterRecord): Pro
   if (volumes.length === 0) return '';
   const { mtime } = await stat(home.recordFile);
   const directory = join(`${home.directory}.volumes`, compactTimestamp(mtime.getTime()));
-  // Mode 0711 lets only the owner list the volume names, as in the node directory that the volumes come from.
+  // With mode 0711, only the directory's owner can list the volume names. The same is true of the node's
+  // directory from which the volumes are moved.
   await mkdir(directory, { recursive: true, mode: 0o711 });
   const own = ownNodes(record).map(({ name }) => name);
   const kept: NodeVolume[] = [];
@@ -67,9 +68,9 @@ export async function keepVolumes(home: ClusterHome, record: ClusterRecord): Pro
 }
 
 /**
- * Returns a manifest that contains the PersistentVolume and its PersistentVolumeClaim. If the manifest left
- * out the claim, the user would create the claim later, together with a task that uses it. The claim could
- * then be bound to a new, empty volume instead of this one.
+ * Returns a manifest that contains a retained PersistentVolume and its PersistentVolumeClaim. If the manifest
+ * left out the claim, the user would create the claim later, together with a task that uses it. The claim
+ * could then be bound to a new, empty volume instead of the retained volume.
  */
 function manifestOf({ name, path, node, spec }: NodeVolume): object | undefined {
   if (!spec?.claimRef) return undefined;

@@ -127,7 +127,7 @@ export function keepRoutes(
     for (const table of record ? routeTables(record) : []) {
       const pid = table.node ? pidOf(table.node.name) : 'self';
       const present = pid === undefined ? [] : await destinationsOf(pid);
-      // Routes cannot be added while the interface to the bridge is down.
+      // Routes cannot be added while the network interface that connects to the cluster's bridge is down.
       const hasLink = present.includes(`${record?.bridge?.subnet}.0/24`);
       const missing = Object.keys(table.gateways).filter((to) => !present.includes(to));
       if (!hasLink || missing.length === 0) continue;

@@ -160,7 +160,7 @@ async function inspectHost(options: UpOptions, { home, root }: UpContext): Promi
   return examineMachine({ options, hasNodes, packagesScript });
 }
 
-/** Plans the cluster, saves the plan to cluster.json, and issues the certificates. */
+/** Computes the cluster's configuration, saves it to cluster.json, and issues the cluster's certificates. */
 async function prepare(
   options: UpOptions,
   { namespaces, driver }: Machine,
@@ -173,7 +173,8 @@ async function prepare(
   const kubeconfigs = [...new Set([...(known?.kubeconfigs ?? []), kubeconfigFile])];
   const record = { ...(await planCluster(plan)), kubeconfigs };
   await refuseTakenNames(home, known, record);
-  // Create the directory only after validation, so that a rejected plan leaves nothing behind.
+  // Create the cluster's directory only after validation, so that no files are left behind if the cluster's
+  // configuration is rejected.
   await createHome(home);
   // Write cluster.json first, because `gantry down` only cleans up clusters that have this file.
   await writeJson(home.recordFile, record);
@@ -238,7 +239,8 @@ async function applyFiles(files: string[], { home, root }: UpContext): Promise<s
     [join(root, 'dist/cli/main.js'), '--kubeconfig', home.kubeconfigFile, 'apply', ...sources, '-o', 'name'],
     { stderr: 'inherit', reject: false },
   );
-  // The error below omits the details, because `gantry apply` has already printed them, with file and line.
+  // The `gantry apply` subprocess has already printed each of its errors, with file and line, so the message
+  // below does not repeat them.
   if (exitCode !== 0)
     throw new ApiError(
       'BadRequest',

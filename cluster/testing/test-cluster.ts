@@ -42,7 +42,10 @@ export interface TestCluster extends PublicTestCluster {
 
 export interface TestClusterOptions extends PublicTestClusterOptions {
   nodeClient?: NodeClient;
-  /** Defaults to an in-memory store on the same clock. A caller that passes its own store must close it. */
+  /**
+   * The store for the test cluster. Defaults to an in-memory store that uses the test cluster's clock. A
+   * caller that passes its own store must close it.
+   */
   store?: Store;
   secretKeys?: KeyRing;
 }

@@ -18,8 +18,9 @@ export interface Release {
 }
 
 /**
- * Builds the release at `path` (a directory or an archive) and calls `body` with it. Unpacked files are
- * deleted afterwards. Throws ApiError BadRequest for an unusable release.
+ * Prepares the Gantry release at `path`, which is a directory or an archive, and calls the callback `body`
+ * with it. An archive is unpacked, and sources are built if necessary. The unpacked files are deleted
+ * afterwards. Throws ApiError BadRequest if the release is unusable.
  */
 export async function withRelease<T>(
   path: string,
@@ -59,8 +60,8 @@ async function buildIn(directory: string, output: Pick<Output, 'err'>): Promise<
 }
 
 /**
- * Runs the build's CLI to get its version. Throws ApiError BadRequest if the build does not run on this
- * machine.
+ * Returns the version of the Gantry build in `directory`, by running that build's CLI. Throws ApiError
+ * BadRequest if the build does not run on this machine.
  */
 export async function versionOf(directory: string): Promise<string> {
   const main = join(directory, 'dist/cli/main.js');

@@ -41,7 +41,7 @@ export interface UpgradeContext {
   requestAgent: (node: Node, request: Parameters<typeof requestNode>[2]) => ReturnType<typeof requestNode>;
   /** The directories of the local machine, which may be a server without a node agent. */
   home: MachineHome;
-  /** The directory of the build that this command runs from. */
+  /** The directory of the Gantry build that is running this command. */
   own: string;
   output: Output;
   clock: Clock;
@@ -135,8 +135,8 @@ async function rollOut(order: UpgradeOrder, delivery: Delivery, context: Upgrade
 }
 
 /**
- * Uploads the release to a node and waits for the result. Throws ApiError Conflict if the machine rolled
- * back.
+ * Uploads the release to a node and waits for the node's upgrade to finish. Throws ApiError Conflict if the
+ * node rolled the upgrade back.
  */
 async function upgradeNode(
   node: Node,

@@ -107,7 +107,10 @@ async function waitUntilHealthy(home: MachineHome, { machine, version, clock }: 
   }
 }
 
-/** Returns the name of a component that does not yet report the new build, or undefined if there is none. */
+/**
+ * Returns the name of a component on this machine that does not yet report the version being installed.
+ * Returns undefined if all components report that version.
+ */
 async function outdatedComponent(
   client: Client,
   machine: MachineRecord,

@@ -15,8 +15,9 @@ export interface UpgradeOrder {
 }
 
 /**
- * Groups the machines for an upgrade to `version`. `servers` lists the servers' addresses. Throws ApiError
- * BadRequest if a node would skip a minor version.
+ * Sorts the machines into groups for an upgrade to `version`, such as servers, other nodes and nodes that are
+ * already upgraded. `servers` lists the servers' addresses. Throws ApiError BadRequest if the upgrade would
+ * make a node skip a minor version.
  */
 export function upgradeOrder(
   nodes: readonly Node[],

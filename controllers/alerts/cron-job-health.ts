@@ -35,8 +35,8 @@ function failure({ job, time, reason, message }: NonNullable<CronJob['status']['
 }
 
 /**
- * Returns a Late alert if the oldest unfinished job missed its deadline. If all jobs have finished, checks
- * the most recently scheduled job instead.
+ * Returns a Late alert if the CronJob's oldest unfinished job missed its deadline. If all of its jobs have
+ * finished, the check applies to the most recently scheduled job instead.
  */
 function late(
   cronJob: CronJob,

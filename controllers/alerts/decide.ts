@@ -108,8 +108,8 @@ function recovered(
   if (open.length === 0) return [...all];
   const since = timestamp(nowMs);
   const closed = all.map((each) => (isOpen(each) ? { ...each, endTime: since } : each));
-  // Always notify an Alertmanager receiver of the recovery, because Alertmanager keeps an alert firing until
-  // it is resolved.
+  // If the receiver is an Alertmanager, send a `Recovered` notification even if the rule does not ask for
+  // one. Alertmanager keeps an alert firing until the alert is resolved.
   if (!rule.on.includes('Recovered') && !named.receiver.alertmanager) return closed;
   const id = shortHash([uid, 'Recovered', open.map((each) => each.id)]);
   const before = [...new Set(open.map(({ on }) => on))].join(', ');

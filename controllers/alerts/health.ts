@@ -8,7 +8,10 @@ export interface ActiveAlert {
   message: string;
   /** When the problem started, in RFC 3339 format. */
   since: string;
-  /** For a CronJob, the name of the affected job. Each failed job is a separate alert. */
+  /**
+   * For an alert about a CronJob, the name of the job that the alert concerns. Each failed job of a CronJob
+   * raises a separate alert.
+   */
   job?: string;
 }
 
@@ -16,8 +19,8 @@ export interface ActiveAlert {
 export interface ObjectHealth {
   activeAlerts: ActiveAlert[];
   /**
-   * Whether there is positive evidence that the object is healthy. This is independent of the active alerts
-   * in `activeAlerts`. The mere absence of alerts is not such evidence.
+   * Whether there is positive evidence that the object is healthy. This value is independent of
+   * `activeAlerts`: an object is not considered healthy just because it has no alerts.
    */
   isHealthy: boolean;
   /**

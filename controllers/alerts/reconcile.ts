@@ -76,8 +76,8 @@ function ownerWithNotifyRules<T extends AlertingObject>(
 }
 
 /**
- * The maximum requeue delay. The controller reconciles again by then even if the next deadline is further
- * away.
+ * The maximum delay before an object is reconciled again. It applies even if the object's health is not due
+ * to change until later.
  */
 const longestWaitMs = 600_000;
 
@@ -100,7 +100,8 @@ export async function recordNotifications<T extends AlertingObject>(
   );
   if (!isDeepStrictEqual(notifications, object.status.notifications ?? [])) {
     const status = { ...object.status, notifications };
-    // A conflict can be ignored: the other write triggers another reconcile.
+    // Ignore a conflict on this status update. The concurrent write that caused the conflict triggers another
+    // reconcile.
     await isWritten(() => context.client.updateStatus(resource, { ...object, status }));
   }
   return Number.isFinite(nextMs) ? { requeueAfterMs: Math.min(nextMs - nowMs, longestWaitMs) } : undefined;

@@ -24,7 +24,7 @@ export function batchJobStatus(batchJob: BatchJob, status: Job['status'], nowMs:
   const isComplete = isConditionTrue(conditions, 'Complete');
   const completionTime = before.completionTime ?? (isComplete ? timestamp(nowMs) : undefined);
   return {
-    // Kubernetes omits these counts when they are zero.
+    // Omit `active`, `succeeded` and `failed` when they are zero, as Kubernetes does.
     ...Object.fromEntries(
       Object.entries({ active: replicas, succeeded, failed }).filter(([, count]) => count > 0),
     ),

@@ -33,8 +33,8 @@ export function isToBeSigned({ spec, status }: SigningRequest): boolean {
 }
 
 /**
- * Returns when the request should be deleted. `certificateEndsMs` is the expiry time of the issued
- * certificate, if it could be parsed.
+ * Returns the time at which a CertificateSigningRequest should be deleted. `certificateEndsMs` is the expiry
+ * time of the issued certificate, if that certificate could be parsed.
  */
 export function requestExpiryMs({ metadata, status }: SigningRequest, certificateEndsMs?: number): number {
   const { certificate, conditions = [] } = status;

@@ -44,7 +44,7 @@ export interface IssueOptions {
   usages: readonly string[];
   seconds: number;
   nowMs: number;
-  /** If set, replaces the requested subject with this common name. */
+  /** If set, the certificate's subject is this common name instead of the subject in the signing request. */
   commonName?: string;
 }
 
@@ -184,7 +184,8 @@ function leafExtensions(x509: X509, asked: RequestedCertificate, usages: readonl
     'server auth': x509.ExtendedKeyUsage.serverAuth,
   };
   return [
-    // Omit the extension if no key usage was requested, because an empty one would forbid every usage.
+    // Omit the certificate's Key Usage extension if no key usage was requested, because an empty extension
+    // would forbid every usage.
     ...(keyUsages === 0 ? [] : [new x509.KeyUsagesExtension(keyUsages, true)]),
     new x509.ExtendedKeyUsageExtension(
       Object.entries(purposes).flatMap(([usage, purpose]) => (usages.includes(usage) ? [purpose] : [])),

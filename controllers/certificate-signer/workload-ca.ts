@@ -28,8 +28,8 @@ type Context = Pick<ReconcileContext, 'client' | 'clock'>;
 
 export interface CaLocation {
   /**
-   * The ConfigMap that publishes the CA certificate. The key is in a Secret of the same name in kube-system,
-   * which only the controllers read.
+   * The ConfigMap that publishes the CA certificate. The CA's private key is in a Secret that has the same
+   * name as this ConfigMap. That Secret is in kube-system, and only the controllers read it.
    */
   record: { namespace: string; name: string };
   /** The human-readable name in the CA certificate's subject. */

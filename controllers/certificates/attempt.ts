@@ -14,10 +14,13 @@ import type { Client, ObjectKey } from '../../client/client.ts';
 export const attemptType = 'gantry.dev/certificate-order';
 
 export interface Attempt {
-  /** The certificate's private key in PEM format. A resumed order must use the same key. */
+  /**
+   * The certificate's private key in PEM format. If an interrupted ACME order is resumed, it must use this
+   * same key.
+   */
   key: string;
   hosts: readonly string[];
-  /** The issuer that the certificate was requested from. */
+  /** The issuer from which the certificate was requested in this attempt. */
   issuer: string;
   triedMs: number;
   /** How long to wait before the next attempt, counted from the time of this attempt (`triedMs`). */
@@ -55,7 +58,8 @@ export function readAttempt(secret: Secret | undefined): Attempt | undefined {
 }
 
 /**
- * Saves the attempt. Throws ApiError on failure, in which case the caller must not contact the ACME server.
+ * Saves the state of an attempt to obtain a certificate. Throws ApiError if the state cannot be saved. The
+ * caller must then not contact the ACME server.
  */
 export async function writeAttempt(
   client: Client,
@@ -78,8 +82,9 @@ const firstPauseMs = 5 * 60_000;
 const longestPauseMs = 24 * 3_600_000;
 
 /**
- * Returns the retry backoff: 5, 20 and 80 minutes, and so on up to a day, but never less than the server's
- * Retry-After. Public CAs allow only five failures per host per hour.
+ * Returns the delay before the next attempt to obtain a certificate: 5, 20 and 80 minutes, and so on up to a
+ * day. The delay is never shorter than the server's Retry-After. The delays are long because public CAs allow
+ * only five failures per host per hour.
  */
 export function pauseAfter(failures: number, retryAfterMs = 0): number {
   return Math.max(retryAfterMs, Math.min(longestPauseMs, firstPauseMs * 4 ** (failures - 1)));

@@ -23,8 +23,8 @@ export type CertificateDecision =
   | { type: 'theirs'; untilMs?: number }
   | { type: 'good'; untilMs: number; renewMs: number; signedBy: string }
   /**
-   * A retry is scheduled for `tryMs`. `untilMs` is the expiry time of the current certificate, if there is
-   * one.
+   * Wait before trying again to obtain the certificate. `tryMs` is the time of the next attempt. `untilMs` is
+   * the expiry time of the current certificate, if there is one.
    */
   | { type: 'wait'; tryMs: number; message: string; untilMs?: number }
   | { type: 'obtain'; untilMs?: number };

@@ -20,7 +20,7 @@ export interface CertificateRequester {
 export interface DesiredCertificate {
   requester: CertificateRequester;
   hosts: readonly string[];
-  /** Why some of the listed hosts cannot be included in the certificate. */
+  /** Explains why the certificate cannot include some of the requested hosts. */
   problem?: string;
 }
 

@@ -1,14 +1,17 @@
 /**
  * Manages DNS-01 TXT records by running a program that the cluster operator supplies (see
- * docs/networking/tls-certificates.md). The program exits once the record is visible to the ACME server, or
- * has been removed.
+ * docs/networking/tls-certificates.md). When the program sets a record, it exits once the record is visible
+ * to the ACME server. When it removes a record, it exits once the record is gone.
  */
 import { ApiError } from '../../api/meta/api-error.ts';
 import { programProblem, runProgram } from '../operator-program.ts';
 import type { Challenge } from './acme/order.ts';
 
 export interface DnsProgram {
-  /** The directory that contains the allowed programs. If unset, no program may be run. */
+  /**
+   * The directory that contains the programs that may be run to update DNS records. If unset, no program may
+   * be run.
+   */
   directory: string | undefined;
   program: string;
   signal: AbortSignal;
@@ -25,8 +28,8 @@ export function dnsProgramProblem({
 }
 
 /**
- * Sets or removes a TXT record. Throws ApiError ServiceUnavailable with the program's error message if it
- * fails.
+ * Runs the DNS program to set or remove the TXT record for an ACME challenge. If the program fails, throws
+ * ApiError ServiceUnavailable with the program's error message.
  */
 export async function changeRecord(
   verb: 'set' | 'remove',

@@ -67,7 +67,10 @@ async function respondsAt(
   return true;
 }
 
-/** Requests the test challenge from one proxy. Returns the response body, or an empty string on failure. */
+/**
+ * Fetches a test ACME HTTP-01 challenge from one ingress proxy. Returns the response body, or an empty string
+ * on failure.
+ */
 function fetchChallenge(
   { address, host, port }: { address: string; host: string; port: number },
   clock: Clock,

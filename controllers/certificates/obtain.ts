@@ -16,7 +16,10 @@ import type { AcmeSettings } from './settings.ts';
 import { requestFor } from './signing-request.ts';
 
 export interface CertificateOptions {
-  /** The directory of the programs that may set DNS-01 TXT records. If unset, no program is run. */
+  /**
+   * The directory that holds the programs that are allowed to set TXT records for ACME DNS-01 challenges. If
+   * unset, no such program is run.
+   */
   dnsPrograms?: string | undefined;
   /** The HTTP port of the ingress proxies. Defaults to 80. */
   httpPort?: number;

@@ -108,8 +108,8 @@ class CertificateReconciler {
   readonly #options: CertificateOptions;
   readonly #accounts = new AcmeAccounts();
   /**
-   * The last reported status of each Secret. An Ingress's annotation combines the statuses of all its
-   * Secrets.
+   * The certificate status that was last reported for each TLS Secret. An Ingress has a single status
+   * annotation, which combines the statuses of all the Secrets that the Ingress references.
    */
   readonly #statuses = new Map<string, CertificateStatus>();
 

@@ -44,7 +44,10 @@ export function formatCertificateStatuses(statuses: readonly CertificateStatus[]
   return `${sorted[0]?.short}: ${sorted.map(({ message }) => message).join('; ')}`;
 }
 
-/** Writes the status annotation, or removes it if `text` is undefined. */
+/**
+ * Sets the annotation that reports certificate status on the object that requested the certificate, such as
+ * an Ingress. Removes the annotation if `text` is undefined.
+ */
 export async function writeCertificateStatus(
   { resource, object }: CertificateRequester,
   text: string | undefined,

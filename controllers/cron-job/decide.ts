@@ -36,10 +36,11 @@ export interface ScheduledJob extends KubeObject {
 
 export interface CronDecision<J extends ScheduledJob> {
   /**
-   * If a job should start now, the time for which that job was scheduled, in milliseconds since the epoch.
+   * Set if a job should start now. The value is the job's scheduled start time, in milliseconds since the
+   * epoch.
    */
   startMs?: number;
-  /** Set if a job is due but is not being started; explains why. */
+  /** The reason why a job that is due is not being started. Unset if no job is skipped. */
   skipped?: { reason: typeof missReason | 'JobAlreadyActive'; message: string; dueMs: number };
   /** Running jobs to delete before the new job starts (concurrencyPolicy Replace). */
   replaced: readonly J[];
@@ -47,7 +48,10 @@ export interface CronDecision<J extends ScheduledJob> {
   outdated: readonly J[];
   /** The unfinished jobs, before this decision starts or deletes any. */
   active: readonly J[];
-  /** The last schedule time and last success time, before this decision is applied. */
+  /**
+   * The CronJob's last schedule time and last success time, before the controller starts or deletes any jobs
+   * in this reconcile.
+   */
   times: AnyCronJob['status'];
   /** The most recent job that failed or missed its starting deadline, if any. */
   failure?: CronJobFailure;
@@ -102,7 +106,8 @@ function whatIsDue<J extends ScheduledJob>(
   const afterMs = Date.parse(status.lastScheduleTime ?? metadata.creationTimestamp ?? '') || 0;
   const dueMs = spec.suspend ? undefined : lastTime(scheduleOf(cronJob), { afterMs, untilMs: nowMs });
   if (dueMs === undefined) return { replaced: [] };
-  // The job was already started, but the cached CronJob status does not show it yet.
+  // If a job for this scheduled time already exists, do not start another. The cached CronJob status may not
+  // show that job yet.
   if (jobs.some((job) => job.metadata.name === jobNameAt(cronJob, dueMs))) return { replaced: [] };
   const active = jobs.filter((job) => !isFinished(job));
   const { startingDeadlineSeconds = Number.POSITIVE_INFINITY, concurrencyPolicy } = spec;

@@ -57,7 +57,10 @@ export function isEmptied({ spec, status }: ReplicaSet): boolean {
 }
 
 export interface Sizes {
-  /** The number of replicas for the Deployment's own Gantry Job. */
+  /**
+   * The number of replicas for the Gantry Job that runs the Deployment's pods. This excludes the replicas of
+   * adopted ReplicaSets.
+   */
   own: number;
   earlier: ReadonlyMap<ReplicaSet, number>;
 }

@@ -25,9 +25,9 @@ function controllerFor<T extends Replicated>(resource: Resource<T>, name: string
 }
 
 /**
- * Returns a predicate that matches the Gantry Job of this ReplicaSet's former Deployment. That job is left
- * behind if the Deployment is deleted with propagationPolicy Orphan. The job keeps running the pods, and a
- * new Deployment with the same name can adopt the job.
+ * Returns a predicate that matches the Gantry Job of the Deployment that used to own this ReplicaSet.
+ * Deleting a Deployment with propagationPolicy Orphan leaves its job behind. The job keeps running the pods,
+ * and a new Deployment with the same name can adopt the job.
  */
 function isOrphanedDeploymentJob({ metadata }: Replicated): (job: Job) => boolean {
   const hash = metadata.labels?.[podHashLabel];

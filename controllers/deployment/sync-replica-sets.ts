@@ -52,7 +52,8 @@ export async function syncReplicaSets(
     const wanted = desiredReplicaSet(deployment, version, state);
     if (!isDeepStrictEqual(wanted, version)) {
       await ignoringChanges(() => client.update(ReplicaSet, wanted));
-      // The watch event for this update triggers another reconcile, which writes the status.
+      // Skip this ReplicaSet's status for now. The ReplicaSet was just updated, and the watch event for that
+      // update triggers another reconcile, which writes the status.
       continue;
     }
     const ofVersion = counts.get(hashOf(version)) ?? countPods([]);

@@ -23,11 +23,14 @@ export type Action =
 
 /** The owner of a set of EndpointSlices: a Service, a job, or a peer selector of a NetworkPolicy. */
 export interface SliceOwner {
-  /** The owner's UID. Unset if the slices have no owner object. */
+  /** The UID of the object that owns the EndpointSlices. Unset if no API object owns them. */
   uid?: string;
-  /** The name prefix of the owner's slices. */
+  /** The prefix for the names of the EndpointSlices that belong to this owner. */
   prefix: string;
-  /** The labels that identify the owner's slices. No other slice has all of them. */
+  /**
+   * The labels that identify this owner's EndpointSlices. No EndpointSlice of another owner has all of these
+   * labels.
+   */
   labels: Readonly<Record<string, string>>;
 }
 
@@ -78,7 +81,8 @@ function decideGroup(
   const drafts = slices.map((slice): Draft => {
     const kept = slice.endpoints.flatMap((endpoint) => {
       const wanted = missing.get(identityOf(endpoint));
-      // An interrupted update can leave an endpoint in two slices. Keep it only in the first.
+      // An interrupted update can leave the same endpoint in two EndpointSlices. Keep the endpoint only in
+      // the first of those slices.
       missing.delete(identityOf(endpoint));
       return wanted ? [wanted] : [];
     });

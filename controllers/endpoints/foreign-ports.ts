@@ -19,8 +19,8 @@ export function sharedNodeOf(task: Task): string[] {
 }
 
 /**
- * Returns whether a running task in another namespace owns this port on the node. `neighbours` returns the
- * tasks on the same node.
+ * Returns whether the given port on this task's node belongs to a running task in another namespace. The
+ * `neighbours` callback returns the tasks on that node.
  */
 export function isForeignPort(
   task: Task,
@@ -32,8 +32,9 @@ export function isForeignPort(
   const declares = ({ spec }: Task): boolean =>
     taskHostPorts(spec).some((declared) => keys.some((key) => hostPortsConflict(declared, key)));
   if (declares(task)) return false;
-  // Count only tasks that have started. Another task may be pending because this port is already in use. That
-  // pending task must not cause the port to be removed from the endpoints of the task that listens on it.
+  // When looking for other tasks that declare this host port, count only tasks that have started. A task may
+  // be pending precisely because the port is already in use. That pending task must not cause the port to be
+  // removed from the endpoints of the task that is listening on the port.
   const hasStarted = ({ status }: Task): boolean => status.phase !== 'Pending' && !isTerminal(status.phase);
   return neighbours().some(
     (other) => other.metadata.namespace !== task.metadata.namespace && hasStarted(other) && declares(other),

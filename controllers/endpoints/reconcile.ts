@@ -61,8 +61,8 @@ export const jobEndpointsController = controller(Job)
  * Returns the Services whose endpoints may change when this task changes. The result includes the Services
  * that select the task.
  *
- * If the task has host ports, a Service in another namespace could target those ports by selecting one of its
- * own tasks on the same node. The result then includes such Services too.
+ * If the task has host ports, the result also includes Services in other namespaces that select a task on the
+ * same node. Such a Service could target this task's host ports, because host ports belong to the node.
  */
 function affectedServices(task: Task, caches: Caches): string[] {
   const neighbours = taskHostPorts(task.spec).length > 0 ? neighboursOf(task, caches) : [];

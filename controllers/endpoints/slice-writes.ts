@@ -1,6 +1,6 @@
 /**
- * Applies EndpointSlice changes. A slice that was concurrently created or deleted is not an error, because
- * its watch event requeues the owner.
+ * Applies EndpointSlice changes. It is not an error if a slice was created or deleted concurrently. The watch
+ * event for that slice triggers another reconcile of the slice's owner.
  */
 import { EndpointSlice } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
@@ -18,8 +18,9 @@ export interface SliceWriter {
 }
 
 /**
- * Applies the actions in order. The API server checks resource versions and names, so a stale cache cannot
- * produce a wrong slice. Throws ApiError Conflict if a slice has changed; the reconcile is then retried.
+ * Creates, updates and deletes EndpointSlices as the actions specify, in order. The API server rejects a
+ * write with an outdated resourceVersion or a duplicate name, so a stale cache cannot produce a wrong slice.
+ * Throws ApiError Conflict if a slice was changed concurrently. The reconcile is then retried.
  */
 export async function writeSlices(writer: SliceWriter, actions: readonly Action[]): Promise<void> {
   for (const action of actions) {

@@ -23,7 +23,10 @@ export type OwnerState = 'present' | 'absent' | 'unknown';
 export type CollectionAction =
   | { type: 'keep' }
   | { type: 'delete' }
-  /** Remove the references to these deleted owners. The object has other owners that still exist. */
+  /**
+   * Remove the object's references to the listed owners, which have been deleted. The object itself is kept,
+   * because it has other owners that still exist.
+   */
   | { type: 'forget'; owners: readonly OwnerReference[] }
   | { type: 'deleteDependents'; dependents: readonly KubeObject[] }
   | { type: 'orphanDependents'; dependents: readonly KubeObject[] }

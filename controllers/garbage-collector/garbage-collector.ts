@@ -35,7 +35,7 @@ import { keyOfOwner, OwnerLookup, resourceOf } from './owner-lookup.ts';
  * owner or a dependent.
  */
 export function garbageCollectors(resources: readonly Resource<KubeObject>[]): ControllerDefinition[] {
-  // Events have no owners and expire automatically.
+  // Exclude Events from garbage collection, because they have no owners and expire automatically.
   const collected = resources.filter(({ kind, group }) => kind !== 'Event' || group !== '');
   const owners = new OwnerLookup(collected);
   const queues: Collector['queues'] = new Map();
@@ -101,7 +101,10 @@ function concernsOwnership(change: Change<KubeObject>): boolean {
   return change.type !== 'updated' || ownership(change.old) !== ownership(change.object);
 }
 
-/** Returns the object's ownership metadata as a string, which is cheaper to compare. */
+/**
+ * Serializes the object's deletionTimestamp, finalizers and ownerReferences to one string, so that two
+ * versions of the object are cheap to compare.
+ */
 function ownership({ metadata }: KubeObject): string {
   const { deletionTimestamp, finalizers, ownerReferences } = metadata;
   return JSON.stringify([deletionTimestamp, finalizers, ownerReferences]);

@@ -16,7 +16,11 @@ export interface Attachment {
   problem?: Problem;
 }
 
-/** Returns one attachment for each of the route's parentRefs that refers to this Gateway. */
+/**
+ * Returns the attachments between a route and this Gateway. There is one for each of the route's parentRefs
+ * that refers to the Gateway. An attachment lists the listeners that the route attaches to, or the reason why
+ * it attaches to none.
+ */
 export function attachmentsOf(
   route: Route,
   {

@@ -35,16 +35,22 @@ import { denyingRuleOf, type Rule, ruleOf } from './rules.ts';
 export interface RouteParentResult {
   route: Route;
   parent: ParentReference;
-  /** Why the whole route was rejected. */
+  /** The reason why the route as a whole was rejected. Unset if the route was not rejected. */
   refusal?: Problem;
   /**
    * Describes the rules that were dropped from the route. Set only if the route's other rules are still
    * served.
    */
   partly?: Problem;
-  /** The unsupported settings that were ignored in rules that are still served. */
+  /**
+   * Describes the unsupported settings in the route's rules that were ignored. Those rules are still served,
+   * without these settings.
+   */
   ignoredSettings?: Problem;
-  /** A reference to an object that does not exist or that the route may not reference. */
+  /**
+   * Set if the route references an object that does not exist, or an object that the route is not allowed to
+   * reference.
+   */
   unresolved?: Problem;
 }
 
@@ -93,10 +99,7 @@ interface VirtualHost {
    * (see ../ingress/plans.ts).
    */
   target?: string;
-  /**
-   * The time at which a route first claimed this host. It refers to the TLSRoute or TCPRoute that set
-   * `target`.
-   */
+  /** The time at which the TLSRoute or TCPRoute that provides `target` first listed this host name. */
   claimedMs?: number;
 }
 
@@ -110,9 +113,9 @@ interface VirtualHostClaim {
 interface ParsedRules {
   rules: (Rule | Problem)[];
   /**
-   * The rules as the proxy applies them, indexed like the route's rules. An entry is normally the rule
-   * itself. For an unsupported rule, the entry is either a substitute rule that denies the matching requests,
-   * or undefined if the rule is dropped.
+   * The route's rules as the proxy applies them. Each entry corresponds to the route's rule at the same
+   * index, and is normally that rule itself. If the rule is unsupported, the entry is either a substitute
+   * rule that denies the matching requests, or undefined if the rule is dropped.
    */
   served: (Rule | undefined)[];
   unresolved: Problem | undefined;
@@ -140,8 +143,8 @@ class GatewayRoutesBuilder {
   readonly #rules = new Map<object, ParsedRules>();
   /**
    * The conflicts in which an HTTPRoute and a GRPCRoute claim the same host. The route that claimed the host
-   * first wins. Each key is an attachment (a link between a route and this Gateway) of the losing route, and
-   * the value is the winning route.
+   * first wins. Each key is the losing route's attachment, which is the link between that route and this
+   * Gateway. Each value is the winning route.
    */
   readonly #conflicts = new Map<Attachment, Route>();
   /** The backends that each route references, keyed by route object. */
@@ -160,8 +163,8 @@ class GatewayRoutesBuilder {
   }
 
   /**
-   * Records conflicts between route kinds. An HTTPRoute and a GRPCRoute cannot share a host, so the later
-   * claim is rejected.
+   * Records conflicts between route kinds. An HTTPRoute and a GRPCRoute cannot share a host. If both list the
+   * same host, the route that listed it later is rejected.
    */
   findKindConflicts(attachments: readonly Attachment[]): void {
     if (!attachments.some(({ route }) => route.kind === 'GRPCRoute')) return;

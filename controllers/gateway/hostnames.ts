@@ -27,8 +27,8 @@ export function overlap(left: string, right: string): boolean {
 }
 
 /**
- * Returns the candidate with the most specific pattern that covers the host. An exact name beats a wildcard,
- * and a longer wildcard beats a shorter one.
+ * Returns the candidate whose hostname pattern is the most specific match for the host. An exact name beats a
+ * wildcard, and a longer wildcard beats a shorter one.
  */
 export function mostSpecific<T>(
   candidates: readonly T[],

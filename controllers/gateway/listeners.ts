@@ -27,7 +27,7 @@ export interface ValidatedListener {
   port: number;
   /** The listener's hostname. The empty string matches all hosts. */
   hostname: string;
-  /** Undefined if the listener's protocol is not supported. */
+  /** The listener's protocol, or undefined if the protocol is not supported. */
   protocol: Protocol | undefined;
   /** Whether the TLS mode is Passthrough, so that connections are forwarded without being decrypted. */
   isPassthrough: boolean;
@@ -41,7 +41,9 @@ export interface ValidatedListener {
    */
   conflict: Problem | undefined;
   refusal: Problem | undefined;
-  /** A route kind or certificate reference that is invalid, missing or not permitted. */
+  /**
+   * Set if one of the listener's route kinds or certificate references is invalid, missing or not permitted.
+   */
   unresolved: Problem | undefined;
   hasOverlap: boolean;
 }
@@ -211,15 +213,15 @@ function certificatesOf(
     if ('problem' in read) invalid(`Secret ${key} ${read.problem}`);
     else certificates.push({ key, ...read, hosts: hostsOf(read.certificate, hostname) });
   }
-  // If no certificate covers the listener's hostname, serve the first one anyway, so that clients report the
-  // mismatch.
+  // If no certificate covers the listener's hostname, serve the listener's first certificate anyway. Clients
+  // then report a hostname mismatch.
   if (hostname && !certificates.some(({ hosts }) => hosts.includes(hostname)))
     certificates[0]?.hosts.push(hostname);
   if (!tls?.certificateRefs?.length) invalid('tls.certificateRefs must reference at least one Secret');
   return { certificates, ...(problem ? { problem } : {}) };
 }
 
-/** Returns the listener's hosts that the certificate is valid for. */
+/** Returns the host names that match the listener's `hostname` and are covered by the certificate. */
 function hostsOf(certificate: X509Certificate, hostname = ''): string[] {
   const names = namesOf(certificate).map((name) => name.toLowerCase());
   const isForAll = hostname !== '' && certificate.checkHost(hostname.replace(/^\*/, 'any')) !== undefined;

@@ -1,13 +1,13 @@
 /**
- * Merges the rules of several routes into HAProxy's path maps, which look up how to handle a request by its
- * host and path. Pure functions.
+ * Merges the rules of several routes into HAProxy's path maps. HAProxy looks up a request's host and path in
+ * these maps to decide how to handle the request. Pure functions.
  *
  * Rules are ordered by Gateway API precedence. The criteria, in order, are: exact path, longest prefix,
- * method match, most header matches, most query parameter matches, the route that claimed the host first,
+ * method match, most header matches, most query parameter matches, the route that listed the host name first,
  * route name, and rule order.
  *
  * Each map entry points to the first rule that may match. If a request does not meet that rule's other
- * conditions, it falls through to the next rule.
+ * conditions, the request falls through to the next rule.
  */
 import { byAge } from '../by-age.ts';
 import { type Plan, planName } from '../ingress/plans.ts';
@@ -20,7 +20,7 @@ export interface MatchCandidate {
   route: Route;
   rule: Rule;
   match: Match;
-  /** The indexes of the rule and the match within the route. */
+  /** The index of the rule within its route, and the index of the match within that rule. */
   at: readonly [rule: number, match: number];
   listenerPort: ListenerPort;
   /** The time at which the route first listed ("claimed") the host name. */
@@ -109,9 +109,9 @@ function byPrecedence(left: MatchCandidate, right: MatchCandidate): number {
 }
 
 /**
- * Returns the destination that a route rule's entry in the HAProxy map points to. If the rule only forwards
- * to one backend, the destination is that backend. Otherwise the destination is a request handling plan,
- * which this function creates. The plan tells the proxy the rule's conditions, weights and filters.
+ * Returns the destination for a route rule's entry in the HAProxy map. If the rule only forwards requests to
+ * one backend, the destination is that backend. Otherwise this function creates a request handling plan and
+ * returns the plan as the destination. A plan tells the proxy the rule's conditions, weights and filters.
  */
 function targetOf(
   site: string,

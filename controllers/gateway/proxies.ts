@@ -21,8 +21,9 @@ export function isProxy({ metadata }: Task): boolean {
 }
 
 /**
- * Returns the name, namespace and label of a Gateway's job and Service. Needs only the Gateway's key, so it
- * also works after the Gateway is deleted.
+ * Returns the name, namespace and label of the job that runs a Gateway's proxy, and of the Service in front
+ * of that job. The function needs only the Gateway's `namespace/name`, so it also works after the Gateway is
+ * deleted.
  */
 export function gatewayProxyIdentity(gateway: string): { name: string; namespace: string; label: string } {
   const label = createHash('sha256').update(gateway).digest('hex').slice(0, 10);
@@ -72,7 +73,7 @@ export function serviceFor(gateway: Gateway, ports: readonly number[]): Draft<Se
     spec: {
       type: 'LoadBalancer',
       ipFamilyPolicy: 'PreferDualStack',
-      // Preserves the client's source address.
+      // The `Local` traffic policy preserves the client's source address.
       externalTrafficPolicy: 'Local',
       selector: { [jobNameLabel]: metadata.name },
       ...(address ? { loadBalancerIP: address } : {}),

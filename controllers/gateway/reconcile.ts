@@ -1,7 +1,7 @@
 /**
- * The gateway controller creates the proxies and the address of each Gateway in Gantry's GatewayClasses, and
- * updates the status of the Gateways and their routes. Each proxy computes its own routing configuration (see
- * ../ingress/proxy).
+ * The gateway controller handles each Gateway that uses one of Gantry's GatewayClasses. It creates the
+ * Gateway's proxies and its address, and updates the status of the Gateway and its routes. Each proxy
+ * computes its own routing configuration (see ../ingress/proxy).
  */
 import { isDeepStrictEqual } from 'node:util';
 import { gatewayController as controllerName } from '../../api/kinds/gateways/gateway-names.ts';
@@ -220,8 +220,8 @@ async function updateRouteStatuses(
       const at = before ? parents.indexOf(before) : parents.length;
       return { at, entry: parentStatus(verdict, before, nowMs) };
     });
-    // Preserve the existing order. Two controllers that each imposed their own order would overwrite each
-    // other forever.
+    // Preserve the existing order of the route's `status.parents`. If two Gateway controllers each imposed
+    // their own order, they would overwrite each other's status updates forever.
     const all = [...others.map((entry) => ({ at: parents.indexOf(entry), entry })), ...ours]
       .sort((left, right) => left.at - right.at)
       .map(({ entry }) => entry);

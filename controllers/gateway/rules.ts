@@ -131,7 +131,10 @@ function orWider(pattern: string, read: () => Match[]): Match[] {
   }
 }
 
-/** HAProxy limits the length of a line, both in map files and on its control socket. */
+/**
+ * The maximum length of one routing rule when it is serialized for HAProxy. HAProxy limits the length of a
+ * line, both in map files and on its control socket.
+ */
 const maxPlanLength = 8_000;
 
 function httpMatch({ path, headers, queryParams, method }: HttpRule['matches'][number]): Match {
@@ -159,7 +162,10 @@ function grpcMatches({ matches = [] }: GrpcRule): Match[] {
 
 type Matcher = { type: string; name: string; value: string };
 
-/** Returns the matchers as name-value pairs. If a name is repeated, the first matcher wins. */
+/**
+ * Converts a route's header or query parameter matchers to name-value pairs. If a name is repeated, the first
+ * matcher wins.
+ */
 function pairsOf(matchers: readonly Matcher[] = [], nameOf: (name: string) => string): Header[] {
   const pairs = new Map<string, string>();
   for (const { type, name, value } of matchers) {
@@ -302,7 +308,8 @@ function headerChanges({ set = [], add = [], remove = [] }: HeaderModifier): Hea
         `modifies the header ${JSON.stringify(name)}, which is reserved or not a valid header name`,
       );
   const pairOf = ({ name, value }: { name: string; value: string }): Header => {
-    // Check again here, because stored objects may predate the API server's validation of header values.
+    // Validate the header value here even though the API server also does. A stored route may have been
+    // created before the API server had that validation.
     if (!/^[\t\x20-\x7e\x80-\xff]*$/.test(value))
       throw new Unsupported(
         `sets the header ${name} to a value with a line break or another invalid character`,

@@ -79,7 +79,10 @@ const notValid = (listeners: string): Problem => ({
   message: `the Gateway has no valid listener; see the conditions of these listeners: ${listeners}`,
 });
 
-/** Returns the problem that makes the whole Gateway unacceptable, if there is one. */
+/**
+ * Returns the problem that prevents the whole Gateway from being accepted, or undefined if there is no such
+ * problem.
+ */
 function refusalOf({ spec: { addresses = [], infrastructure } }: Gateway): Problem | undefined {
   const other = addresses.find(({ type }) => type !== 'IPAddress');
   if (other)

@@ -1,7 +1,7 @@
 /**
- * Decides the replica count of a job that has `spec.scale`, and the reason for it. Pure functions. Between
- * the minimum and maximum, the recommender decides from metrics. Scaling to and from zero depends on whether
- * clients connect to the job's Services.
+ * Decides the replica count of a job that has `spec.scale`, and the reason for that count. Pure functions.
+ * Between the job's minimum and maximum, the count follows a recommendation that is computed from metrics.
+ * Scaling to and from zero depends on whether clients connect to the job's Services.
  */
 
 import type { MetricSpec, MetricValue } from '../../api/kinds/autoscaling/metrics.ts';
@@ -36,7 +36,10 @@ export interface SizeInput {
    * and selects the job's tasks.
    */
   canWake: boolean;
-  /** The current time on the monotonic clock that `history` uses. `nowMs` is the wall-clock time. */
+  /**
+   * `atMs` is the current time on the monotonic clock, which the timestamps in `history` also use. `nowMs` is
+   * the current wall-clock time.
+   */
   atMs: number;
   nowMs: number;
 }
@@ -106,8 +109,8 @@ function withinLimits(
 function scaledToZero(question: SizeInput, reason?: string): Size {
   const message = 'the job is scaled to zero; the next connection to its Service starts a task';
   const { scale } = sized(question, { replicas: 0, reason });
-  // Clear lastDemandTime, the time at which a client last connected. The next connection sets the field
-  // again, which scales the job up.
+  // Clear lastDemandTime, the time at which a client last connected to the job's Service. The next connection
+  // sets the field again, and that triggers a scale-up of the job.
   const { lastDemandTime: _answered, metrics: _old, ...left } = scale;
   return {
     scale: left,
@@ -191,8 +194,8 @@ const unlimited = condition(
 );
 
 /**
- * Returns the job's scaling conditions. Their messages mention the job in places where the equivalent
- * Kubernetes messages mention the HorizontalPodAutoscaler.
+ * Returns the job's autoscaling conditions. The condition messages are modeled on those of Kubernetes, but
+ * they refer to the job instead of a HorizontalPodAutoscaler.
  */
 function conditionsOf(
   { failure, conditions: { ScalingLimited: limited } }: ScalingDecision,

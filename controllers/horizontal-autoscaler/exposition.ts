@@ -4,7 +4,10 @@
  */
 
 export interface ScrapedMetric {
-  /** The value of each series, keyed by its label set exactly as written in the text. */
+  /**
+   * The value of each series. The key is the series' label set, exactly as it is written in the scraped
+   * response.
+   */
   series: Map<string, number>;
   /** Whether the metric is a counter. Autoscaling uses a counter's rate instead of its value. */
   isCounter: boolean;

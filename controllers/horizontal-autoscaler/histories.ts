@@ -9,8 +9,9 @@ export class Histories {
   readonly #writtenMs = new Map<string, number>();
 
   /**
-   * Returns the history for `key`. A new history starts with the current replica count as its first
-   * recommendation.
+   * Returns the history of recommendations and scaling changes for one HorizontalPodAutoscaler or autoscaled
+   * job, identified by `key`. If there is no history yet, creates one with the current replica count as its
+   * first recommendation.
    */
   of(key: string, replicas: number, atMs: number): History {
     const known = this.#histories.get(key);

@@ -22,8 +22,8 @@ export interface Recommendation {
 }
 
 /**
- * Recent recommendations and scaling changes. Held in memory, so stabilization windows start again after a
- * process restart.
+ * The autoscaler's recent replica recommendations and scaling changes. This history is held only in memory,
+ * so stabilization windows start again after the process restarts.
  */
 export interface History {
   recommendations: readonly Recommendation[];

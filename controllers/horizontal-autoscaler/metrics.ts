@@ -58,8 +58,8 @@ export function evaluateMetrics(
 }
 
 /**
- * Returns an error prefix that names the metric. Resource metrics get no prefix, because their errors already
- * name the resource.
+ * Returns the prefix for an error message about a metric. The prefix names the metric. Resource metrics, such
+ * as CPU, get no prefix, because their error messages already name the resource.
  */
 function errorPrefix({ pods, object, external }: MetricSpec): string {
   const { name } = (pods ?? object ?? external)?.metric ?? {};

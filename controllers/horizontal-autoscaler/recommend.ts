@@ -28,7 +28,10 @@ export interface RecommenderInput {
   limits: ScalingLimits;
   /** The workload's desired replica count before this decision. */
   current: number;
-  /** The proposal or failure for each metric. */
+  /**
+   * One entry for each metric: either the replica count that is proposed for the metric, or the failure that
+   * prevented a proposal.
+   */
   metricResults: readonly (Proposal | MetricFailure)[];
   history: History;
   /** The current time on the monotonic clock that `history` uses. */

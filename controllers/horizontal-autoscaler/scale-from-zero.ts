@@ -31,9 +31,9 @@ export const scaleFromZeroController = controller(Service)
   });
 
 /**
- * Returns the Services to reconcile when a job changes. This controller annotates each Service with those of
- * its jobs that can scale to zero. If the job can scale to zero, the result is all Services in the job's
- * namespace. Otherwise the result is empty.
+ * Returns the Services to reconcile when a job changes. This controller writes an annotation on each Service,
+ * which lists the jobs behind the Service that can scale to zero. If the changed job can scale to zero, the
+ * result is therefore all Services in the job's namespace. Otherwise the result is empty.
  */
 function servicesOf(job: Job, caches: Caches): string[] {
   if (!canScaleToZero(job)) return [];

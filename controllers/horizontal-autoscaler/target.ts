@@ -19,8 +19,8 @@ export interface Scale {
 }
 
 /**
- * Returns the resource for a reference's group and kind, ignoring the version. Throws ApiError NotFound if
- * there is none.
+ * Returns the API resource for the group and kind in an autoscaler's target reference. The version in the
+ * reference is ignored. Throws ApiError NotFound if no such resource exists.
  */
 export function kindOf(
   { apiVersion = 'v1', kind }: TargetReference,

@@ -12,7 +12,7 @@ import { familyOf } from '../../lib/ip-address.ts';
 import type { Server } from './routes.ts';
 
 export interface PolicyCheckInput {
-  /** Returns the task with this name in the backend's namespace. */
+  /** Looks up a task by name, in the namespace of the Service that the Ingress routes to. */
   task: (name: string) => Task | undefined;
   /** The NetworkPolicies in the backend's namespace. */
   policies: readonly NetworkPolicy[];

@@ -37,7 +37,7 @@ function readCertificate({ data = {} }: Secret): ReadCertificate {
     if (!isStrong(pem)) return { problem: 'has a key that is too short, or a signature that is too weak' };
     return { pem: `${pem.replace(/\n+/g, '\n').trim()}\n`, certificate };
   } catch {
-    // Do not include the parser's error message, which may contain parts of the key.
+    // Do not include the parser's error message, which may contain parts of the private key.
     return { problem: 'has a certificate or key that cannot be parsed (expected PEM without a passphrase)' };
   }
 }

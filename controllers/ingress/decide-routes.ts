@@ -46,11 +46,11 @@ export interface IngressClusterState {
   /** Returns the Service with this `namespace/name` key. */
   service(key: string): Service | undefined;
   secret(key: string): Secret | undefined;
-  /** Returns the EndpointSlices of the Service with this key. */
+  /** Returns the EndpointSlices of the Service with this `namespace/name` key. */
   slices(key: string): readonly EndpointSlice[];
   /**
-   * Returns the NetworkPolicies that block the ingress proxies from reaching these backend servers. Only the
-   * ingress controller implements this method, and uses the result to warn users.
+   * Returns the NetworkPolicies that block the ingress proxies from reaching these backend servers. This
+   * method is optional. Only the ingress controller provides it, in order to warn users about such policies.
    */
   blockingPolicies?(namespace: string, servers: ReadonlyMap<string, Server>): readonly string[] | undefined;
 }
@@ -99,7 +99,10 @@ export function secretsOf({ metadata: { namespace }, spec }: Ingress): string[] 
   return (spec?.tls ?? []).flatMap(({ secretName }) => (secretName ? [`${namespace}/${secretName}`] : []));
 }
 
-/** HAProxy splits map lines after 16 KiB, so the rest of a longer path would be parsed as a separate rule. */
+/**
+ * The maximum length of a path in an Ingress rule. Each path is written as one line of an HAProxy map file,
+ * and HAProxy splits lines after 16 KiB. It would parse the rest of an overlong path as a separate rule.
+ */
 const maxPathLength = 4_000;
 
 /**
@@ -139,11 +142,13 @@ class IngressRoutesBuilder implements IngressDecision {
   /** The Ingresses that have access control annotations. Gantry does not enforce these annotations. */
   readonly #protected = new Set<Ingress>();
   /**
-   * Tracks the hosts that are named in a certificate but not in any Ingress spec. Maps each such host to the
-   * first Ingress that uses a certificate for it.
+   * Tracks the hosts that are named in a TLS certificate but not in any Ingress spec. Maps each such host to
+   * the first Ingress that uses a certificate naming that host.
    */
   readonly #certificateHosts = new Map<string, Ingress>();
-  /** Maps each host and path in the routing maps to the Ingress that owns it. */
+  /**
+   * Maps each combination of host and path that the proxy routes to the Ingress that owns that combination.
+   */
   readonly #claims = new Map<string, Ingress>();
   /** The hosts that have already been assigned a certificate. */
   readonly #certified = new Set<string>();
@@ -174,9 +179,10 @@ class IngressRoutesBuilder implements IngressDecision {
   }
 
   /**
-   * Denies requests for this Ingress's paths if they are protected by access control annotations, which
-   * Gantry cannot enforce. This step runs after all routing rules are added. Otherwise such a request could
-   * still reach the backend through another rule, with the same path or a less specific path.
+   * Denies requests for those paths of the Ingress that have access control annotations, because Gantry
+   * cannot enforce these annotations. This step must run after all routing rules have been added. Otherwise a
+   * request for a denied path could still reach the backend through another rule that has the same path or a
+   * less specific one.
    */
   denyProtectedPaths(ingress: Ingress): void {
     for (const [index, { host, http }] of (ingress.spec?.rules ?? []).entries()) {

@@ -26,8 +26,9 @@ export interface HostClaim {
   /** Whether the Ingress names this host in `spec.rules` rather than in `spec.tls`. */
   isRule: boolean;
   /**
-   * Whether the claim comes from an older Gantry version, whose API server did not record when each host was
-   * claimed. Such a claim keeps the precedence that it had in that version.
+   * Whether this Ingress claimed the host under an older Gantry version, whose API server did not record the
+   * time of each claim. When several Ingresses claim the same host, a claim from that version keeps the
+   * precedence that it had then.
    */
   isLegacy: boolean;
 }
@@ -35,9 +36,10 @@ export interface HostClaim {
 export class HostOwners {
   readonly #owners = new Map<string, HostClaim>();
   /**
-   * Maps each wildcard host to its claims. A claim records that an Ingress lists the host. The map includes
-   * only claims that come from `spec.rules` of an Ingress in the namespace that owns the wildcard. A wildcard
-   * in `spec.tls` reserves no hosts, because teams often share a wildcard certificate.
+   * Maps each wildcard host to its claims. A claim records that an Ingress lists the host. A claim is
+   * included only if the Ingress is in the namespace that owns the wildcard, and lists the wildcard in
+   * `spec.rules`. Listing a wildcard in `spec.tls` does not reserve the matching hosts, because teams often
+   * share a wildcard certificate.
    */
   readonly #wildcardRules = new Map<string, HostClaim[]>();
 
@@ -65,9 +67,9 @@ export class HostOwners {
   }
 
   /**
-   * Looks for a host that matches the wildcard but belongs to a different namespace than the wildcard does.
-   * The host must have been claimed before the wildcard. Returns the claim on that host, or undefined if
-   * there is none.
+   * Finds an older claim that conflicts with a wildcard host name. A claim conflicts if its host matches the
+   * wildcard, and its Ingress is in a different namespace than the wildcard's Ingress. Returns undefined if
+   * no such claim is older than the claim on the wildcard.
    */
   olderHostUnder(wildcard: string): HostClaim | undefined {
     const owner = this.#owners.get(wildcard);
@@ -105,9 +107,9 @@ function claimsOf(ingress: Ingress): HostClaim[] {
 }
 
 /**
- * Sorts host claims oldest first, except that `spec.tls` claims from older Gantry versions come last. In
- * those versions a host in `spec.rules` always won over the same host in `spec.tls`, and an upgrade must not
- * change that.
+ * Orders the claims that Ingresses have on a host name, oldest first. As an exception, `spec.tls` claims that
+ * were made under older Gantry versions come last. In those versions, a host in `spec.rules` always took
+ * precedence over the same host in `spec.tls`. An upgrade must not change that precedence.
  */
 function byPrecedence(left: HostClaim, right: HostClaim): number {
   const rankOf = ({ isLegacy, isRule }: HostClaim): number => (isLegacy && !isRule ? 1 : 0);
@@ -115,7 +117,10 @@ function byPrecedence(left: HostClaim, right: HostClaim): number {
   return difference || (left.ingress === right.ingress ? 0 : byAge(left.ingress, right.ingress));
 }
 
-/** Returns the wildcard that matches the host. In an Ingress, `*` matches exactly one DNS label. */
+/**
+ * Returns the wildcard host that matches `host`, such as `*.example.com` for `www.example.com`. In an
+ * Ingress, `*` matches exactly one DNS label.
+ */
 export const wildcardOver = (host: string): string => host.replace(/^[^.]*/, '*');
 
 function isOpenTo({ metadata }: Ingress, namespace: string): boolean {

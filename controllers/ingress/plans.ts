@@ -41,8 +41,8 @@ export interface Redirect {
 }
 
 /**
- * A CORS policy. A value of `*` allows anything. A `*` that is part of an origin matches the leading part of
- * the host name.
+ * A CORS policy. A list entry that is just `*` allows any value. Inside an origin, such as
+ * `https://*.example.com`, `*` matches the leading part of the host name.
  */
 export interface CorsPolicy {
   origins: readonly string[];
@@ -81,9 +81,9 @@ export interface Plan extends RequestModifiers {
    */
   otherwise?: string;
   /**
-   * The names of route rules, for logs and metrics. `rule` is the rule that this request handling plan
-   * implements. A request that does not match the plan's conditions goes to the `otherwise` backend, and
-   * `otherRule` is the rule that applies to that request.
+   * Two route rule names, which are used in logs and metrics. `rule` names the rule that this routing plan
+   * implements. `otherRule` names the rule for requests that do not match this plan's conditions and
+   * therefore go to the `otherwise` backend.
    */
   rule?: string;
   otherRule?: string;

@@ -9,11 +9,17 @@ import type { Problem } from './routes.ts';
 
 /** How long a problem must persist before it is reported. Transient problems produce no event. */
 const reportDelayMs = 3_000;
-/** How often an event is repeated. Events expire after an hour. */
+/**
+ * How often the Event for an ongoing Ingress problem is recorded again. Repeating it is necessary because
+ * Events expire after an hour.
+ */
 const repeatMs = 30 * 60_000;
 
 export class ProblemEventRecorder {
-  /** When to record the next event, keyed by Ingress UID and message. */
+  /**
+   * For each Ingress problem, the time at which to record its next Warning event. Keyed by the Ingress's UID
+   * and the problem's message.
+   */
   #dueMs = new Map<string, number>();
 
   /**

@@ -30,8 +30,8 @@ export function isProxyJob({ spec }: Job): boolean {
 }
 
 /**
- * The script that starts HAProxy. It waits for `gantry-ingress` to write the configuration, so that HAProxy
- * starts with the current routes.
+ * The script that starts HAProxy. It waits for the `gantry-ingress` sidecar to write the configuration, so
+ * that HAProxy starts with the current routes.
  */
 const startProxy = `PATH=$PATH:/usr/sbin
 command -v haproxy >/dev/null || { echo "this node has no haproxy: install the package haproxy" >&2; exit 1; }
@@ -62,7 +62,7 @@ export const proxyTemplate = ({
   spec: {
     serviceAccountName: ingressProxy.name,
     ...(hostNetwork === undefined ? {} : { hostNetwork }),
-    // Gives in-flight requests time to finish.
+    // The grace period gives in-flight requests time to finish when the proxy is stopped.
     terminationGracePeriodSeconds: 30,
     volumes: [
       { name: 'run', emptyDir: { medium: 'Memory' } },

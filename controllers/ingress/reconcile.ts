@@ -157,8 +157,8 @@ function hasProxies({ cache }: Context): boolean {
 }
 
 /**
- * Creates, resumes or suspends the proxy job. The job is suspended instead of deleted, to preserve the
- * operator's changes to it.
+ * Creates, resumes or suspends the job that runs the ingress proxies. When no proxies are needed, the job is
+ * suspended instead of deleted. This preserves any changes that an administrator made to the job.
  */
 async function ensureProxyJob(areWanted: boolean, { cache, client }: Context): Promise<void> {
   const job = cache(Job).get(jobKey);
@@ -220,6 +220,9 @@ function addressesOf(node?: Node): string[] {
   return [4, 6].flatMap((family) => known.find(({ address }) => familyOf(address) === family)?.address ?? []);
 }
 
-/** Sorts IPv4 first, for clients that use only the first address. */
+/**
+ * A comparator that sorts IPv4 addresses before IPv6 addresses, because some clients use only the first
+ * address in a list.
+ */
 const byFamily = (left: string, right: string): number =>
   (familyOf(left) ?? 0) - (familyOf(right) ?? 0) || (left < right ? -1 : 1);

@@ -1,6 +1,6 @@
 /**
- * The routing tables of a proxy: the intermediate form that decide-routes.ts computes and that is rendered
- * for HAProxy.
+ * The routing tables of an ingress proxy. They are an intermediate form: decide-routes.ts computes them, and
+ * they are then rendered as HAProxy configuration.
  */
 
 import type { KubeObject } from '../../api/meta/object-meta.ts';
@@ -38,7 +38,7 @@ export interface Retry {
   attempts: number;
   /** The HTTP status codes that trigger a retry. */
   codes: readonly number[];
-  /** Whether to retry when the server's response times out. */
+  /** Whether to retry a request if the backend does not respond in time. */
   afterSilence: boolean;
 }
 
@@ -136,8 +136,8 @@ export const fallback = '!';
 export const unavailable = 'unavailable';
 export const broken = 'broken';
 /**
- * A built-in backend that responds with 403. It replaces a backend whose access control Gantry cannot
- * enforce.
+ * A built-in backend that responds with 403. Requests are routed here instead of to their real backend if
+ * Gantry cannot enforce the access restrictions that are configured for that backend.
  */
 export const forbidden = 'forbidden';
 /** A built-in TCP backend without servers, which closes every connection. */

@@ -29,8 +29,8 @@ const lineOf = ({ reason, message }: Problem): string =>
   `${reason}: ${message.replaceAll('\n', ' ').slice(0, 500)}`;
 
 /**
- * Compares the object's annotations with the values in the summary. Returns a merge patch for the annotations
- * that need to change.
+ * Compares the object's annotations with the values that they should have according to the given `Summary`.
+ * Returns a merge patch for the annotations that need to change.
  */
 export function changedAnnotations(
   { metadata: { annotations = {} } }: KubeObject,

@@ -115,7 +115,10 @@ interface Creations {
   status: Job['status'];
 }
 
-/** Creates the tasks. Returns the updated job if its status was written along with them. */
+/**
+ * Creates the tasks. For a job with runPolicy AtMostOnce, the job's status is written together with the
+ * tasks, and this function returns the updated job. Otherwise it returns undefined.
+ */
 async function createTasks(
   job: Job,
   { creations, status }: Creations,

@@ -88,9 +88,9 @@ export function withinAdmission(job: Job, actions: readonly Action[], facts: rea
 }
 
 /**
- * Returns the job's updated `status.admission`. Its `held` field, the number of tasks charged to the queue,
- * is never lower than the number of tasks that may still be running. `isOver` is true if the job has
- * finished.
+ * Returns the job's updated `status.admission`. The `held` field of the result is the number of tasks that
+ * are charged to the job's queue. That number is never lower than the number of tasks that may still be
+ * running. `isOver` is true if the job has finished.
  */
 export function admissionStatus(
   { status: { admission } }: Job,

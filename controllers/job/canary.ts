@@ -12,7 +12,10 @@ import { desiredTaskCount, firstIndex } from '../../api/kinds/jobs/job-state.ts'
 import type { Job } from '../../api/kinds/resources.ts';
 import { templateHash } from './task-template.ts';
 
-/** Returns the job with the template that applies to the given index. */
+/**
+ * Returns the job with the task template that the task at the given index should use. During a canary update,
+ * some indexes still use the older template.
+ */
 export function jobFor(job: Job, index: number): Job {
   return isHeldBack(job, index) ? (heldBack(job) ?? job) : job;
 }

@@ -55,8 +55,9 @@ const isTask = ({ kind, apiVersion }: OwnerReference): boolean =>
   kind === Task.kind && apiVersion === Task.apiVersion;
 
 /**
- * Called before a scale-down deletes a task. If claimRetention.whenScaled is Delete, makes the task the owner
- * of its claims so that they are garbage collected with it.
+ * Called before a scale-down deletes a task. If `claimRetention.whenScaled` is Delete, this function makes
+ * the task the owner of its PersistentVolumeClaims. The garbage collector then deletes the claims together
+ * with the task.
  */
 export async function markClaimsForDeletion(job: Job, task: Task, client: Client): Promise<void> {
   const { volumeClaimTemplates = [], claimRetention } = job.spec.identity ?? {};

@@ -56,7 +56,8 @@ export function followersOf(kind: 'configmap' | 'secret'): KeyMapping<Setting> {
 }
 
 /**
- * In-memory caches that save API requests and cover informer lag. Losing them does not affect correctness.
+ * In-memory caches for rolling out ConfigMap and Secret changes to jobs. The caches reduce the number of API
+ * requests and compensate for informer lag. Losing them does not affect correctness.
  */
 export class RecentSettings {
   /**
@@ -68,16 +69,16 @@ export class RecentSettings {
   readonly begunMs = new RecentMap<string, number>(10_000);
   /**
    * Only a limited number of jobs may roll out the same ConfigMap or Secret revision concurrently. For each
-   * revision, this map holds the time when the controller last found that the limit was reached. The
-   * controller then does not have to recount the rollouts for every waiting job.
+   * revision, this map holds the time when the controller last found that the limit was reached. Caching that
+   * result saves the controller from counting the rollouts again for every waiting job.
    */
   readonly fullMs = new RecentMap<string, number>(10_000);
 }
 
 /**
- * When a ConfigMap or Secret that the job uses has changed, records the object's new revision in the job's
- * template. Returns 'written' after updating the job, a requeue result if the change must wait, or undefined
- * if the job is up to date.
+ * When a ConfigMap or Secret that the job uses has changed, writes the new revision of that ConfigMap or
+ * Secret into the job's template. Returns 'written' after updating the job, a requeue result if the update
+ * must be delayed, or undefined if the job is up to date.
  */
 export async function followSettings(
   job: Job,
@@ -103,8 +104,8 @@ export async function followSettings(
   if (formatConfigPins(wanted) === formatConfigPins(pins)) return undefined;
   if (pins.size > 0 && isAtConcurrencyLimit(job, changed, { context, recent }))
     return { requeueAfterMs: againMs };
-  // Check that the cached ConfigMaps and Secrets are current. A rollback writes them together with the job,
-  // and the job's watch event may arrive before theirs.
+  // Check that the cached ConfigMaps and Secrets are current. A rollback writes these objects together with
+  // the job, but the cache may receive the change to the job first.
   if (await isOutOfDate(job, changed, context)) return { requeueAfterMs: againMs };
   const taken = [...wanted, ...followed, ...changed].filter(([name]) => isNamed(job, name));
   await ignoringChanges(() => context.client.update(Job, withPins(job, wanted, new Map(taken))));
@@ -112,9 +113,10 @@ export async function followSettings(
 }
 
 /**
- * Returns whether the job's current template or its last working template references the named ConfigMap or
- * Secret. The controller records revisions only for these objects and forgets all others. The records would
- * otherwise pile up, because some tools create a ConfigMap or Secret with a new name for every change.
+ * Returns whether the job references the named ConfigMap or Secret, either in its current template or in its
+ * last working template. The controller records the revisions of referenced objects only, and drops its
+ * records of all other objects. The records would otherwise pile up, because some tools create a ConfigMap or
+ * Secret with a new name for every change.
  */
 function isNamed({ spec, status }: Job, name: string): boolean {
   const templates = [spec.template, ...(status.stableTemplate ? [status.stableTemplate] : [])];
@@ -133,8 +135,9 @@ interface FollowContext {
 }
 
 /**
- * Returns the new revision of a ConfigMap or Secret to record in the job's template. `known` is the revision
- * that was recorded before. Returns undefined if the content has not changed since that revision.
+ * A job's template records the revision of each ConfigMap and Secret that the job follows. This function
+ * returns the new revision to record for one of them. `known` is the revision that is currently recorded.
+ * Returns undefined if the content has not changed since that revision.
  */
 async function nextPin(
   setting: Setting,
@@ -158,9 +161,9 @@ async function differs(setting: Setting, revision: string, { client }: Reconcile
     const then = await client.get<Setting>(resource as typeof ConfigMap, setting.metadata, {
       asOf: revision,
     });
-    // The history may return an older resourceVersion than the requested one. This happens if it lacks that
-    // revision, or if a backup of a different store was restored. In that case, assume that the content has
-    // changed.
+    // The read above asks for the ConfigMap or Secret as of an earlier revision. The result may have an older
+    // resourceVersion than requested. This happens if the API server's history lacks that revision, or if a
+    // backup of a different store was restored. In that case, assume that the content has changed.
     const isOther = Number(then.metadata.resourceVersion) < Number(revision);
     return isOther || !isDeepStrictEqual(contentOf(then), contentOf(setting));
   } catch (error) {
@@ -197,7 +200,10 @@ function changedAt({ metadata }: Setting): string {
   return times.sort().at(-1) ?? metadata.creationTimestamp ?? '';
 }
 
-/** Returns whether the maximum number of other jobs is already rolling out one of these changes. */
+/**
+ * Only a limited number of jobs may roll out the same ConfigMap or Secret change at the same time. Returns
+ * whether other jobs have already reached that limit for any of the changes in `changed`.
+ */
 function isAtConcurrencyLimit(job: Job, changed: Pins, { context, recent }: FollowContext): boolean {
   const { cache, clock } = context;
   const nowMs = clock.monotonicMs();

@@ -12,8 +12,8 @@ import type { Action, DeleteTask } from './plan.ts';
 import type { TaskFacts } from './task-facts.ts';
 
 /**
- * Filters the planned actions to those that can run now. Each omitted action has to wait for an existing
- * task. The next change to that task triggers another reconcile.
+ * Filters the planned actions to those that can run now. An action is omitted if it has to wait for an
+ * existing task. The next change to that task triggers another reconcile.
  */
 export function applyIdentityOrder(
   job: Job,
@@ -54,9 +54,10 @@ function isWanted(job: Job, index = -1): boolean {
 }
 
 /**
- * Filters the planned actions for a job whose `identity.order` is OneByOne. Of the unavailable indexes, only
- * the lowest may start. A scale-down removes one task at a time, highest index first. Each removal waits
- * until all desired indexes are available and the previously removed task has terminated.
+ * Filters the planned actions for a job whose `identity.order` is OneByOne. Among the task indexes that have
+ * no available task, only the lowest index may start a task. A scale-down removes one task at a time, highest
+ * index first. Each removal waits until every desired index has an available task, and the previously removed
+ * task has terminated.
  */
 function oneByOne(job: Job, actions: readonly Action[], facts: readonly TaskFacts[]): Action[] {
   const available = new Set(facts.filter((fact) => fact.available).map(({ index }) => index));

@@ -8,14 +8,17 @@ import { nodeFit, targetNodeOf } from './node-fit.ts';
 import type { TaskFacts } from './task-facts.ts';
 
 export interface NodeAssignments {
-  /** The number of nodes that should run a task. */
+  /** The number of nodes that should run one of the job's tasks. */
   wanted: number;
   /**
-   * Maps each task index that the controller currently manages to the name of its node. Entries for nodes
-   * that already have tasks come first.
+   * Maps the task indexes of a PerNode job to node names. Contains only the indexes that the controller
+   * currently manages. Entries for nodes that already have tasks come first.
    */
   nodes: ReadonlyMap<number, string>;
-  /** Indexes whose tasks are left untouched, because their node is not ready or does not accept new tasks. */
+  /**
+   * The task indexes that the controller leaves untouched, because the task's node is not ready or does not
+   * accept new tasks.
+   */
   left: ReadonlySet<number>;
 }
 

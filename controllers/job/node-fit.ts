@@ -13,8 +13,8 @@ import { matchesLabels, requirementsOf } from '../../api/meta/label-selector.ts'
 type TaskSpec = Job['spec']['template']['spec'];
 
 /**
- * Whether a node should run a task of the job. The value `kept` means that no new task is created on the
- * node, but an existing task may keep running there.
+ * Whether a node should run a task of the job. The value `kept` means that the job controller creates no new
+ * task on the node, but lets an existing task keep running there.
  */
 export type Fit = 'wanted' | 'kept' | 'unfit';
 

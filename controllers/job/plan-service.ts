@@ -1,15 +1,15 @@
 /**
- * Plans a service job. Each index from 0 to replicas-1 has one live task. An index has a second live task
- * only during a surge update, or while its task moves off a node. Each call decides which tasks to delete and
- * create, and advances a rolling update by one step.
+ * Plans a service job. Each task index from 0 to replicas-1 has one live task. An index has a second live
+ * task only during a surge update, or while its task moves off a node. Each call decides which tasks to
+ * delete and create, and advances a rolling update by one step.
  *
  * Invariants:
- * - An update takes an index down only if at least `replicas - maxUnavailable` indexes remain available. The
- *   same minimum applies to the number of indexes that may be serving traffic.
- * - At most maxSurge indexes have a second live task. If the job is in a queue, the queue must also admit
- *   more tasks than the job has replicas.
- * - Deleting a task that is reported unready does not count against maxUnavailable, so broken old tasks never
- *   block an update.
+ * - An update makes an index unavailable only if at least `replicas - maxUnavailable` indexes remain
+ *   available. The same minimum applies to the number of indexes that may be serving traffic.
+ * - At most maxSurge indexes have a second live task. If the job is in a queue, these second tasks also need
+ *   admission: the queue must admit more tasks than the job has replicas.
+ * - Deleting a task that is reported as not ready does not count against maxUnavailable. Broken old tasks
+ *   therefore never block an update.
  */
 import { admittedTasks, desiredTaskCount, firstIndex } from '../../api/kinds/jobs/job-state.ts';
 import type { Job } from '../../api/kinds/resources.ts';
@@ -118,9 +118,10 @@ function tidy(place: UpdateSlot): DeleteTask[] {
     .filter((fact) => fact !== fresh && fact !== old)
     .map((fact) => remove(fact, 'Duplicate'));
   const latestAttempt = Math.max(...slot.tasks.filter(({ own }) => own).map(({ attempt }) => attempt));
-  // Delete a terminated task once a newer attempt exists at the same index. If the index has a single live
-  // task and that task is up to date, also delete terminated attempts that are newer than it. Those were left
-  // by an abandoned update or an abandoned move to another node.
+  // Each attempt to run a job index is a separate task. Delete a terminated task once its index has a newer
+  // attempt. If the index has a single live task and that task is up to date, delete all of the index's
+  // terminated tasks, even the newer ones. Newer terminated tasks are left over from an abandoned update or
+  // an abandoned move to another node.
   const isSettled = fresh !== undefined && !old;
   for (const fact of slot.tasks) {
     if (fact.own && fact.over && !fact.isTerminating && (isSettled || fact.attempt < latestAttempt))
@@ -138,9 +139,9 @@ function replace(old: TaskFacts): DeleteTask {
 }
 
 /**
- * Returns delete actions for surge tasks, which are the extra tasks of a rolling update. Surge tasks are
- * deleted only as far as the job has more tasks than its queue has admitted. These tasks are not available
- * yet, so deleting them causes no downtime.
+ * Returns delete actions for surge tasks, which are the extra tasks of a rolling update. If the job has more
+ * tasks than its queue has admitted, only enough surge tasks are deleted to remove the excess. The surge
+ * tasks are not available yet, so deleting them causes no downtime.
  */
 function beyondAdmission(job: Job, places: readonly UpdateSlot[]): DeleteTask[] {
   const surging = places.filter(({ fresh, old }) => fresh && old);
@@ -152,9 +153,11 @@ function beyondAdmission(job: Job, places: readonly UpdateSlot[]): DeleteTask[] 
 }
 
 /**
- * Plans the next step of a rolling update, for the task indexes whose old task has no replacement yet. An old
- * task may be replaced solely to move it to another node. In that case, the old task keeps running until the
- * new task is available.
+ * Plans the next step of a rolling update. Considers only the task indexes that still have an old task and no
+ * new task to replace it.
+ *
+ * Some old tasks are replaced only because they must move to another node. Such a task keeps running until
+ * the new task is available.
  */
 function planUpdate(
   job: Job,
@@ -202,9 +205,9 @@ function updateBudget(
 ): Record<'surging' | 'unavailable' | 'down', number> {
   const wanted = places.length;
   const { maxSurge, maxUnavailable: ofThese } = updateLimits(job, wanted);
-  // A percentage maxUnavailable may round down to zero if the queue admits only a few of the job's tasks. The
-  // queue may have no capacity for a surge task either, which would block the update. In that case, allow one
-  // unavailable task so that the update can proceed.
+  // If the queue admits only a few of the job's tasks, a percentage in maxUnavailable may round down to zero.
+  // The queue may also have no capacity for an extra (surge) task. The update could then never proceed. To
+  // prevent that, allow one unavailable task if the job's full size would allow one.
   const maxUnavailable = Math.max(
     ofThese,
     Math.min(1, updateLimits(job, desiredTaskCount(job)).maxUnavailable),
@@ -231,8 +234,8 @@ export function updateLimits({ spec }: Job, wanted: number): { maxSurge: number;
 }
 
 /**
- * Finds the task indexes that have no live task, and returns the next attempt to create a task for each of
- * them.
+ * Finds each task index that has no live task. For each of these indexes, returns a description of the next
+ * attempt to create a task.
  */
 function fill(places: readonly UpdateSlot[], { policy, nowMs }: Retrying): Retry[] {
   return places

@@ -20,13 +20,22 @@ export interface CreateTask {
   type: 'create';
   index: number;
   attempt: number;
-  /** The number of earlier attempts at this index that failed. It is stored on the new task. */
+  /**
+   * The number of earlier attempts to run this task index that have failed. The number is stored on the new
+   * task.
+   */
   failures: number;
   /** The node that the task must run on. Set only for PerNode jobs. */
   node?: string;
-  /** A node that the task must avoid, because the task that it replaces is moving off that node. */
+  /**
+   * A node on which the new task must not run. Set if the new task replaces a task that is being moved off
+   * that node.
+   */
   avoidNode?: string;
-  /** Whether to create the task from the last working template instead of the current one. */
+  /**
+   * Whether to create the task from the job's last template that is known to have worked, instead of from the
+   * current template.
+   */
   isBefore?: boolean;
 }
 
@@ -41,7 +50,7 @@ export interface DeleteJob {
   type: 'deleteJob';
 }
 
-/** Rolls a job whose update is stuck back to the given template. */
+/** Rolls the job back to the given template, because the job's update is stuck. */
 export interface RevertTemplate {
   type: 'revert';
   template: Job['spec']['template'];

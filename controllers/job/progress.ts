@@ -20,7 +20,9 @@ export interface Counts {
   replicas: number;
   updatedReplicas: number;
   readyReplicas: number;
-  /** The number of indexes whose task has been ready for minReadySeconds. */
+  /**
+   * The number of task indexes at which the job has a task that has been ready for at least minReadySeconds.
+   */
   available: number;
   /** For PerNode jobs, whether every reachable node has an available, up-to-date task. */
   isServed?: boolean | undefined;
@@ -91,8 +93,8 @@ function madeProgress(job: Job, counts: Counts): boolean {
 }
 
 /**
- * Returns the time when the service exceeds its progress deadline if it makes no further progress, or
- * undefined if no rollout is in progress.
+ * Returns the time at which the job's rollout will exceed its progress deadline, assuming that it makes no
+ * further progress. Returns undefined if no rollout is in progress.
  */
 export function stuckAtMs(job: Job): number | undefined {
   const { lastProgressTime, conditions } = job.status;
@@ -102,8 +104,8 @@ export function stuckAtMs(job: Job): number | undefined {
 }
 
 /**
- * Returns whether the rollout is able to progress. The deadline does not apply while the job is suspended or
- * waiting in its queue.
+ * Returns whether the job's rollout is able to progress. The progress deadline does not apply while the job
+ * is suspended or waiting in its queue.
  */
 function mayProgress(job: Job): boolean {
   return !job.spec.suspend && admittedTasks(job) >= desiredTaskCount(job) && !waitsToSurge(job);

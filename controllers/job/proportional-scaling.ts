@@ -34,12 +34,12 @@ export function isUnproven(places: readonly UpdateSlot[]): boolean {
 }
 
 /**
- * Marks some of the tasks in `retries` to be created from the previous template. `retries` lists the tasks
- * that are about to be created for indexes without a live task.
+ * `retries` lists the tasks that are about to be created for indexes without a live task. This function marks
+ * some of those tasks, so that they are created from the job's previous template.
  *
- * The rolling update leaves the marked tasks alone during the period in which new-version tasks exist but
- * none of them is available. Without this rule, the controller would create and delete old-version tasks in a
- * loop whenever the new-version tasks are unschedulable.
+ * The rolling update does not replace the marked tasks as long as new-version tasks exist but none of them is
+ * available. If it did, the controller would create and delete old-version tasks in a loop whenever the
+ * new-version tasks are unschedulable.
  */
 export function withPreviousVersion(
   job: Job,

@@ -1,18 +1,20 @@
 /**
  * Rate-limits the reconciles of each job, in three ways:
  *
- * - Bursts of task changes are batched, because a reconcile takes time in proportion to the number of tasks.
- * - The controller backs off when the stale cache shows work to do but a live read finds none, as happens
- *   after many writes.
- * - After a status write, the controller waits for that write's watch event, because reconciling the stale
- *   job would only cause a conflict.
+ * - A burst of task changes is handled in one reconcile, because a reconcile takes time in proportion to the
+ *   job's number of tasks.
+ * - After many writes, the cache can be stale. It then shows work to do, although a read from the API server
+ *   finds none. In that case the controller backs off.
+ * - After writing a job's status, the controller waits for the watch event of that write. Reconciling the
+ *   stale cached job would only cause a conflict.
  *
- * This state affects only timing. Losing it costs a few extra reconciles.
+ * The rate limiter's state affects only timing. If the state is lost, the only cost is a few extra
+ * reconciles.
  */
 
 /**
- * The pause between two reconciles of a job is this time multiplied by the job's number of tasks. A job with
- * 1,000 tasks is reconciled at most every 50 ms. A job with 10 tasks is not delayed.
+ * The pause between two reconciles of a job, per task in the job. A job with 1,000 tasks is reconciled at
+ * most once every 50 ms. A job with 10 tasks is not delayed.
  */
 const pausePerTaskMs = 0.05;
 /**
@@ -24,8 +26,8 @@ const countingMs = { perTask: 2.5, most: 250 };
 const shortestPauseMs = 1;
 const noOpDelayMs = { least: 40, most: 640 };
 /**
- * How long to wait for the watch event of a status write. The event may never arrive if the store was
- * restored from an earlier backup.
+ * How long the controller waits for the watch event of its own write to a job's status. The wait is limited,
+ * because the event may never arrive if the store was restored from an earlier backup.
  */
 const longestLagMs = 10_000;
 const maxRemembered = 4096;
@@ -33,8 +35,8 @@ const maxRemembered = 4096;
 interface Pace {
   notBeforeMs: number;
   /**
-   * The number of consecutive reconciles in which the cache indicated work, but a direct read from the API
-   * server found nothing to do.
+   * The number of consecutive reconciles that turned out to be unnecessary. In each one, the cached objects
+   * suggested that the job needed action, but a read from the API server showed that there was nothing to do.
    */
   noOpReads: number;
 }
@@ -81,8 +83,8 @@ export class ReconcilePacer {
   }
 
   /**
-   * Records that the controller has updated the job, so that the resourceVersion `version` is now out of
-   * date. `nowMs` is monotonic time.
+   * Records that the controller has updated the job. `version` is the job's resourceVersion from before the
+   * update, which is now out of date. `nowMs` is monotonic time.
    */
   noteWrite(key: string, version: string, nowMs: number): void {
     if (this.#replaced.size >= maxRemembered) this.#replaced.clear();

@@ -53,7 +53,7 @@ export function jobController(): ControllerDefinition {
     .options({ name: 'job', concurrency: 8 })
     .reconcile(async (job, context) => {
       const followed = await follow(job, context, recent);
-      // The watch event for the job update triggers another reconcile.
+      // If the job was just updated, stop here. The watch event for that update triggers another reconcile.
       if (followed === 'written') return undefined;
       const result = await reconcileJob(job, context, pacer);
       return sooner(result, followed);
@@ -74,8 +74,8 @@ async function follow(
     return await followSettings(job, context, recent);
   } catch (error) {
     // The job's template could not be updated with the current ConfigMap and Secret revisions. If the job has
-    // no tasks yet, fail the reconcile. Any tasks created now would be replaced as soon as the template is
-    // updated.
+    // no tasks yet, fail the reconcile so that no tasks are created. Tasks created now would only be replaced
+    // as soon as the template is updated.
     if (context.cache(Task).ownedBy(job).length === 0) throw error;
     const { message } = asApiError(error);
     context.events.record(job, { type: 'Warning', reason: 'SettingsNotFollowed', message });
@@ -168,7 +168,8 @@ async function conclude(
   if (!isDeepStrictEqual(status, job.status)) {
     const { resourceVersion = '' } = job.metadata;
     const written = await writeStatus({ ...job, status }, client);
-    // A no-op write produces no watch event, so there is nothing to wait for.
+    // Wait for the status write to reach the cache only if it changed the job. A write that changes nothing
+    // produces no watch event.
     if (written && written.metadata.resourceVersion !== resourceVersion)
       pacer.noteWrite(key, resourceVersion, clock.monotonicMs());
     // Do not record a completion or failure event if a batch/v1 Job owns this Gantry Job. The batch/v1 Job
@@ -181,8 +182,8 @@ async function conclude(
 }
 
 /**
- * Writes the job's status. Returns undefined if the job was changed or deleted in the meantime; its watch
- * event triggers another reconcile.
+ * Writes the job's status. Returns undefined if the job was changed or deleted after it was read. In that
+ * case, the watch event for that change triggers another reconcile.
  */
 async function writeStatus(job: Job, client: Client): Promise<Job | undefined> {
   try {

@@ -26,7 +26,8 @@ export function revertStateOf(
 ): RevertState {
   const { metadata, spec, status } = job;
   const { generation = 0 } = metadata;
-  // A job with zero replicas does not prove that its template works.
+  // Record the current template as working only if the job wants at least one task. A job with zero replicas
+  // never runs its template, so the template is untested.
   const stableTemplate = isSettled && desiredTaskCount(job) > 0 ? spec.template : status.stableTemplate;
   if (!stableTemplate) return {};
   if (spec.update.autoRevert && isStuck && differs(job, stableTemplate)) {
@@ -38,8 +39,8 @@ export function revertStateOf(
   }
   const reverted = conditionOf(status.conditions, type);
   if (reverted?.status !== 'True') return { stableTemplate };
-  // The rollback itself increments the job's generation by one. Only a generation beyond that shows that the
-  // job was changed again.
+  // The rollback itself increments the job's generation by one. The job has been changed again only if its
+  // generation has grown by more than one.
   const isPast = generation > (reverted.observedGeneration ?? 0) + 1 || differs(job, stableTemplate);
   return {
     stableTemplate,
@@ -59,7 +60,8 @@ export function revertedTemplate(job: Job): Job['spec']['template'] | undefined 
 }
 
 /**
- * Returns whether the job's template is the last working template, which is also true right after a rollback.
+ * Returns whether the job's current task template equals the last template that is known to have worked
+ * (`status.stableTemplate`). This is the case right after a rollback, for example.
  */
 export function isBackToStable(job: Job): boolean {
   const { stableTemplate } = job.status;

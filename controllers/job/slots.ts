@@ -32,9 +32,12 @@ export interface UpdateSlot {
 }
 
 export interface RetryPolicy {
-  /** The number of failures that are retried without backoff. */
+  /** The number of times that a failed task is retried immediately, before backoff starts. */
   freeFailures: number;
-  /** An attempt that runs at least this long resets the count of earlier failures. */
+  /**
+   * If a task runs for at least this long, the earlier failures at its index no longer count toward the retry
+   * backoff.
+   */
   forgetAfterMs?: number;
   /** Whether to ignore the failures of tasks created from an older template. */
   perTemplate?: boolean;

@@ -60,8 +60,9 @@ export interface TaskFacts {
    */
   updated: boolean;
   /**
-   * Whether the task was created from the job's latest template. The `updated` field instead compares with
-   * the template that applies to the task's index. The two differ only during a canary or partitioned update.
+   * Whether the task was created from the job's latest template. This usually equals the `updated` field. The
+   * two differ only during a canary or partitioned update, when some task indexes are meant to stay on an
+   * older template.
    */
   latest: boolean;
   ready: boolean;
@@ -72,7 +73,7 @@ export interface TaskFacts {
    * but has not been declared lost yet. A rolling update must not treat such a task as broken.
    */
   mayServe: boolean;
-  /** The number of earlier attempts at this index that failed. */
+  /** The number of earlier tasks that had the same task index and failed. */
   failuresBefore: number;
   /** Whether an earlier attempt at the same index failed, or one of this task's containers was restarted. */
   hasFailed: boolean;
@@ -89,8 +90,8 @@ export interface TaskFacts {
   /** The task's start and end times. Set only if the task has terminated. */
   runPeriodMs?: { from: number; to: number };
   /**
-   * The next time at which these facts change without any event, for example when the task becomes lost or
-   * available.
+   * The next time at which a field of this object will change merely because time passes. An example is the
+   * time at which the task starts to count as lost or as available.
    */
   changesAtMs?: number;
 }

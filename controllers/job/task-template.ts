@@ -30,8 +30,8 @@ const podNameLabel = 'statefulset.kubernetes.io/pod-name';
 const podIndexLabel = 'apps.kubernetes.io/pod-index';
 
 /**
- * Caches the template hash, which is needed on every reconcile and for every new task. Specs are never
- * mutated, so they are safe keys.
+ * Caches the hash of a job's task template, which is needed on every reconcile and for every new task. The
+ * cache key is the job's spec object. That is safe because specs are never mutated.
  */
 const hashes = new WeakMap<Job['spec'], string>();
 

@@ -35,7 +35,10 @@ export class NodeLiveness {
   #heartbeats: ReadonlyMap<string, Heartbeat> = new Map();
   #polledMs = Number.NEGATIVE_INFINITY;
 
-  /** Updates the heartbeats and returns the eligible nodes. `nowMs` is monotonic time. */
+  /**
+   * Records each node's latest lease renewal, and returns the nodes that can announce load balancer
+   * addresses. `nowMs` is monotonic time.
+   */
   observe(
     nodes: readonly Node[],
     leaseOf: (node: string) => Lease | undefined,

@@ -30,7 +30,7 @@ import { type AddressPool, parsePool } from './address-pool.ts';
 import { type BalancerStep, decideBalancing, decideExplanations } from './decide.ts';
 import { NodeLiveness } from './node-liveness.ts';
 
-/** The only reconcile key: all Services are reconciled together. */
+/** The controller's only reconcile key. One key is enough, because all Services are reconciled together. */
 const everything = 'all';
 const pollMs = 1_000;
 

@@ -6,7 +6,7 @@ import type { Resource } from '../../api/kinds/resources.ts';
 import { type Condition, withCondition } from '../../api/meta/conditions.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
 
-/** The remaining objects of one kind. The list is never empty. */
+/** The objects of one kind that remain in a terminating namespace. The list of objects is never empty. */
 export interface RemainingObjects {
   resource: Pick<Resource<KubeObject>, 'plural' | 'group'>;
   objects: readonly KubeObject[];

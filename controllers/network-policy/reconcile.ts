@@ -41,7 +41,10 @@ const anywhere = '*';
  */
 const gatherMs = 50;
 
-/** Memoizes each policy's peer groups. This is safe because cached objects are immutable. */
+/**
+ * Caches the peer groups of each NetworkPolicy. A peer group is the set of pods that a selector in one of the
+ * policy's rules matches. Caching is safe because the policy objects from the informer are immutable.
+ */
 const known = new WeakMap<NetworkPolicy, ReadonlyMap<string, PeerGroup>>();
 
 function peersOf(policy: NetworkPolicy): ReadonlyMap<string, PeerGroup> {

@@ -40,9 +40,9 @@ async function reconcileRanges(
   const recorded = readNodeRanges(record?.data);
   const nodes = cache(Node).list();
   const missing = recorded.filter(({ node }) => !cache(Node).get(node));
-  // A ConfigMap records the address ranges that are allocated to nodes. If a recorded node is missing from
-  // the cache, the node may be new rather than deleted. Check with the API server, and skip this reconcile if
-  // the node exists.
+  // A ConfigMap records the address ranges that are allocated to nodes. If it lists a node that is missing
+  // from the cache, the node may be too new for the cache rather than deleted. Ask the API server, and skip
+  // this reconcile if the node exists.
   for (const { node } of missing) if (await nodeExists(node, client)) return;
   const { ranges, allocated, problems } = decideRanges(nodes, recorded, clusters);
   await write(client, record, nodeRangesData(ranges));

@@ -70,8 +70,8 @@ export interface NodeDecision {
 }
 
 /**
- * A longer gap between iterations means that this process was paused. Heartbeats missed during the pause do
- * not count against the nodes.
+ * If the gap between two iterations of the controller's loop is longer than this, the process is assumed to
+ * have been paused. Heartbeats that were missed during the pause do not count against the nodes.
  */
 const longestGapMs = 5_000;
 

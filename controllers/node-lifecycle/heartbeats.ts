@@ -48,7 +48,10 @@ export function observeHeartbeat(
   return { uid, renewTime, sinceMs: nowMs, hasObservedRenewal: true, durationMs };
 }
 
-/** Returns the heartbeat with its grace period restarted at `nowMs`. */
+/**
+ * Returns a copy of a node's heartbeat record, with the timeout for the node's next heartbeat restarted at
+ * `nowMs`.
+ */
 export function restarted(heartbeat: Heartbeat, nowMs: number): Heartbeat {
   return { ...heartbeat, sinceMs: nowMs, hasObservedRenewal: false };
 }
@@ -62,7 +65,8 @@ export function heartbeatStateOf(
 }
 
 /**
- * Returns whether the node's Ready condition is Unknown, whether this controller or a previous leader set it.
+ * Returns whether the node's Ready condition is Unknown. It does not matter if the condition was set by this
+ * controller or by a previous leader.
  */
 export function isMarkedUnreachable({ status }: Node): boolean {
   return conditionOf(status.conditions, 'Ready')?.status === 'Unknown';

@@ -67,14 +67,15 @@ export class NodeLifecycle {
   async #step(signal: AbortSignal): Promise<void> {
     const { actions, memory } = decideNodes(this.#view(), this.#memory, this.#options.rates ?? defaultRates);
     this.#memory = memory;
-    // Run batches in order. Node actions come before task actions, so that no new task is bound to an
-    // unreachable node.
+    // Run the batches of actions in order. Actions on nodes come before actions on their tasks, so that no
+    // new task is bound to an unreachable node.
     for (const batch of batches(actions)) {
       if (signal.aborted) return;
       await Promise.all(batch.map((action) => this.#act(action)));
     }
-    // The controller treats a long gap since `awakeAtMs` as a sign that its process was paused. Update the
-    // timestamp after the actions, so that slow actions are not mistaken for a pause.
+    // `awakeAtMs` records when the controller was last active. The controller treats a long gap since then as
+    // a sign that its process was paused. Update the timestamp after running the node actions, so that slow
+    // actions are not mistaken for a pause.
     this.#memory = { ...memory, awakeAtMs: this.#options.clock.monotonicMs() };
   }
 

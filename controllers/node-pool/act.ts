@@ -18,7 +18,8 @@ export interface PoolActContext {
   /** Returns whether a task must leave its node before the node can be removed. */
   mustLeave: (task: Task) => boolean;
   /**
-   * Called after each eviction attempt with the reason why it was refused, or with undefined if it succeeded.
+   * Called after each attempt to evict a task. `why` is the reason why the eviction was refused, or undefined
+   * if it succeeded.
    */
   onRefusal: (task: Task, why: string | undefined) => void;
 }
@@ -86,7 +87,10 @@ function withPoolTemplate(node: Node, { metadata, spec }: NodePool, machine: str
   };
 }
 
-/** Evicts a task, respecting disruption budgets. If the task's job allows it, a replacement starts first. */
+/**
+ * Evicts a task, respecting disruption budgets. If the task's job allows it, a new task starts on another
+ * node before the evicted task stops.
+ */
 async function evict(task: Task, { context, onRefusal }: PoolActContext): Promise<void> {
   const { uid } = task.metadata;
   const reason = `node ${task.spec.nodeName} is being removed from its node pool`;

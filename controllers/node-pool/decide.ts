@@ -76,9 +76,10 @@ export function decidePool(pool: NodePool, view: PoolView): PoolDecision {
         retainedForData.get(machine.id) ??
         unreachableMessage({ machine, node }, terms) ??
         statusMessageOf(machine, prefix, view),
-      // A node can join the pool without a machine id label. Check whether such a node could be running on
-      // this machine. `matches` is ordered by request or join time, so only the entries after this machine
-      // need checking.
+      // A node can join the pool without the label that identifies its machine. Check whether an unlabeled
+      // node could be running on this machine. The `matches` list pairs machines with nodes, and is ordered
+      // by the time at which each machine was requested or joined. Only the entries after this machine
+      // therefore need checking.
       mayHaveUnlabeledNode:
         machine.node === undefined &&
         matches.slice(at + 1).some((other) => lacksMachineId(other.machine, prefix)),
@@ -161,8 +162,9 @@ function statusMessageOf(machine: Machine, prefix: string, view: PoolView): stri
 }
 
 /**
- * Marks surplus machines for deprovisioning if their provisioning has failed. They must be deprovisioned
- * despite the failure, because the provider may have partly created them.
+ * If the pool has more machines than it needs, marks surplus machines whose provisioning has failed for
+ * deprovisioning. Even these machines must be deprovisioned, because the provider may have partly created
+ * them.
  */
 function withoutSurplus(matches: Match[], wanted: number, terms: MachineTimeouts): Match[] {
   let surplus =

@@ -3,10 +3,13 @@
  *
  *   Asked ─▶ Arriving ─▶ Joined ⇄ Leaving ─▶ Returning ─▶ removed
  *
- * Asked means that provisioning was requested, Arriving that the provider accepted the request, Leaving that
- * the node is draining, and Returning that the machine is being deprovisioned. A machine that never joins
- * goes straight to Returning. It goes back to Joined if its node joins or recovers before it is
- * deprovisioned.
+ * - Asked: provisioning was requested.
+ * - Arriving: the provider accepted the request.
+ * - Leaving: the machine's node is draining.
+ * - Returning: the machine is being deprovisioned.
+ *
+ * A machine that never joins goes straight to Returning. A Returning machine goes back to Joined if its node
+ * joins or recovers before the machine is deprovisioned.
  *
  * Invariants: a machine with a reachable node is deprovisioned only after the node is drained and deleted. A
  * machine that holds volume data is never deprovisioned.
@@ -39,8 +42,8 @@ export interface MachineObservation {
   /** A status message for the machine, such as why it has not been removed yet. */
   statusMessage: string | undefined;
   /**
-   * Whether this machine has no known node, but a node without a machine id label has joined the pool. That
-   * node may be running on this machine, so deprovisioning the machine is unsafe.
+   * True if no Node is known for this machine, and the pool has a Node without a machine ID label. The
+   * unlabeled Node may be running on this machine, so deprovisioning the machine is unsafe.
    */
   mayHaveUnlabeledNode: boolean;
 }
@@ -56,7 +59,10 @@ export interface MachineTimeouts {
 /** The maximum backoff between calls to a failing provider. */
 export const longestPauseMs = 300_000;
 const callBackoff = { baseMs: 5_000, maxMs: longestPauseMs };
-/** A fixed value in place of random jitter, so that decisions are deterministic. */
+/**
+ * A fake random number source that always returns the same value. It removes the jitter from the backoff, so
+ * that decisions are deterministic.
+ */
 const evenly = { next: () => 0.5 };
 
 export function pauseMs(failures: number): number {
@@ -151,7 +157,10 @@ function joined(machine: Machine, node: Node, terms: MachineTimeouts): Machine {
   return { ...moved(machine, 'Joined', terms), node: node.metadata.name };
 }
 
-/** Returns the machine in a new phase, without the message and failure count of its previous phase. */
+/**
+ * Returns a copy of the machine's status with the phase changed to `phase`. The message and failure count
+ * from the previous phase are dropped.
+ */
 function moved(
   { id, node }: Machine,
   phase: Machine['phase'],

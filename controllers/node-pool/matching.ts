@@ -32,8 +32,8 @@ export interface Match {
 }
 
 /**
- * Pairs each of the pool's machines with its node, and adds entries for nodes that joined the pool without
- * being requested.
+ * Pairs each machine in the pool's status with its Node object. Also adds an entry for each node that joined
+ * the pool although the pool did not request a machine for it.
  */
 export function matchNodes(pool: NodePool, nodes: readonly Node[], nowMs: number): Match[] {
   const left = new Map(nodes.filter((node) => mayBeOf(pool, node)).map((node) => [node.metadata.name, node]));
@@ -43,8 +43,9 @@ export function matchNodes(pool: NodePool, nodes: readonly Node[], nowMs: number
     return node;
   };
   const known = (pool.status.machines ?? []).map(
-    // A machine that has joined keeps the node recorded in the pool's status. For other machines, a node with
-    // the matching machine id label takes precedence over the node name that the provider returned.
+    // Match each machine to its node. If the machine has already joined the cluster, use the node that is
+    // recorded in the pool's status. Otherwise prefer a node that is labeled with the machine's ID over the
+    // node whose name the provider returned.
     (machine): Match => ({ machine, node: isProvisioning(machine) ? undefined : take(machine.node) }),
   );
   for (const match of known) match.node ??= take(labelled(left.values(), match.machine.id));
@@ -109,8 +110,9 @@ interface MatchContext {
 const skewMs = 60_000;
 
 /**
- * Returns whether this entry in the pool's machine list represents a node that joined without one of the
- * pool's machine ids. Such a node could be running on any of the machines that are still being provisioned.
+ * Returns whether this entry in the pool's machine list is for a node that joined without a machine id issued
+ * by the pool. Without that id, the controller cannot tell which machine the node runs on. It could be any of
+ * the machines that are still being provisioned.
  */
 export function lacksMachineId({ id, node }: Machine, prefix: string): boolean {
   return id === node && !id.startsWith(prefix);

@@ -93,8 +93,8 @@ export class ProvisioningTracker {
   }
 
   /**
-   * Updates the estimated provisioning time. Uses the node's creation time, because this process may observe
-   * the node much later.
+   * Updates the estimate of how long a machine takes to be provisioned. The Node's creation time counts as
+   * the time at which the machine joined, because this process may not observe the Node until much later.
    */
   #noteArrival(machine: Machine, node: Match['node']): void {
     const joinedMs = Math.min(this.#nowMs, Date.parse(node?.metadata.creationTimestamp ?? '') || this.#nowMs);
@@ -105,9 +105,9 @@ export class ProvisioningTracker {
   }
 
   /**
-   * Records that a requested machine did not join the cluster. This normally counts as a provider failure. It
-   * does not count if another machine was requested later and has joined. The pool's status lists machines in
-   * request order.
+   * Records that a requested machine did not join the cluster. This normally counts as a provider failure,
+   * unless a machine that was requested later has joined. To find such a machine, the method relies on the
+   * pool's status, which lists machines in request order.
    */
   #miss({ id }: Machine, message: string): void {
     const machines = this.#pool.status.machines ?? [];

@@ -82,8 +82,9 @@ function factsOf({ metadata, spec, status }: Node): unknown {
 }
 
 /**
- * Returns the pools to reconcile when the tasks on this node change. A pool is affected if it is draining the
- * node. It is also affected if the node holds volume data, which may be the only reason to retain the node.
+ * Returns the node pools to reconcile when the tasks on this node change. A pool must be reconciled if it is
+ * draining the node. It must also be reconciled if the node holds volume data, because that data may be the
+ * only reason why the pool retains the node.
  */
 function leavingFrom(node: string | undefined, { cache }: Caches): string[] {
   if (node === undefined) return [];

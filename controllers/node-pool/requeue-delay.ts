@@ -5,8 +5,8 @@ import type { Machine, NodePool } from '../../api/kinds/resources.ts';
 import { durationMs } from '../../lib/duration.ts';
 
 /**
- * The reconcile interval while a machine is draining, to retry refused evictions and recheck unreachable
- * nodes.
+ * How often a node pool is reconciled while one of its machines is draining. Each reconcile retries the
+ * evictions that were refused, and checks unreachable nodes again.
  */
 const drainIntervalMs = 5_000;
 /**

@@ -29,6 +29,9 @@ export interface PoolView {
   refusalOf: (task: Task) => string | undefined;
   resultOf: (machine: Machine) => ProviderResult | undefined;
   isCallInFlight: (machine: Machine) => boolean;
-  /** Set if the provider cannot be called at all. The message tells the operator what to fix. */
+  /**
+   * Set if the node pool's machine provider cannot be called at all. The value is a message that tells the
+   * administrator what to fix.
+   */
   problem?: string | undefined;
 }

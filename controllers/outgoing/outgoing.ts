@@ -31,8 +31,8 @@ export interface Outgoing {
    */
   targetOf: (host: string, port: number) => Target | undefined;
   /**
-   * Returns a DNS lookup function that rejects forbidden addresses. Use it to connect to this port on a host
-   * that is not a Service.
+   * Returns a DNS lookup function that rejects forbidden addresses. Use that function when connecting to
+   * `port` on any host other than a Service.
    */
   lookupFor: (port: number) => LookupFunction;
 }
@@ -41,7 +41,7 @@ export interface OutgoingOptions extends Pick<AddressGuardOptions, 'allowed' | '
   namespace: string;
 }
 
-/** The kinds that a controller must cache in order to use `outgoing`. */
+/** The kinds that a controller must cache before it can call the `outgoing` function. */
 export const outgoingCachedKinds: readonly Resource<KubeObject>[] = [
   Node,
   EndpointSlice,

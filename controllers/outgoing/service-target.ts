@@ -14,8 +14,8 @@ export interface Target {
   address: string;
   port: number;
   /**
-   * Whether one of the task's containers declares this port. Connections to node addresses are normally
-   * blocked. A connection to a declared port is allowed even if the task uses its node's address.
+   * Whether one of the target task's containers declares this port. Connections to a node's address are
+   * normally blocked. If the task uses its node's address, a connection to a declared port is allowed anyway.
    */
   isDeclared: boolean;
 }

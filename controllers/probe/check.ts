@@ -165,8 +165,8 @@ function getOnce(
   };
   return new Promise((resolve, reject) => {
     const request = (isSecure ? secureRequest : plainRequest)(url, options, resolve);
-    // Keep this error listener attached after the response starts. It is the request's only one, so a later
-    // error would otherwise be unhandled.
+    // Keep this error listener attached after the response starts. The request has no other error listener,
+    // so a later error would otherwise be unhandled.
     request.on('error', reject);
     if (isSecure)
       request.once('socket', (socket) => {

@@ -18,7 +18,7 @@ export function statusAfterCheck(
   const isKnown = !isSuccess && before.observedGeneration === metadata.generation;
   const { certificateEndTime = isKnown ? before.certificateEndTime : undefined } = result;
   const failures = isSuccess ? 0 : (before.failures ?? 0) + 1;
-  // The state does not change until failureThreshold consecutive checks have failed.
+  // The Probe's state changes to Down only after `failureThreshold` consecutive checks have failed.
   const state = isSuccess ? 'Up' : failures >= spec.failureThreshold ? 'Down' : before.state;
   const since = state === before.state ? before.since : timestamp(nowMs);
   const latency = isSuccess ? latencyMs : before.latencyMilliseconds;
@@ -30,8 +30,8 @@ export function statusAfterCheck(
     ...(failures === 0 ? {} : { failures }),
     lastProbeTime: timestamp(nowMs),
     ...(certificateEndTime === undefined ? {} : { certificateEndTime }),
-    // Start the availability history at the first successful check. A target that has never been up is
-    // assumed to be still in setup.
+    // Start the availability history at the first successful check. If the probed target has never been up,
+    // it is assumed that the target is still being set up.
     ...(isSuccess || before.history
       ? { history: recordCheckResult(before.history ?? {}, isSuccess, nowMs) }
       : {}),

@@ -106,9 +106,9 @@ function sizeOf(job: Job): ResourceAmounts {
 }
 
 /**
- * Recomputes a job's number of admitted tasks after its resource requests change. The admitted capacity is
- * `tasks` times the old requests (`given`). Returns how many tasks with the new `requests` fit in that
- * capacity.
+ * Recomputes a job's number of admitted tasks after its resource requests change. The queue had admitted
+ * `tasks` tasks, each with the old requests in `given`. Returns how many tasks with the new `requests` fit in
+ * the same total capacity.
  */
 function keptTasks(tasks: number, given: ResourceAmounts, requests: ResourceAmounts): number {
   return Object.entries(requests).reduce((least, [name, amount]) => {
@@ -145,9 +145,9 @@ export function launchedOf(tasks: readonly Task[]): Leftover[] {
 }
 
 /**
- * Returns whether a task or Pod has no job and no queue label. Such a task can exist even in a namespace that
- * has a queue. It was then created before the namespace got its queue, or by an older Gantry version that did
- * not add the label.
+ * Returns whether a task or Pod has no job and no queue label. A task like this can exist even in a namespace
+ * that has a queue. It may have been created before the namespace got its queue, or by an older Gantry
+ * version that did not add the label.
  */
 export function isUnqueued({ metadata: { labels = {} }, spec }: Task): boolean {
   return (

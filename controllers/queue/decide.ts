@@ -95,11 +95,12 @@ export function decideQueues({
 }
 
 /**
- * Returns the lowest priority among the admitted jobs and tasks that use a Reservation. `task` is one of the
- * Reservation's placeholders: a task that only holds capacity. Returns Infinity if `task` is not a
- * placeholder.
+ * Returns the lowest priority among the admitted jobs and tasks that use a Reservation. The Reservation is
+ * identified by `task`, which is one of its placeholder tasks. A placeholder task runs nothing and only holds
+ * capacity. Returns Infinity if `task` is not a placeholder.
  *
- * The caller uses the result to stop a waiting placeholder from preempting the users of its own Reservation.
+ * The caller uses the result to stop a waiting placeholder from preempting the jobs and tasks that use its
+ * own Reservation.
  */
 function lowestUser(task: Task, applicants: readonly Applicant[]): number {
   const reservation = reservationOf(task);

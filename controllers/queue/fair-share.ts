@@ -30,7 +30,7 @@ export interface Applicant {
   wanted: number;
   minMember: number;
   /**
-   * The number of tasks that the queue has admitted. The next field, `reserved`, is the number of further
+   * `tasks` is the number of the job's tasks that the queue has admitted. `reserved` is the number of further
    * tasks to admit once preempted tasks have terminated. `held` is the number of tasks that are admitted or
    * still terminating.
    */
@@ -52,7 +52,10 @@ export interface Leftover {
 export interface Shares {
   /** The number of tasks that each job may run from now on, by job uid. */
   tasks: ReadonlyMap<string, number>;
-  /** The number of additional tasks that each job gets once preempted tasks have terminated, by job uid. */
+  /**
+   * Maps a job's uid to the number of additional tasks that the job may run after the preempted tasks have
+   * terminated.
+   */
   reserved: ReadonlyMap<string, number>;
   /** The projected usage of each queue, including the tasks that this allocation admits. */
   ledger: Ledger;
@@ -98,7 +101,7 @@ class ShareAllocator {
    * algorithm.
    */
   readonly #previouslyAdmitted: ResourceAmounts = {};
-  /** The projected usage after all preempted tasks have terminated. */
+  /** The projected resource usage of the queues after all preempted tasks have terminated. */
   readonly #ledger: Ledger;
   readonly #tasks = new Map<Applicant, number>();
   readonly #grants: Grant[] = [];
@@ -199,9 +202,10 @@ class ShareAllocator {
   }
 
   /**
-   * Preempts one task, or a whole gang, from the queue that is furthest above its guaranteed capacity. Within
-   * that queue, the victim is the last job in admission order. `short` lists the resources that are needed.
-   * Returns false if no queue uses more than its guarantee of those resources.
+   * Preempts one task, or a whole gang, from the queue whose usage is furthest above its guaranteed capacity.
+   * Within that queue, the victim comes from the job that is last in admission order. `short` lists the
+   * resources that must be freed. Returns false if no queue uses more than its guaranteed amount of those
+   * resources.
    */
   #reclaim(borrowers: readonly Borrower[], short: readonly string[]): boolean {
     const inTurn = borrowers.toSorted(
@@ -228,8 +232,8 @@ class ShareAllocator {
   }
 
   /**
-   * Grants a job one portion of the spare capacity, measured in tasks. Returns false if the job needs no more
-   * tasks, or if the portion does not fit.
+   * Lets a job run more tasks by granting it one portion of the spare capacity. A portion is a number of
+   * tasks. Returns false if the job needs no more tasks, or if the portion does not fit.
    */
   #grantPortion(queue: QueueTerms, job: Applicant, isAlone: boolean): boolean {
     const { requests, wanted, minMember } = job;
@@ -246,7 +250,8 @@ class ShareAllocator {
     for (const job of this.#jobsOf(queue)) {
       if (this.#countOf(job) >= job.wanted) continue;
       const last = this.#jobsOf(queue).findLast((one) => this.#countOf(one) > 0);
-      // Jobs are sorted by priority, so if this job has nothing to preempt, no later job does either.
+      // Stop if no job with admitted tasks has a priority low enough for this job to preempt. Jobs are sorted
+      // by descending priority, so the remaining jobs cannot preempt anything either.
       const limit = victimLimit(job.priority);
       if (!last || last.priority >= limit) return;
       const lowerPriority = this.#jobsWithTasks(queue).filter(({ priority }) => priority < limit);
@@ -259,9 +264,9 @@ class ShareAllocator {
   }
 
   /**
-   * Frees capacity for `portion` more tasks of `job` by preempting lower-priority jobs. It starts with the
-   * job that is last in the queue. If it cannot free enough capacity, it undoes the preemptions and returns
-   * false.
+   * Frees enough capacity for `job` to run more tasks, by preempting lower-priority jobs. `portion` is the
+   * number of additional tasks. The job that is last in the queue is preempted first. If not enough capacity
+   * can be freed, the method undoes the preemptions and returns false.
    */
   #freeCapacity(
     queue: QueueTerms,
@@ -290,10 +295,12 @@ class ShareAllocator {
   }
 
   /**
-   * The fair-share algorithm grants each job a number of tasks. This method computes how many of those tasks
-   * can be admitted now. Some may have to wait, because tasks that have not terminated yet still use
-   * capacity. The grants are therefore applied in order for as long as they fit. The remaining granted tasks
-   * are recorded as reserved, and are admitted later.
+   * Computes how many tasks of each job can be admitted now.
+   *
+   * The fair-share algorithm has already granted each job a number of tasks. Some of those tasks may have to
+   * wait, because other tasks have not terminated yet and still use the capacity. The grants are therefore
+   * applied in order, for as long as they fit. The remaining granted tasks are recorded as reserved, and are
+   * admitted later.
    */
   #immediateShares(): Shares {
     const ledger = new Ledger(this.#queues, this.#previouslyAdmitted);
@@ -312,8 +319,8 @@ class ShareAllocator {
       const queue = terms.get(job.queue)!;
       const [before, counted] = [tasks.get(job.uid)!, held.get(job.uid)!];
       const most = counted - before + ledger.headroom(queue, job.requests);
-      // Admit no more tasks than the job was finally granted. After making this grant, the algorithm may have
-      // reassigned part of the capacity to another job.
+      // Admit no more tasks than the job's final share allows. The fair-share algorithm grants tasks in
+      // steps, and a later step may have reassigned some of this job's capacity to another job.
       const now = Math.min(this.#countOf(job), before + Math.min(count, most));
       if (now <= before || now < job.minMember) continue;
       tasks.set(job.uid, now);

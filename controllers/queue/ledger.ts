@@ -21,8 +21,8 @@ export class Ledger {
   readonly #used = new Map<string, ResourceAmounts>();
 
   /**
-   * Creates the ledger, which tracks each queue's resource usage. `had` is the total usage of all jobs before
-   * the controller makes its current admission decisions.
+   * Creates the ledger, which tracks each queue's resource usage while the controller decides which tasks to
+   * admit. `had` is the total usage of all jobs before those decisions.
    */
   constructor(queues: readonly QueueTerms[], had: ResourceAmounts = {}) {
     for (const { name, guaranteed } of queues) {

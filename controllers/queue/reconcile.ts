@@ -32,18 +32,24 @@ import { withoutFinalizer } from '../garbage-collector/decide.ts';
 import { isOfFramework, isUnqueued, preexistingOf } from './applicants.ts';
 import { decideQueues, type QueueDecision } from './decide.ts';
 
-/** Maps every change to a single work queue key, because all queues are decided together. */
+/**
+ * Maps every watch event to the same key in the controller's work queue, because one reconcile handles all
+ * Queue objects together.
+ */
 const all = (): string[] => ['queues'];
 /** How long changes are batched before a reconcile, since each reconcile examines every queued job. */
 const gatherMs = 50;
-/** The name of the cache index of tasks by their queue label. */
+/** The name of a cache index that groups tasks by their queue label. */
 const queueIndex = 'queue';
 /**
  * The name of a cache index that groups tasks by namespace. It contains only the tasks that have no job and
  * no queue label.
  */
 const unqueuedIndex = 'unqueued';
-/** A transaction allows 100 writes, one of which updates the queue's status. */
+/**
+ * The maximum number of changes per transaction. A transaction allows 100 writes, and one of them is needed
+ * to update the queue's status.
+ */
 const changesPerWrite = 99;
 
 const whenItCounts: Predicate<Job> = (change) =>
@@ -116,8 +122,8 @@ async function reconcileQueues({ cache, client, events }: Context): Promise<unde
     )
   )
     return;
-  // List the queues before the jobs and tasks. If another writer allocates queue capacity after this read,
-  // the write of that queue's status then fails with a conflict.
+  // List the queues first, and the jobs and tasks afterwards. Another writer may allocate capacity in a queue
+  // after the queues were listed. This controller's update of that queue's status then fails with a conflict.
   const { items: queues } = await client.list(Queue);
   const { items } = await client.list(Job, { fieldSelector: 'spec.queue!=' });
   const tasks = [
@@ -187,8 +193,9 @@ function newlyReserved(admissions: readonly Admission[]): number {
 }
 
 /**
- * Writes a queue's admission decisions. Each transaction also updates the queue's status, and always changes
- * it. If two writers decide from the same state, one of them therefore fails with a conflict.
+ * Writes a queue's admission decisions. Each transaction also increments a counter in the queue's status,
+ * which changes the queue's resourceVersion. If two controllers make decisions from the same version of the
+ * queue, one of them therefore fails with a conflict.
  */
 async function write(decision: QueueDecision, client: Client): Promise<void> {
   const { queue, status, admissions, released, preempted } = decision;

@@ -148,8 +148,8 @@ function smallerTasks(
 }
 
 /**
- * Returns the job with its container's requests overridden by `smaller`. A job with several containers is
- * returned unchanged.
+ * Returns a copy of the job in which the requests in `smaller` override the container's resource requests. A
+ * job with several containers is returned unchanged.
  */
 function withRequests(job: Job, smaller: Record<string, string>): Job {
   const { template } = job.spec;
@@ -164,8 +164,8 @@ function withRequests(job: Job, smaller: Record<string, string>): Job {
 }
 
 /**
- * Finds the resources of which too little is left to admit one more task. Returns a description of how much
- * is left of each.
+ * Finds the resources that prevent the queue from admitting one more task. For each of them, returns a
+ * message that says how much of the resource is left.
  */
 function fullOf(
   view: QueueView,

@@ -53,11 +53,17 @@ export interface ReservationView {
 
 export interface ReservationDecision {
   delete: readonly Task[];
-  /** The placeholder tasks that are already scheduled but need different resource requests. */
+  /**
+   * The Reservation's placeholder tasks that must be resized. A placeholder task only holds capacity on a
+   * node. These placeholders are already scheduled, but need different resource requests.
+   */
   resize: readonly Task[];
   create: readonly Draft<Task>[];
   status: Reservation['status'];
-  /** The next time at which the decision can change without any watch event. */
+  /**
+   * The next time at which the Reservation must be reconciled even without a watch event, because the passage
+   * of time can change the result.
+   */
   requeueAtMs: number;
 }
 
@@ -128,9 +134,9 @@ function withQueue(acceptance: Acceptance, units: readonly Task[]): Acceptance {
 }
 
 /**
- * Returns the decision with a status condition added, whose reason is NotAllowed. A Reservation holds
- * capacity through placeholder tasks. This function is used when the API server rejects one of those tasks
- * because of a quota or an invalid Reservation spec.
+ * Adds a status condition with the reason NotAllowed to the decision for a Reservation, and returns the
+ * result. Used when the API server rejects one of the placeholder tasks that hold the Reservation's capacity.
+ * The cause of such a rejection is a quota or an invalid Reservation spec.
  */
 export function withRefusal(
   decision: ReservationDecision,

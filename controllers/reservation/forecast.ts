@@ -1,7 +1,8 @@
 /**
  * Forecasts whether the cluster will have capacity for a Reservation at a given time and, if not, when it
  * will. Considers existing nodes, machines that node pools can provision, preemptible tasks and task
- * deadlines. The result is an upper bound, because inter-task affinity is ignored. Pure functions.
+ * deadlines. The forecast may overestimate the capacity, because it ignores inter-task affinity. Pure
+ * functions.
  */
 
 import { templateNode, templateResources } from '../../api/kinds/autoscaling/pool-template.ts';
@@ -19,7 +20,7 @@ import { addAmounts, formatAmount, type ResourceAmounts, resourceAmounts } from 
 export interface ForecastCluster {
   nodes: readonly Node[];
   pools: readonly NodePool[];
-  /** The names of the nodes that their node pool would deprovision once they become idle. */
+  /** The names of the nodes that their node pool would deprovision if no tasks were running on them. */
   passing: ReadonlySet<string>;
   /**
    * Returns the tasks that hold resources on the named node, excluding this Reservation's own placeholder
@@ -50,11 +51,14 @@ export interface Forecast {
    * idle.
    */
   onPermanentNodes: number;
-  /** The number of the Reservation's placeholder tasks that would fit in an empty cluster. */
+  /**
+   * A Reservation holds capacity with placeholder tasks. This is the number of those tasks that would fit if
+   * the cluster were empty.
+   */
   most: number;
   /**
-   * The reason why some of the Reservation's placeholder tasks do not fit. Undefined unless there is a reason
-   * other than the cluster's total size.
+   * The reason why some of the Reservation's placeholder tasks do not fit, for example that nodes are
+   * cordoned. Undefined if there is no reason other than that the cluster as a whole is too small.
    */
   shortfallReason: string | undefined;
   /**
@@ -141,7 +145,8 @@ function provisionableCapacity({ metadata, spec }: NodePool, nodes: readonly Nod
 }
 
 /**
- * Returns the names of each pool's newest nodes beyond its `min`. These nodes are deprovisioned when idle.
+ * Returns the names of the nodes that their node pools deprovision when the nodes are idle. In each pool,
+ * these are all nodes except the oldest `spec.min` nodes.
  */
 export function removableNodes(nodes: readonly Node[], pools: readonly NodePool[]): Set<string> {
   const ageOf = ({ metadata }: Node): string => `${metadata.creationTimestamp} ${metadata.name}`;
@@ -227,8 +232,8 @@ function fits(size: ResourceAmounts, capacity: ResourceAmounts, taken: ResourceA
 }
 
 /**
- * Returns the earliest time for which the predicate `holds` is true. Binary search works because free
- * capacity only grows as tasks terminate.
+ * Returns the earliest of `times` for which the predicate `holds` is true. A binary search works because
+ * tasks only terminate in a forecast, so free capacity never shrinks over time.
  */
 function firstOf(times: readonly number[], holds: (ms: number) => boolean): number | undefined {
   let [low, high] = [0, times.length];

@@ -142,9 +142,12 @@ function passingOf({ cache }: Pick<Context, 'cache'>): Set<string> {
 }
 
 /**
- * Resizes a placeholder task in place. If its node lacks capacity or its queue must first admit the larger
- * size, deletes the placeholder so that it is recreated. A placeholder whose capacity is in use by running
- * tasks is not deleted.
+ * Resizes one of a Reservation's placeholder tasks in place. A placeholder task only holds capacity on a
+ * node.
+ *
+ * The resize fails if the node lacks capacity, or if the queue must first admit the larger size. The
+ * placeholder is then deleted, so that it is recreated with the new size. It is not deleted while other tasks
+ * run on its capacity.
  */
 async function resizeUnit(
   unit: Task,

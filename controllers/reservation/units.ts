@@ -86,8 +86,8 @@ export function isNonPreempting({ metadata, spec }: Task): boolean {
 }
 
 /**
- * Returns the time (epoch milliseconds) when a placeholder task's node became unreachable, or undefined if
- * the node is reachable.
+ * Returns the time, in milliseconds since the epoch, at which the node of a Reservation's placeholder task
+ * became unreachable. A placeholder task only holds capacity. Returns undefined if the node is reachable.
  */
 export function silentSince({ spec }: Task, node: Node | undefined): number | undefined {
   if (spec.nodeName === undefined || !node || !hasUnreachableTaint(node)) return undefined;

@@ -61,7 +61,7 @@ async function publishCertificate(
   try {
     await client.create(ConfigMap, { metadata: { name: rootCertificates, namespace }, data });
   } catch (error) {
-    // The ConfigMap already exists, or the namespace is being deleted.
+    // Ignore the errors that mean that the ConfigMap already exists or that its namespace is being deleted.
     if (!hasReason(error, 'AlreadyExists', 'NotFound', 'Forbidden')) throw error;
   }
 }

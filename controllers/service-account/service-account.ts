@@ -24,7 +24,7 @@ export async function reconcileNamespace(
   try {
     await client.create(ServiceAccount, { metadata: { name: defaultAccount, namespace } });
   } catch (error) {
-    // The ServiceAccount already exists, or the namespace is being deleted.
+    // Ignore errors that mean that the ServiceAccount already exists or that the namespace is being deleted.
     if (!hasReason(error, 'AlreadyExists', 'NotFound', 'Forbidden')) throw error;
   }
 }

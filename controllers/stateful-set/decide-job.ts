@@ -15,7 +15,10 @@ type JobSpec = NonNullable<Draft<Job>['spec']>;
 export interface Versions {
   /** The revision that matches the StatefulSet's current pod template. */
   update: ControllerRevision;
-  /** The previous revision. It remains current until all pods run the `update` revision. */
+  /**
+   * The revision that the pods ran before the update began. It counts as the StatefulSet's current revision
+   * until all pods run the `update` revision.
+   */
   current: ControllerRevision;
 }
 

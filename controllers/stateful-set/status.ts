@@ -11,7 +11,8 @@ export function statefulSetStatus(
   facts: readonly TaskFacts[],
 ): StatefulSet['status'] {
   const counts = countPods(facts);
-  // Terminating pods and pods on unreachable nodes count too, because their names are still in use.
+  // Include terminating pods and pods on unreachable nodes in `status.replicas`, because their names are
+  // still in use.
   const replicas = facts.filter(({ over }) => !over).length;
   const of = (revision: string): number =>
     facts.filter(({ live, task }) => live && task.metadata.labels?.[revisionLabel] === revision).length;

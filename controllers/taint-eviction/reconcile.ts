@@ -44,7 +44,8 @@ async function reconcileNode(node: Node, context: Context): Promise<{ requeueAft
   if (taints.some((taint) => evicts(taint) && taint.timeAdded === undefined)) {
     const timeAdded = timestamp(clock.now());
     const dated = taints.map((taint) => (evicts(taint) ? { timeAdded, ...taint } : taint));
-    // The watch event for this update triggers another reconcile.
+    // Write the time at which each NoExecute taint was added, and then return. The watch event for this Node
+    // update triggers another reconcile.
     await ignoringChanges(() => client.update(Node, { ...node, spec: { ...node.spec, taints: dated } }));
     return undefined;
   }

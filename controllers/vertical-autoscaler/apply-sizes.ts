@@ -1,6 +1,6 @@
 /**
- * Resizes running tasks, or moves them to other nodes, as planned by decide.ts. The writes are independent of
- * each other. The next reconcile handles any that were not made.
+ * Resizes running tasks, or moves them to other nodes, as planned by decide.ts. Each resize or move is an
+ * independent API write. If some of the writes fail or are skipped, the next reconcile handles those tasks.
  */
 import { type Job, Task } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';

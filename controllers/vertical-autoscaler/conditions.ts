@@ -19,11 +19,11 @@ export interface Progress {
 }
 
 /**
- * Returns the job's conditions after updating those of the vertical autoscaler. If vertical autoscaling is
- * off, its conditions are removed.
+ * Updates the vertical autoscaler's conditions on a job, and returns all of the job's conditions. If vertical
+ * autoscaling is off, the autoscaler's conditions are removed.
  *
- * A condition is normally left unchanged if only its message differs. The exception is the reason
- * ScaledByUse, because that message names the resources involved.
+ * A condition is normally left unchanged if only its message would differ. The exception is a condition with
+ * the reason ScaledByUse, because its message names the resources involved.
  */
 export function withSizing(
   job: Job,

@@ -46,13 +46,16 @@ export interface SizingPlan {
 /** How long a pending resize waits for capacity on its node before the task is moved. */
 const resizeTimeoutMs = 5 * 60_000;
 const ownMargin = 1.15;
-/** A request is lowered only if the new value is at most this fraction of the current one. */
+/**
+ * The autoscaler lowers a resource request only if the recommended value is at most this fraction of the
+ * current request.
+ */
 const worthwhile = 0.9;
 
 /**
- * For each task, remembers a recommendation that the task is known to satisfy. The task then does not have to
- * be checked against that recommendation again. This saves work, because in most reconciles most tasks need
- * no change.
+ * For each task, caches a resource recommendation for which the task is known to need no resize. The task
+ * then does not have to be checked against that recommendation again. This saves work, because in most
+ * reconciles most tasks need no change.
  */
 const fitting = new WeakMap<Task, Recommendation>();
 

@@ -12,7 +12,10 @@ export class LargestNode {
   #amounts: ResourceAmounts = {};
   #atMs = Number.NEGATIVE_INFINITY;
 
-  /** Returns the largest allocatable CPU and memory, or an empty object if there are no nodes. */
+  /**
+   * Returns the largest allocatable CPU and the largest allocatable memory among all nodes. Returns an empty
+   * object if there are no nodes.
+   */
   of({ cache, clock }: Pick<ReconcileContext, 'cache' | 'clock'>): ResourceAmounts {
     const nowMs = clock.monotonicMs();
     if (nowMs - this.#atMs < freshMs) return this.#amounts;

@@ -50,7 +50,10 @@ export interface RecommendOptions {
   most: ResourceAmounts;
   /** The resources whose utilization drives the job's horizontal autoscaling. */
   scaledBy: readonly string[];
-  /** The sizing options from the annotation on the job's Kubernetes workload. */
+  /**
+   * The vertical autoscaling options of the Kubernetes workload that the job belongs to. They come from an
+   * annotation on that workload.
+   */
   resources?: JobResources | undefined;
   nowMs: number;
 }
@@ -65,12 +68,12 @@ const smallest: Record<SizedResource, number> = { cpu: 10, memory: 16 * 1024 ** 
 const units: Record<SizedResource, number> = { cpu: 1, memory: 1024 ** 2 };
 /**
  * The minimum gap between a recommendation's target and its lowerBound. The gap is 10 millicores for CPU. It
- * is zero for memory, because memory is not a compressible resource.
+ * is zero for memory, because a container that is short of memory cannot simply be throttled.
  */
 const tolerable: Record<SizedResource, number> = { cpu: 10, memory: 0 };
 /**
- * The minimum margin of a recommendation's upperBound above its target, as a fraction. A request within this
- * margin is not worth lowering.
+ * A recommendation's upperBound is at least this fraction above its target. A resource request that exceeds
+ * the target by less than this fraction is not worth lowering.
  */
 const tolerated = 0.12;
 const runsPerDay = 10;
@@ -95,8 +98,8 @@ interface Amounts extends Bounds {
 }
 
 /**
- * Returns the job's recommendation, or undefined if there is not enough data. Returns the existing status
- * object if it is still valid.
+ * Returns the recommended resource requests for the job, or undefined if there is not enough usage data. If
+ * the recommendation in the job's status is still valid, returns that same object.
  */
 export function recommend(
   job: Job,
@@ -217,8 +220,9 @@ function stillHolds(known: ContainerRecommendation, fresh: Amounts): boolean {
     if (was === undefined || now === undefined) return was === now;
     if (isAbove(lower[name], fresh.most[name]) || isAbove(upper[name], fresh.most[name])) return false;
     if (isAbove(fresh.least[name], lower[name])) return false;
-    // If a minimum or maximum caps the recommendation, keep the previous recommendation only if it equals the
-    // new one exactly. The usual tolerance for small differences does not apply.
+    // Normally, the previous recommendation is kept if the new one differs only slightly. That tolerance does
+    // not apply when a minimum or maximum caps the recommendation. In that case, the two must be exactly
+    // equal.
     const isCapped = fresh.uncappedTarget[name] !== undefined;
     if (isCapped || capped[name] !== undefined) return isCapped && was === now;
     const isNarrower = (fresh.upperBound[name] ?? 0) < (upper[name] ?? 0) * hysteresis.upper;

@@ -88,8 +88,8 @@ async function evaluateJob(job: Job, context: ReconcileContext, known: Known): P
   const written = isDeepStrictEqual(status, job.status)
     ? job
     : await writeStatus({ ...job, status }, context);
-  // The status write conflicted. Status changes do not enqueue jobs in this controller, so requeue
-  // explicitly.
+  // If the status write conflicted, requeue the job explicitly. This controller does not reconcile a job when
+  // only the job's status changes.
   if (!written) return { requeueAfterMs: soonMs };
   if (isOver || job.spec.resources?.mode === 'Off') {
     memory.forget(key);

@@ -12,8 +12,8 @@ import {
 import type { ReconcileContext } from '../../client/controller.ts';
 
 /**
- * Returns the minimum and maximum container requests in the job's namespace. `largest` is the largest
- * allocatable amount on any node.
+ * Returns the minimum and maximum resource requests that a container may have in the job's namespace.
+ * `largest` holds, for each resource, the largest allocatable amount on any node.
  */
 export function requestableIn(
   { metadata }: Job,

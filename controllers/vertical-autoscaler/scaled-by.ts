@@ -8,7 +8,7 @@ import { HorizontalPodAutoscaler, type Job } from '../../api/kinds/resources.ts'
 import { controllerOf } from '../../api/meta/object-meta.ts';
 import type { ReconcileContext } from '../../client/controller.ts';
 
-/** The name of the cache index of HorizontalPodAutoscalers by scale target. */
+/** The name of a cache index. It looks up HorizontalPodAutoscalers by the workload that they scale. */
 export const autoscalerIndex = 'scales';
 
 export function targetsOf({ metadata, spec }: HorizontalPodAutoscaler): string[] {

@@ -29,8 +29,9 @@ export interface UsageHistory {
 const hourMs = 3600_000;
 
 /**
- * The half-lives with which old usage samples lose their weight. A half-life of 24 hours captures daily usage
- * patterns. Memory peaks decay more slowly, because a container with too little memory is OOM-killed.
+ * The half-lives at which the weight of old usage samples decays. The general half-life is 24 hours, which
+ * captures daily usage patterns. Peaks have separate half-lives. Memory peaks decay more slowly than CPU
+ * peaks, because a container with too little memory is OOM-killed.
  */
 const fading: Record<'cpu' | 'memory', ForecastDecay> = {
   cpu: { halfLifeMs: 24 * hourMs, peakHalfLifeMs: 6 * hourMs },
@@ -75,8 +76,8 @@ export function withMeasured(
 }
 
 /**
- * Advances the usage history's timestamps to `nowMs`. The samples lose no weight for the time that is
- * skipped.
+ * Advances the usage history's timestamps to `nowMs`. Samples normally lose weight as they age, but this
+ * function applies no decay for the skipped time.
  */
 export function paused({ containers, ...evidence }: UsageHistory, nowMs: number): UsageHistory {
   const moved = Object.entries(containers).map(([name, { seconds, cpu, memory }]) => [

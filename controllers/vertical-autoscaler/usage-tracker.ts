@@ -14,7 +14,10 @@ import { maxObservationMs, type UsageHistory, withMeasured } from './usage-histo
 interface Known {
   uid: string | undefined;
   evidence: UsageHistory | undefined;
-  /** OOM kills before this time were already counted by a previous leader. */
+  /**
+   * OOM kills before this time were already counted by the controller instance that was the leader before
+   * this one.
+   */
   sinceMs: number;
   kills: ReadonlySet<string>;
   refusal?: string;

@@ -1,7 +1,10 @@
 /**
- * Decides the phases of PersistentVolumeClaims and PersistentVolumes, binds claims and volumes that name each
- * other, and decides when they can be deleted. Binding during task scheduling is in
- * api/server/binding/bind-claims.ts. Pure functions.
+ * Pure functions that make three decisions about PersistentVolumeClaims and PersistentVolumes:
+ * - Which phase each object is in.
+ * - Whether to bind a claim and a volume, if one refers to the other by name.
+ * - When each object can be deleted.
+ *
+ * Binding a claim while its task is being scheduled is handled in api/server/binding/bind-claims.ts.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { PersistentVolume, PersistentVolumeClaim } from '../../api/kinds/resources.ts';
@@ -17,8 +20,8 @@ export type ClaimAction =
   | { do: 'release' }
   | { do: 'setStatus'; status: PersistentVolumeClaim['status'] }
   /**
-   * Bind the claim to this available volume. Either the claim refers to the volume by name, or the volume
-   * refers to the claim.
+   * The action that binds the claim to this available volume. It is chosen if the claim refers to the volume
+   * by name, or if the volume refers to the claim.
    */
   | { do: 'bind'; volume: PersistentVolume }
   | { do: 'tell'; reason: string; message: string; type: 'Normal' | 'Warning' };
@@ -30,7 +33,7 @@ export interface ClaimFacts {
   isNodeGone: boolean;
   /** The volumes whose claimRef names this claim. */
   reserved: readonly PersistentVolume[];
-  /** Whether an active task that is bound to a node mounts the claim. */
+  /** Whether the claim is mounted by an active task that has been bound to a node. */
   isUsed: boolean;
   /**
    * Whether the claim's StorageClass provisions a volume only when a task is scheduled
@@ -143,7 +146,10 @@ export type VolumeAction =
   | { do: 'drop'; finalizer: string };
 
 export interface VolumeFacts {
-  /** Whether the claim that the volume references exists with the same uid. */
+  /**
+   * Whether the PersistentVolumeClaim that the volume refers to exists, and has the UID that the volume's
+   * claimRef specifies.
+   */
   hasClaim: boolean;
   /** Whether the volume's node exists, so that its agent can delete the data. */
   hasNode: boolean;
@@ -158,7 +164,8 @@ export function decideVolume(
   if (deletionTimestamp !== undefined) {
     if (phase !== 'Bound' && finalizers.includes(volumeProtection))
       return [{ do: 'drop', finalizer: volumeProtection }];
-    // The node no longer exists, so no agent can delete the data and remove this finalizer.
+    // If the volume's node no longer exists, remove the local volume finalizer here. Normally the node's
+    // agent removes that finalizer after it has deleted the data.
     if (!hasNode && finalizers.join() === localVolumeFinalizer)
       return [{ do: 'drop', finalizer: localVolumeFinalizer }];
   }

@@ -45,7 +45,10 @@ function jobNameOf(name: string): string {
   return `${name.replaceAll('.', '-').slice(0, maxJobNameLength - 9)}-${hash}`;
 }
 
-/** Returns the job's `spec.update.follow` value, which a workload requests with an annotation. */
+/**
+ * Returns the `spec.update.follow` setting for the Gantry Job that runs a workload's pods. The value comes
+ * from the workload's gantry.dev/follow annotation.
+ */
 export function followOf({ metadata }: KubeObject): { follow?: 'settings' } {
   return metadata.annotations?.[followAnnotation] === 'settings' ? { follow: 'settings' } : {};
 }

@@ -93,9 +93,9 @@ export async function createOwned<T extends KubeObject>(
 }
 
 /**
- * Returns whether a workload can adopt an ownerless object. A Gantry Job can be adopted if it was originally
- * created for a workload and has the desired job type. An object that stores a revision of a workload can
- * always be adopted.
+ * Returns whether a Kubernetes workload can adopt an object that has no owner. The object is either a Gantry
+ * Job or a stored revision of a workload. A Job can be adopted if it was originally created for a workload
+ * and has the desired job type. A stored revision can always be adopted.
  */
 function isOrphan(object: KubeObject, wanted: Draft<KubeObject>): boolean {
   const { spec } = object as Partial<Job>;

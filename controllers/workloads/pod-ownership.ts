@@ -17,8 +17,8 @@ import type { Predicate, ReconcileContext } from '../../client/controller.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
 
 /**
- * The name of a cache index that groups tasks by the job that created them. A task stays under that job even
- * if its owner changes.
+ * The name of a cache index that groups tasks by the job that created them. A task stays in that job's group
+ * even if the task's owner reference changes.
  */
 export const madeForIndex = 'made-for';
 export const madeFor = ({ metadata, spec }: Task): string[] =>
@@ -47,7 +47,8 @@ export async function syncPodOwnership(
   { cache, client }: Pick<ReconcileContext, 'cache' | 'client'>,
 ): Promise<void> {
   const selects = selectorOf(workload);
-  // Never release StatefulSet pods: a released pod would keep its name, so no replacement could be created.
+  // Do not release the pods of a StatefulSet when their labels stop matching its selector. A released pod
+  // would keep its name, so the controller could not create a new pod to replace it.
   if (!job || !selects?.(job.spec.template.metadata.labels) || job.spec.identity) return;
   const { namespace, name } = job.metadata;
   for (const task of cache(Task).by(madeForIndex, `${namespace}/${name}`)) {

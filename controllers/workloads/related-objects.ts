@@ -5,7 +5,10 @@ import { isConditionTrue } from '../../api/meta/conditions.ts';
 import { controllerOf, type KubeObject } from '../../api/meta/object-meta.ts';
 import type { KeyMapping } from '../../client/controller.ts';
 
-/** Maps a task to the key of the workload that owns its job, if that workload is of the given kind. */
+/**
+ * Returns a function that maps a task to the `namespace/name` of the workload that owns the task's job.
+ * Workloads of any kind other than the given one are ignored.
+ */
 export function ownersOfJob<T extends KubeObject>({ kind }: Resource<T>): KeyMapping<Task> {
   return ({ metadata: { namespace }, spec }, caches) => {
     const job = caches.cache(Job).get(`${namespace}/${spec.job}`);

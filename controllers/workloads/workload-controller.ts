@@ -37,7 +37,7 @@ interface Work<T extends Workload> {
   name: string;
   /** The kind that stores the workload's revisions: ReplicaSet or ControllerRevision. */
   versions?: Resource<KubeObject>;
-  /** Maps an ownerless revision object to the workloads that can adopt it. */
+  /** Maps a ReplicaSet or ControllerRevision that has no owner to the workloads that can adopt it. */
   adopters?: KeyMapping<KubeObject>;
   /** Maps a task that belongs to no job to the workloads that own it or can adopt it. */
   others?: KeyMapping<Task>;

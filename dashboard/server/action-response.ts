@@ -1,9 +1,10 @@
 /**
- * The response to `POST /actions`: lines of plain text, sent as the action produces them.
+ * The response to `POST /actions`, which performs an action such as a node drain. The response consists of
+ * lines of plain text, which are sent as the action produces them.
  *
- * The HTTP status is not sent until the action ends or first reports progress. An earlier failure therefore
- * gets a 4xx or 5xx response. The only action that reports progress is a node drain. If a drain fails after
- * reporting progress, the last line of the response starts with `error: `.
+ * The HTTP status is not sent until the action finishes or first reports progress. If the action fails before
+ * reporting progress, the status is therefore 4xx or 5xx. Only a node drain reports progress. If a drain
+ * fails after reporting progress, the last line of the response starts with `error: `.
  */
 import { PassThrough, type Readable } from 'node:stream';
 import { ApiError, asApiError } from '../../api/meta/api-error.ts';
@@ -33,8 +34,9 @@ export async function actionResponse(run: (observer: ActionObserver) => Promise<
     void run(observer)
       .then(observer.onProgress, (error: unknown) => {
         const { reason, message, details } = asApiError(error);
-        // Write an `error:` line and also reject. If the HTTP response has already begun, the browser sees
-        // the line. Otherwise the rejection becomes an HTTP error response.
+        // Report the failure in two ways: write an `error:` line to the response body, and reject the
+        // promise. If the HTTP response has already begun, the browser sees the line. Otherwise the rejection
+        // becomes an HTTP error response.
         write(`error: ${message}`);
         reject(new ApiError(reason, [message, ...warnings].join('\n'), details, error));
       })

@@ -18,7 +18,7 @@ export const loginPaths = ['/login', '/login/begin', '/login/finish', '/login/re
 
 interface Step {
   provider: Provider;
-  /** The redirect URI to which the provider returns the user. */
+  /** The redirect URI, to which the identity provider sends the user's browser after the login. */
   page: string;
   /** Returns a string field of the body. Throws ApiError BadRequest if it is missing or empty. */
   text: (field: string) => string;

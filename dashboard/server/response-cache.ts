@@ -32,7 +32,7 @@ const maxCacheBytes = 128 * 1024 * 1024;
  * for this long.
  */
 const authorizationTtlMs = 30_000;
-/** The fastest gzip level compresses well enough. */
+/** The gzip compression level for responses. The fastest level compresses well enough. */
 const level = constants.Z_BEST_SPEED;
 
 export class ResponseCache {

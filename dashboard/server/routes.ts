@@ -47,7 +47,7 @@ export interface DashboardServerOptions {
   files: string;
   signal: AbortSignal;
   clock: Clock;
-  /** Additional paths that need no authentication. */
+  /** Additional URL paths that the dashboard serves without authentication. */
   open?: readonly string[];
 }
 

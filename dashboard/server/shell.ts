@@ -24,7 +24,10 @@ const webSockets = new WebSocketServer({
   handleProtocols: () => protocol,
 });
 
-/** Upgrades the connection. Never rejects: a refused request gets an HTTP error and its socket is closed. */
+/**
+ * Upgrades a browser's request for a shell to a WebSocket connection. The returned promise never rejects. If
+ * the request is refused, the browser gets an HTTP error and the socket is closed.
+ */
 export async function acceptShell(
   { request, socket, head }: { request: IncomingMessage; socket: Duplex; head: Buffer },
   authenticator: Authenticator,

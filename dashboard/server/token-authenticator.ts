@@ -36,8 +36,8 @@ export class TokenAuthenticator implements Authenticator {
   }
 
   /**
-   * Returns the origin for the request's Host header. Any host name is accepted, because the browser has
-   * already verified that name against the API server's certificate.
+   * Returns the HTTPS origin that corresponds to the request's Host header. Any host name is accepted,
+   * because the browser has already verified that name against the API server's certificate.
    */
   originOf({ headers }: Parameters<Authenticator['originOf']>[0]): string {
     return `https://${headers.host}`;

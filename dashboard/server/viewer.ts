@@ -29,13 +29,15 @@ export interface ShellPlace {
   container: string;
 }
 
-/** A connection to the cluster with the viewer's credentials. */
+/** A connection to the cluster that uses the dashboard user's credentials. */
 export interface ViewerConnection extends ClusterAccess {
   withWarningHandler: (onWarning: (text: string) => void) => Client;
   openStream: (path: string) => Promise<ChannelSocket>;
 }
 
-/** Runs bash if the container has it, and sh otherwise. */
+/**
+ * The exec request that opens a shell in a container. It runs bash if the container has it, and sh otherwise.
+ */
 const shell = {
   command: ['sh', '-c', 'command -v bash >/dev/null && exec bash; exec sh'],
   stdin: true,

@@ -54,7 +54,8 @@ export function Loaded<T>({
 
 /**
  * Passes the items of a polled list to the `children` render function. If the list is truncated, also shows a
- * note about the remaining items. The server reports their number only if the list request has no selector.
+ * note that there are more items. The API server reports the number of remaining items only if the list
+ * request has no selector.
  */
 export function Listed<T>({
   of,

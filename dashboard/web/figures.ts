@@ -14,7 +14,9 @@ import {
 } from '../../api/meta/quantity.ts';
 
 export interface Segment {
-  /** The state of the tasks, which is also the CSS class of the segment. */
+  /**
+   * The state of the tasks that this chart segment counts. The value is also used as the segment's CSS class.
+   */
   state: 'succeeded' | 'running' | 'starting' | 'pending' | 'unknown';
   count: number;
 }
@@ -66,7 +68,10 @@ export interface Utilization {
   resource: string;
   /** The filled fraction of the bar, from 0 to 1. */
   part: number;
-  /** The positions of markers on the bar, from 0 to 1. */
+  /**
+   * The positions of tick marks on the utilization bar, from 0 to 1. For example, a queue's bar marks its
+   * guaranteed amount.
+   */
   marks?: number[];
   text: string;
 }

@@ -48,7 +48,7 @@ export function JobPage({ namespace, name }: { namespace: string; name: string }
   );
 }
 
-/** Explains why the job's first unscheduled task is pending, if there is one. */
+/** If the job has unscheduled tasks, explains why the first of them is pending. */
 function WhyUnplaced({
   path,
   namespace,

@@ -18,7 +18,10 @@ import { addressOf } from './routing.ts';
 const everyMs = 8000;
 const seldomMs = 20_000;
 
-/** The properties to request for each kind: only those that its table shows. */
+/**
+ * The object fields to request from the server for each kind. Only the fields that the kind's table displays
+ * are requested.
+ */
 const jobs = {
   everyMs,
   properties: [

@@ -16,7 +16,7 @@ interface LogProps {
 }
 
 const firstLines = '500';
-/** The minimum interval between renders, however fast the container writes. */
+/** The minimum interval between renders of the log view, no matter how fast the container writes output. */
 const drawEveryMs = 200;
 const typingMs = 300;
 

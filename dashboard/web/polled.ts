@@ -1,6 +1,6 @@
 /**
- * Hooks that poll the server while the tab is visible. Watches would show changes sooner, but a browser
- * allows only six connections per site across all tabs.
+ * React hooks that poll the server while the browser tab is visible. Watches would show changes sooner, but
+ * each watch needs a connection. A browser allows only six connections per site, across all tabs.
  */
 import { useEffect, useState } from 'preact/hooks';
 import type { ObjectList } from '../../api/meta/object-meta.ts';
@@ -18,8 +18,8 @@ export interface PollOptions {
 }
 
 /**
- * Large responses put more load on the cluster, so they are polled less often. The pause between polls is the
- * length of the response in characters divided by this constant, in milliseconds.
+ * Large responses put more load on the cluster, so they are polled less often. To get the pause between polls
+ * in milliseconds, divide the response's length in characters by this constant.
  */
 const mostCharactersPerMs = 10;
 const longestPauseMs = 60_000;

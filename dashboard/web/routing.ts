@@ -5,7 +5,10 @@ export function addressOf(...parts: string[]): string {
   return `#/${parts.map(encodeURIComponent).join('/')}`;
 }
 
-/** Returns the segments of the current URL fragment, and renders again when it changes. */
+/**
+ * A hook that returns the path segments of the current URL fragment. The calling component renders again
+ * whenever the fragment changes.
+ */
 export function useAddress(): string[] {
   const [hash, setHash] = useState(location.hash);
   useEffect(() => {

@@ -9,7 +9,7 @@ import { shownAmount } from './figures.ts';
 import { usePolled } from './polled.ts';
 
 interface WhyResponse {
-  /** Reasons why the explanation may be incomplete. */
+  /** Reasons why the explanation in this response may be incomplete. */
   warnings?: string[];
   message?: string;
   /** The scheduler's explanation, shown if there is no `message`. */

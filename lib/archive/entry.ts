@@ -8,7 +8,7 @@ export interface ArchiveEntry {
    * recognize them.
    */
   type: Header['type'] | 'sparse-file' | 'unknown';
-  /** Permission bits only. */
+  /** The entry's file mode. It contains only the permission bits. */
   mode: number;
   size: number;
   linkPath: string;

@@ -13,9 +13,9 @@ import { type ArchiveEntry, ArchiveError } from './entry.ts';
 import { readTar } from './tar-reader.ts';
 
 export interface ExtractOptions {
-  /** The path within the archive to extract, including everything below it. */
+  /** The path within the archive that should be extracted. Everything below this path is extracted too. */
   from: string;
-  /** The local path that `from` is extracted to. */
+  /** The local destination path. The archive path given in `from` is extracted to this location. */
   to: string;
   /**
    * Called with a message for each skipped entry: devices, hard links, and symlinks that point outside the
@@ -90,8 +90,8 @@ async function unpack(
       return true;
     case 'symlink':
       if (pointsOutside(entry.linkPath, path)) {
-        // The caller asked to extract only this symlink, and it points outside the target directory. Skipping
-        // it would extract nothing, so fail instead.
+        // The symlink points outside the target directory. Such a symlink is normally skipped. But if it is
+        // the only entry that the caller asked for, skipping it would extract nothing, so fail instead.
         if (path === '') throw escapes(entry.path);
         onSkip(
           `skipped ${entry.path}: it is a symbolic link to ${entry.linkPath}, which is outside the directory being copied`,

@@ -17,8 +17,8 @@ const typesWithoutBody: readonly string[] = ['link', 'symlink', 'character-devic
 
 /** Throws ArchiveError for a malformed or truncated archive. Errors of `source` are passed on unchanged. */
 export async function* readTar(source: AsyncIterable<Buffer>): AsyncGenerator<ArchiveEntry> {
-  // `allowUnknownFormat` is missing from the typings. It accepts the V7 tar format, whose headers have no
-  // magic number.
+  // tar-stream's type declarations lack the `allowUnknownFormat` option. The option makes the parser accept
+  // the V7 tar format, whose headers have no magic number.
   const parser = extract({ allowUnknownFormat: true } as object);
   const input = Readable.from(withSizesChecked(source));
   let received = 0;
@@ -78,8 +78,8 @@ export async function* readTar(source: AsyncIterable<Buffer>): AsyncGenerator<Ar
  */
 function isPastEnd(parser: Extract): boolean {
   const { _header: header, _offset: offset = 0 } = parser as { _header?: Header | null; _offset?: number };
-  // A block of zeros marks the end of the archive only if it is aligned to a block boundary. Misaligned zeros
-  // mean that the parser has lost its position (see `checkHeader`).
+  // A block of zeros marks the end of the archive only if it starts at a block boundary. Zeros at any other
+  // offset mean that the parser has lost its position in the archive (see `checkHeader`).
   return header === null && offset > 0 && offset % blockBytes === 0;
 }
 
@@ -96,8 +96,8 @@ function checkHeader({ name, linkname, type, size }: Header, offset: number, par
     throw broken(
       `${JSON.stringify(name)} has a non-zero size, but an entry of type ${type} cannot have content`,
     );
-  // Reject global PAX headers that set a path or size, because tar-stream applies them and other tar readers
-  // ignore them. Only a private field of tar-stream exposes them.
+  // Reject global PAX headers that set a path or size, because the tar-stream library applies those values
+  // while other tar readers ignore them. The library exposes global headers only through a private field.
   const global = (parser as { _paxGlobal?: object | null })._paxGlobal ?? {};
   if (['path', 'linkpath', 'size'].some((key) => key in global))
     throw broken('a global PAX header sets a path or a size, which is not allowed');

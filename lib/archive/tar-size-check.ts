@@ -1,7 +1,9 @@
 /**
- * Rejects tar headers whose size field has a NUL and then a space before its digits. The tar-stream library
- * reads such a size as 0, whereas Go's archive/tar, which unpacks image layers, reads the digits. The two
- * would then see different entries. tar-stream does not expose raw headers, so this check scans the blocks.
+ * Rejects a tar header if its size field has a NUL byte and then a space before the digits. Gantry reads
+ * archives with the tar-stream library, which reads such a size as 0. Image layers are unpacked with Go's
+ * archive/tar, which reads the digits instead. The two parsers would therefore see different entries in the
+ * same archive. tar-stream does not expose raw headers, so this check scans the archive's 512-byte blocks
+ * itself.
  */
 import { ArchiveError } from './entry.ts';
 
@@ -10,7 +12,10 @@ const sizeField = { start: 124, end: 136 };
 const checksumField = { start: 148, end: 156 };
 const space = 0x20;
 
-/** Passes the chunks of an archive on unchanged. Throws ArchiveError at a header with an ambiguous size. */
+/**
+ * Yields the chunks of a tar archive unchanged. Throws ArchiveError if it reaches a header whose size field
+ * is ambiguous.
+ */
 export async function* withSizesChecked(source: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
   let partialBlock: Buffer = Buffer.alloc(0);
   for await (const chunk of source) {
@@ -34,7 +39,10 @@ function checkBlock(bytes: Buffer, start: number): void {
     throw new ArchiveError('the archive is broken: the size of an entry is ambiguous');
 }
 
-/** Tells a header from file content by its checksum, in which the checksum field counts as spaces. */
+/**
+ * Returns whether a block is a tar header rather than file content. A header is recognized by its valid
+ * checksum. When the checksum is computed, the bytes of the checksum field itself count as spaces.
+ */
 function isHeader(block: Buffer): boolean {
   const { start, end } = checksumField;
   const [digits = ''] = /[0-7]+/.exec(block.toString('latin1', start, end)) ?? [];

@@ -7,7 +7,10 @@ const madeByUnix = 3;
 const linkType = 0o12;
 const directoryType = 0o04;
 
-/** Throws for a malformed archive, and for an encrypted entry or an unsupported compression method. */
+/**
+ * Yields the entries of a zip archive. Throws if the archive is malformed, or if an entry is encrypted or
+ * uses an unsupported compression method.
+ */
 export async function* readZip(file: string): AsyncGenerator<ArchiveEntry> {
   // Decode entry names here instead of in the yauzl library. yauzl decodes a name as CP437 unless the entry
   // has the UTF-8 flag. Unix tools write UTF-8 names without setting that flag.

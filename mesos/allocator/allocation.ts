@@ -50,8 +50,8 @@ interface Choice {
 }
 
 /**
- * A query for the next framework to make an offer to. `amounts` are the resources to offer. If `isGuaranteed`
- * is set, only roles that use less than their guaranteed quota are eligible.
+ * The criteria for choosing the framework that gets the next offer. `amounts` are the resources to offer. If
+ * `isGuaranteed` is set, a framework is eligible only if its role uses less than the role's guaranteed quota.
  */
 interface OfferQuery {
   amounts: ResourceAmounts;
@@ -243,9 +243,9 @@ class Allocation {
       return most !== undefined;
     });
     if (!choice && !isGuaranteed) node.unwanted = { amounts, untilMs, demandSequence: demandChanges.count };
-    // When offers are being made only to roles that are below their guaranteed quota, skip frameworks that
-    // have repeatedly declined offers. Otherwise a role that does not use its quota would block offers to
-    // other roles.
+    // In the phase that makes offers only to roles below their guaranteed quota, skip frameworks that have
+    // repeatedly declined offers. Otherwise a role that does not use its quota would keep other roles from
+    // receiving offers.
     return isGuaranteed && choiceTurn !== firstRank ? undefined : choice;
   }
 

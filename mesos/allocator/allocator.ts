@@ -36,7 +36,8 @@ export interface AllocatorOptions {
 }
 
 /**
- * A framework is throttled after it lets offers expire. The throttling lasts for this many offer timeouts.
+ * How long the allocator throttles offers to a framework that has let offers expire. The duration is given as
+ * a multiple of the offer timeout.
  */
 const timeoutsRemembered = 10;
 
@@ -93,7 +94,7 @@ export class Allocator {
     this.#refusals.forget(id);
   }
 
-  /** Replaces the full list of queues. */
+  /** Replaces all queues that the allocator knows with `queues`. */
   setQueues(queues: readonly RolePolicy[]): void {
     this.#queues = new Map(queues.map((queue) => [queue.name, queue]));
   }
@@ -139,8 +140,8 @@ export class Allocator {
     if (!free || !this.#frameworks.has(offer.framework)) return;
     const isWhole = covers(free, offer.amounts);
     const left = isWhole ? offer.amounts : smallerAmounts(offer.amounts, free);
-    // If the framework launched tasks with only part of the offer, the unused part counts as declined only if
-    // the framework set `refuseSeconds`.
+    // A framework may launch tasks with only part of an offer. In that case, treat the unused part as
+    // declined only if the framework set `refuseSeconds`.
     if (refuseSeconds > 0 || isWhole) this.#refusals.add(offer, left, refuseSeconds);
     if (!isWhole) this.#refusals.endRound(offer.node);
   }

@@ -46,9 +46,9 @@ export class NodeView {
   }
 
   /**
-   * Interns resource amounts. If `amounts` equals the result of the previous call, returns that earlier
-   * object. Otherwise returns `amounts` itself. Equal amounts then share one object, so the filters for
-   * declined offers can compare them by reference.
+   * Deduplicates resource amounts. If `amounts` equals the result of the previous call, returns that earlier
+   * object. Otherwise returns `amounts` itself. Equal amounts therefore share one object, and can be compared
+   * by reference when they are checked against the offers that a framework has declined.
    */
   intern(amounts: ResourceAmounts): ResourceAmounts {
     const isSame = covers(this.#amounts, amounts) && covers(amounts, this.#amounts);
@@ -82,12 +82,12 @@ export class FrameworkView {
   readonly made = new Map<string, number>();
   readonly offers = new Set<OfferedResources>();
   /**
-   * The sequence number of the latest change that may make this framework want more resources (see
-   * `DemandChanges`).
+   * `DemandChanges` numbers the cluster changes that may make a framework want more resources. This is the
+   * number of the latest such change for this framework.
    */
   demandSequence = 0;
 
-  /** Applies the roles and capabilities that the framework's scheduler currently specifies. */
+  /** Updates the framework's roles and capabilities to those that its scheduler currently specifies. */
   change({ roles, suppressedRoles = [], capabilities = [] }: FrameworkOfferOptions): void {
     this.roles = new Set(roles);
     this.capabilities = new Set(capabilities);

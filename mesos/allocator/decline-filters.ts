@@ -30,8 +30,8 @@ interface NodeDeclines extends DeclineFilter {
    */
   times: number;
   /**
-   * The unexpired filters from the framework's earlier declines on this node. They apply to different
-   * resource amounts.
+   * The filters that the framework set when it declined earlier offers of this node, and that have not
+   * expired. Each filter applies to a different amount of resources.
    */
   before: DeclineFilter[];
 }
@@ -48,7 +48,9 @@ export const firstRank: OfferRank = 0;
 
 export class DeclineFilters {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
-  /** The filters by framework ID, then by role. */
+  /**
+   * The filters that frameworks created by declining offers. They are keyed by framework ID and then by role.
+   */
   readonly #all = new Map<string, Map<string, ByNode>>();
   #cycle = 1;
 
@@ -81,8 +83,9 @@ export class DeclineFilters {
   }
 
   /**
-   * Returns the filters that a framework has set in one role by declining offers. The result is indexed by
-   * node, so the caller can reuse it to check many nodes.
+   * Returns a framework's decline filters for one role. A filter is created when the framework declines an
+   * offer, and blocks further offers of those resources. The result is indexed by node, so the caller can
+   * reuse it to check many nodes.
    */
   of(framework: string, role: string): ByNode {
     const roles = this.#all.get(framework) ?? new Map<string, ByNode>();
@@ -106,9 +109,11 @@ export class DeclineFilters {
   }
 
   /**
-   * Returns the framework's rank in the order in which frameworks are offered this node. The rank depends on
-   * the framework's past declines, and lower ranks get offers first. The caller must first check that no
-   * active decline filter prevents these resources from being offered to the framework.
+   * Returns the framework's rank for this node. Frameworks with lower ranks are offered the node's resources
+   * first. The rank depends on the offers that the framework has declined before.
+   *
+   * This method does not check the framework's decline filters. The caller must first check that no active
+   * filter blocks an offer of these resources.
    */
   rank(nodes: ByNode, node: string, amounts: ResourceAmounts): OfferRank {
     const refused = nodes.get(node);

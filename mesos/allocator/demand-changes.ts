@@ -10,17 +10,26 @@ export class DemandChanges {
   readonly #ofQueues = new Map<string, number>();
   #limits: ReadonlyMap<string, ReadonlyMap<string, number>> = new Map();
 
-  /** The sequence number of the latest change. */
+  /**
+   * The sequence number of the latest demand change. A demand change is any change that may make a Mesos
+   * framework want resources that it did not want before.
+   */
   get count(): number {
     return this.#count;
   }
 
-  /** Records a change and returns its sequence number. */
+  /**
+   * Records a demand change, and returns the sequence number assigned to it. A demand change is any change
+   * that may make a Mesos framework want more resources.
+   */
   add(): number {
     return ++this.#count;
   }
 
-  /** Returns the sequence number of the queue's latest change. */
+  /**
+   * Returns the sequence number of the queue's latest demand change. A demand change means that the queue's
+   * Mesos frameworks may now accept more resources.
+   */
   of(queue: string): number {
     return this.#ofQueues.get(queue) ?? 0;
   }

@@ -4,7 +4,10 @@ import type { ResourceAmounts } from '../../api/meta/quantity.ts';
 import type { Range } from '../../client/mesos/messages.ts';
 import type { NodeResources } from '../node-resources.ts';
 
-/** A node's resources, with the region and zone from its labels. `total` includes its GPUs. */
+/**
+ * A node's resources, together with the region and zone from the node's labels. The `total` field includes
+ * the node's GPUs.
+ */
 export interface OfferedNode extends NodeResources {
   region?: string;
   zone?: string;

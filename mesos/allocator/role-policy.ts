@@ -7,7 +7,7 @@ import { offeredResources, type RolePolicy } from './offered-resources.ts';
 
 /** The minimum offer size. An offer needs at least 0.01 CPU or 32 MiB of memory. */
 const least: ResourceAmounts = { cpu: 10, memory: 32 * 1024 ** 2 };
-/** The resources that every task needs. */
+/** The names of the resources that every task needs: CPU and memory. */
 const essential = Object.keys(least);
 
 /**
@@ -19,7 +19,10 @@ export function queueOf(role: string): string {
   return end < 0 ? role : role.slice(0, end);
 }
 
-/** Returns the part of a node's remaining resources that can be offered, or undefined if it is too small. */
+/**
+ * Returns the part of a node's remaining resources that can be offered to frameworks. Returns undefined if
+ * that part is too small for an offer.
+ */
 export function offerable(left: ResourceAmounts): ResourceAmounts | undefined {
   if ((left['pods'] ?? 1) < 1) return undefined;
   const amounts: ResourceAmounts = {};
@@ -28,8 +31,8 @@ export function offerable(left: ResourceAmounts): ResourceAmounts | undefined {
 }
 
 /**
- * Caps `amounts` at what the queue's limit allows, given its current usage. Returns undefined if the result
- * is too small to offer.
+ * Reduces `amounts` so that an offer of these resources keeps the queue within its limit. `used` is the
+ * queue's current usage. Returns undefined if the reduced amounts are too small to offer.
  */
 export function withinLimit(
   amounts: ResourceAmounts,

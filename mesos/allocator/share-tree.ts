@@ -8,7 +8,7 @@
  */
 import { addAmounts, type ResourceAmounts } from '../../api/meta/quantity.ts';
 
-/** A framework in one of its roles. */
+/** A pair of a Mesos framework and one of its roles. Such pairs compete for resource offers. */
 export interface Contender {
   readonly framework: string;
   readonly role: string;
@@ -25,7 +25,10 @@ interface Branch<Leaf> {
   offers: number;
   share: number;
   parent: Branch<Leaf> | undefined;
-  /** The child branches, kept sorted after the first call to `first()`. */
+  /**
+   * The children of this branch. They are sorted when `ShareTree.first()` is first called, and stay sorted
+   * from then on.
+   */
   branches: Branch<Leaf>[];
   byName: Map<string, Branch<Leaf>>;
   leaf: Leaf | undefined;
@@ -64,22 +67,26 @@ export class ShareTree<Leaf extends Contender> {
     charge(branch, leaf.used, leaf.offers);
   }
 
-  /** Adds usage that does not come from a framework, such as that of native jobs, to a role. */
+  /**
+   * Adds resource usage to a role's total. This method is for usage that does not come from a Mesos
+   * framework, such as the usage of native Gantry jobs.
+   */
   addUse(role: string, amounts: ResourceAmounts): void {
     charge(this.#find(role), amounts, 0);
   }
 
   /**
-   * Returns the usage of a role and its subroles. The object is updated in place for the lifetime of the
-   * tree.
+   * Returns the resource usage of a role and its subroles. The returned object is live: the tree keeps
+   * updating it as the usage changes.
    */
   usedBy(role: string): ResourceAmounts {
     return this.#find(role)?.used ?? {};
   }
 
   /**
-   * Adds the offered resources to the usage of a framework (a leaf of the tree) and of its ancestors. Then
-   * restores the fair-share order among each of these and its siblings.
+   * Adds the offered resources to the usage of a framework, which is a leaf of the fair-share tree, and to
+   * the usage of its ancestors. Then moves the framework and each ancestor to the correct position among
+   * their siblings, which are sorted by share.
    */
   offered(leaf: Leaf, amounts: ResourceAmounts): void {
     let branch = this.#parentBranches.get(leaf);
@@ -91,9 +98,9 @@ export class ShareTree<Leaf extends Contender> {
   }
 
   /**
-   * Visits the frameworks (the leaves of the tree) in fair-share order. Returns the first framework for which
-   * `isTaken` returns true. Skips a top-level role and everything below it if `isOpen` returns false for that
-   * role.
+   * Visits the frameworks (the leaves of the tree) in fair-share order, and returns the first one that the
+   * `isTaken` predicate accepts. If the `isOpen` predicate rejects a top-level role, that role is skipped
+   * together with its subroles and frameworks.
    */
   first(isTaken: (leaf: Leaf) => boolean, isOpen: (role: string) => boolean = () => true): Leaf | undefined {
     if (!this.#isSorted) this.#sort(this.#root);
@@ -145,8 +152,8 @@ export class ShareTree<Leaf extends Contender> {
 }
 
 /**
- * Creates a branch with every field set, so that all branches have the same object shape and traversal stays
- * fast.
+ * Creates a branch of the share tree. Every field is set, so that the JavaScript engine gives all branches
+ * the same object shape. This keeps traversal of the tree fast.
  */
 function newBranch<Leaf>(name: string, weight: number, parent?: Branch<Leaf>): Branch<Leaf> {
   return {

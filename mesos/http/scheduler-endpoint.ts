@@ -83,7 +83,10 @@ function take(
   return { status: 202 };
 }
 
-/** Handles UPDATE_FRAMEWORK, the only call whose response waits for the result. */
+/**
+ * Handles UPDATE_FRAMEWORK. Unlike for other calls, the HTTP response is sent only after the master has
+ * processed the call.
+ */
 async function update(
   session: Session,
   call: NonNullable<SchedulerCall['update_framework']>,

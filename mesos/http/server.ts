@@ -111,7 +111,8 @@ function send(reply: HttpReply, { status, headers = {}, body = '' }: MesosRespon
       .headers(headers)
       .send(bytes.length > 0 ? bytes : undefined);
   }
-  // Write the headers directly, because Fastify would not send them until the stream's first record.
+  // Write the response headers directly, because the Fastify web framework would hold them back until the
+  // first record of the streamed body is sent.
   reply.hijack().raw.writeHead(status, headers).flushHeaders();
   body.connect(connectionOf(reply.raw));
   return reply;

@@ -1,6 +1,7 @@
 /**
- * Claims the offers that a scheduler lists in an ACCEPT call. Either all of the listed offers are used, or
- * none is. They must all be for the same node and the same role.
+ * Handles the offers that a Mesos scheduler lists in an ACCEPT call, and removes them from the outstanding
+ * offers. Either all of the listed offers are used, or none is. They must all be for the same node and the
+ * same role.
  */
 import type { Value } from '../../client/mesos/messages.ts';
 import type { OfferedResources } from '../allocator/offered-resources.ts';

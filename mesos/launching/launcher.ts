@@ -29,7 +29,10 @@ export interface LauncherOptions {
   client: Client;
   clock: Clock;
   logger: Logger;
-  /** Called when a task was not created, so that its scheduler can be told why. */
+  /**
+   * Called when a task could not be created, so that the master can report the reason to the framework's
+   * scheduler.
+   */
   onRefused: (launch: Launch, error: ApiError) => void;
   onBound: (task: Task) => void;
 }
@@ -51,10 +54,11 @@ export class Launcher {
    */
   readonly #open = new Map<string, Launch | undefined>();
   /**
-   * The launches whose API requests are still in flight. The `settle` method resolves launches whose outcome
-   * is unknown, and it must skip the launches in this set. Otherwise `settle` could try to bind a task a
-   * second time. That bind would fail, and the task would be reported as dropped although the first bind
-   * succeeded.
+   * The task launches whose API requests are still in flight.
+   *
+   * The `settle` method handles launches whose outcome is unknown, and it must skip the launches in this set.
+   * Otherwise `settle` could try to bind a task a second time. The second bind would fail, and the task would
+   * be reported as dropped although the first bind succeeded.
    */
   readonly #inFlight = new Set<Launch>();
   /** The tasks that are currently being launched, each as a `framework/taskId` key. */
@@ -75,14 +79,18 @@ export class Launcher {
     this.#tasks = new QueuedTasks(options);
   }
 
-  /** Takes over the tasks that the previous master created but did not bind. */
+  /**
+   * Takes over the unfinished launches of the previous Mesos master. These are the tasks that it created but
+   * did not bind to a node.
+   */
   adopt(): void {
     for (const task of this.#options.cluster.tasks.cache.list())
       if (originOf(task) && isUnbound(task)) this.#open.set(keyOf(task), undefined);
   }
 
   /**
-   * Returns whether a launch of this task is still pending. If it is, the task may appear in the cache later.
+   * Returns whether a launch of this task is still pending. If so, the Task object may not be in the master's
+   * cache yet, but may appear there later.
    */
   isOpen(framework: string, taskId: string): boolean {
     if (this.#wanted.has(`${framework}/${taskId}`)) return true;
@@ -92,21 +100,24 @@ export class Launcher {
   }
 
   /**
-   * Launches the tasks. Resolves when each task has been bound, has been rejected, or has an unknown outcome.
-   * `settle` resolves the unknown outcomes later.
+   * Launches the tasks. Resolves when each task has been bound, has been rejected, or has an unknown outcome
+   * because the API server did not respond. The `settle` method later finds out what happened to the tasks in
+   * the last group.
    */
   async launch(launches: readonly Launch[]): Promise<void> {
     for (const launch of launches) {
       this.#inFlight.add(launch);
       for (const launchKey of launchKeys(launch)) this.#wanted.add(launchKey);
     }
-    // Keep these launches in one batch: they target the same node, and two transactions on one node would
-    // conflict.
+    // Keep these launches in one batch. They all target the same node, and separate transactions for that
+    // node would conflict with each other.
     await this.#batches.add(...launches);
   }
 
   /**
-   * Determines the outcome of launches whose API requests got no response, then binds or drops their tasks.
+   * Recovers task launches for which the API server never responded. Looks up each task to find out whether
+   * it was created. A task that exists but is unbound is bound to its node. If the task does not exist, the
+   * launch is reported as failed.
    */
   async settle(): Promise<void> {
     const { client, cluster } = this.#options;
@@ -194,8 +205,8 @@ export class Launcher {
   }
 
   /**
-   * Deletes an earlier task with the same ID. An ID can be reused once the earlier task has terminated and
-   * its final status was acknowledged.
+   * Deletes an earlier task that has the same Mesos task ID as the task being launched. A framework may reuse
+   * an ID after the earlier task has terminated and its final status has been acknowledged.
    */
   async #deletePredecessor(launch: Launch): Promise<void> {
     const key = keyOfDraft(launch);
@@ -242,8 +253,8 @@ export class Launcher {
   async #drop(task: Task, message: string): Promise<void> {
     const { client, cluster, logger } = this.#options;
     const status = { phase: 'Failed', reason: droppedReason, message };
-    // A bind request that got no response may have succeeded anyway. So use a precondition to mark the task
-    // as failed only if it has not changed since the bind attempt.
+    // Mark the task as failed only if it has not changed since the attempt to bind it. This precondition is
+    // needed because a bind request that got no response may still have succeeded.
     const { uid, resourceVersion } = task.metadata;
     const body = { metadata: { uid, resourceVersion }, status };
     try {
@@ -264,7 +275,10 @@ function isUnbound({ metadata, spec, status }: Task): boolean {
   return spec.nodeName === undefined && !isTerminal(status.phase) && metadata.deletionTimestamp === undefined;
 }
 
-/** Returns a copy of the task that is bound to the node of its accepted offer. */
+/**
+ * Returns a copy of the task with `spec.nodeName` set. The node is the one whose offer the framework accepted
+ * to launch the task.
+ */
 function onItsNode<T extends Draft<Task>>(task: T): T {
   return { ...task, spec: { ...task.spec, nodeName: originOf(task)?.agent ?? '' } };
 }

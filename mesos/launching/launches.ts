@@ -22,7 +22,9 @@ export interface Launch {
 }
 
 export interface RejectedOperation {
-  /** The rejected tasks. Empty for resource operations such as RESERVE. */
+  /**
+   * The tasks that the rejected operation would have launched. Empty for resource operations such as RESERVE.
+   */
   infos: readonly TaskInfo[];
   /** The rejected operation, if it is a resource operation such as RESERVE rather than a task launch. */
   operation?: Operation | undefined;
@@ -32,7 +34,10 @@ export interface RejectedOperation {
 interface OperationStep {
   infos: readonly TaskInfo[];
   operation?: Operation;
-  /** Deducts the required resources from the offer and returns the tasks to create. Throws LaunchError. */
+  /**
+   * Deducts the resources that this Mesos operation needs from the accepted offer, and returns the tasks to
+   * create. Throws LaunchError if the tasks cannot be launched.
+   */
   prepare: () => Omit<Launch, 'framework'>[];
 }
 

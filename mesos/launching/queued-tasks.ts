@@ -15,7 +15,10 @@ import type { ClusterCache } from '../master/cluster-cache.ts';
 import { originOf } from '../tasks/origin.ts';
 import { createTasks } from './task-writes.ts';
 
-/** A transaction allows 100 writes, and one of them updates the queue. */
+/**
+ * The maximum number of tasks that are created in one transaction. A transaction allows 100 writes, and one
+ * of them is needed to update the Queue object.
+ */
 const tasksPerWrite = 99;
 /**
  * The maximum number of attempts to create tasks when the update of their Queue object hits a write conflict.
@@ -33,8 +36,8 @@ export class QueuedTasks {
   readonly #client: Client;
   readonly #cluster: ClusterCache;
   /**
-   * The task creation requests that are waiting, keyed by the queue that the task is charged to. Each request
-   * waits until the transaction in progress for that queue has finished.
+   * The pending requests to create tasks, keyed by the name of the queue whose quota the task counts against.
+   * A request waits here while an earlier transaction is still creating tasks for the same queue.
    */
   readonly #waiting = new Map<string, PendingCreate[]>();
 
@@ -120,7 +123,8 @@ export class QueuedTasks {
 }
 
 /**
- * Returns the queue with these tasks added to its usage. Throws Conflict if the usage would exceed its limit.
+ * Returns a copy of the queue with the tasks' requests added to its usage. Throws ApiError Conflict if the
+ * usage would exceed the queue's limit.
  */
 function withUse(queue: Queue, drafts: readonly Draft<Task>[]): Queue {
   const { metadata, spec, status } = queue;

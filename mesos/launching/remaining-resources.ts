@@ -1,6 +1,6 @@
 /**
- * Tracks the resources that remain in the offers that a scheduler has accepted. The remainder is updated as
- * each of the scheduler's operations is applied.
+ * Tracks the unused resources in the offers that a Mesos scheduler has accepted. The unused amounts are
+ * updated as the master applies each operation that the scheduler requested, such as a task launch.
  */
 import { addAmounts, type ResourceAmounts } from '../../api/meta/quantity.ts';
 import { portsOf, scalarsOf } from '../../client/mesos/amounts.ts';
@@ -24,8 +24,8 @@ export class RemainingResources {
   }
 
   /**
-   * Deducts the resources that a task requests. If they are invalid or unavailable, deducts nothing and
-   * returns the Mesos error message.
+   * Deducts a task's requested resources from what remains of the accepted offers. If the requested resources
+   * are invalid or unavailable, deducts nothing and returns the Mesos error message.
    */
   take(resources: readonly Resource[]): string | undefined {
     const invalid = invalidResource(resources);

@@ -52,8 +52,8 @@ export async function findTask(client: Client, key: string): Promise<Task | unde
 }
 
 /**
- * Returns whether the error proves that the write did not happen. After other errors, it may have happened or
- * may still happen.
+ * Returns whether the error proves that an API write did not take effect. After any other error, the write
+ * may have taken effect, or may still take effect later.
  */
 export function isDefiniteFailure({ reason }: ApiError): boolean {
   return reason === 'Conflict' || !reasons[reason].retryable;

@@ -19,8 +19,8 @@ export function acknowledgedIn({ metadata }: Task): ReadonlySet<string> {
 }
 
 /**
- * Returns whether the task has terminated and all its terminal updates are acknowledged, so that its IDs can
- * be reused.
+ * Returns whether the task has terminated and the framework has acknowledged all of its terminal status
+ * updates. The task's Mesos task IDs can then be reused.
  */
 export function isSettled(task: Task): boolean {
   const known = acknowledgedIn(task);
@@ -33,7 +33,8 @@ interface Note {
 }
 
 /**
- * Records acknowledgements as task annotations. If a write is lost, the next master sends the update again.
+ * Records which terminal status updates a framework has acknowledged, in an annotation on each task. If such
+ * a write is lost, the next leading master sends the status update again.
  */
 export class Acknowledgements {
   readonly #client: Client;

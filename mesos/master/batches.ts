@@ -1,4 +1,7 @@
-/** Batches work: items that arrive while other batches are in flight wait and then run together. */
+/**
+ * Groups work items into batches. The number of concurrent batches is limited. Items that arrive while the
+ * limit is reached wait, and are then processed together in one batch.
+ */
 
 export interface BatchesOptions<Item> {
   /** Processes one batch. Must never reject. */
@@ -18,7 +21,10 @@ export class Batches<Item> {
     this.#options = options;
   }
 
-  /** Resolves when all the items are processed. They stay in one batch unless they exceed the batch size. */
+  /**
+   * Adds the items, and resolves when all of them have been processed. The items are processed in the same
+   * batch, unless there are more of them than the maximum batch size.
+   */
   async add(...items: readonly Item[]): Promise<void> {
     const { size } = this.#options;
     const parts: Promise<void>[] = [];

@@ -1,6 +1,6 @@
 /**
- * The handlers for scheduler calls. They run after the HTTP response has been sent, and `Session` decides
- * which may run concurrently.
+ * The handlers for the calls that Mesos framework schedulers send to the master. A handler runs after the
+ * HTTP response has been sent. The scheduler's `Session` decides which handlers may run concurrently.
  */
 import { Task } from '../../api/kinds/resources.ts';
 import { type ApiError, hasReason } from '../../api/meta/api-error.ts';
@@ -166,7 +166,7 @@ interface Outcome {
    * are never attempted.
    */
   validate: (operation: Operation) => string | undefined;
-  /** The error message if applying the valid operations failed. Unset otherwise. */
+  /** The error message, if the operations passed validation but could not be applied. Unset otherwise. */
   failure?: string | undefined;
   agent?: string;
 }
@@ -239,7 +239,7 @@ export function reportRejectedLaunch(
     error.reason === 'Timeout'
       ? ({ state: dropped(session), reason: 'REASON_MASTER_DISCONNECTED' } as const)
       : error.reason === 'Conflict'
-        ? // The task would exceed its queue's limit.
+        ? // A Conflict error means that the task would exceed its queue's limit.
           ({ state: dropped(session), reason: 'REASON_INVALID_OFFERS' } as const)
         : ({ state: 'TASK_ERROR', reason: 'REASON_TASK_INVALID' } as const);
   sendTaskUpdates(context, session, { infos, ...why, message });

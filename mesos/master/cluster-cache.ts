@@ -21,7 +21,10 @@ export interface ClusterCacheOptions {
   clock: Clock;
   random: Random;
   logger: Logger;
-  /** The namespace of the master's frameworks, their tasks and their Reservations. */
+  /**
+   * The Kubernetes namespace that holds the master's Framework objects, and the tasks and Reservations of
+   * those frameworks.
+   */
   namespace: string;
 }
 
@@ -35,7 +38,10 @@ const indexes: Readonly<Record<string, IndexFunction<Task>>> = {
   [byExecutorOf]: (task) =>
     task.spec.executorOf && originOf(task) ? [everyone, controllerOf(task)?.uid ?? ''] : [],
 };
-/** The index key that matches all frameworks. */
+/**
+ * The task cache has an index that looks up executor tasks by their framework. This special key looks up the
+ * executor tasks of all frameworks at once.
+ */
 const everyone = '*';
 
 export class ClusterCache {
@@ -45,7 +51,10 @@ export class ClusterCache {
   readonly nodes: Informer<Node>;
   readonly queues: Informer<Queue>;
   readonly reservations: Informer<Reservation>;
-  /** Tasks that this master has written and that the watch has not delivered yet. */
+  /**
+   * The tasks that this master has written to the API server, but has not yet received back through its
+   * watch.
+   */
   readonly #written = new ObjectCache<Task>();
 
   constructor({ namespace, ...options }: ClusterCacheOptions) {
@@ -109,7 +118,7 @@ export class ClusterCache {
     return new Map(kept.map(({ role, room }) => [role, room]));
   }
 
-  /** Returns the reserved resources on a node that no task uses. */
+  /** Returns the resources on a node that are reserved but not used by any task. */
   unusedReservedOn(node: string): ResourceAmounts {
     const reservations = this.reservations.cache.by(byNode, node);
     return reservations.length === 0 ? {} : unusedReservedResources(reservations, this.tasksOn(node));

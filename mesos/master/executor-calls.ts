@@ -39,7 +39,10 @@ export async function shutDownExecutor(
   }
 }
 
-/** Forwards a scheduler's message to its executor. Delivery is best effort. */
+/**
+ * Forwards a message from a framework's scheduler to one of the framework's executors. Delivery is best
+ * effort.
+ */
 export async function sendToExecutor(
   { cluster, client }: Context,
   { framework }: Session,
@@ -68,8 +71,8 @@ function ownExecutor(
 }
 
 /**
- * Returns a FAILURE event if this change is the termination of an executor. Each termination yields one
- * event.
+ * Returns a Mesos FAILURE event if this change to a Task means that an executor has terminated. Each
+ * termination yields exactly one event.
  */
 export function failureIn(change: Change<Task>): Extract<SchedulerEvent, { type: 'FAILURE' }> | undefined {
   const { object } = change;
@@ -89,8 +92,8 @@ export function failureIn(change: Change<Task>): Extract<SchedulerEvent, { type:
 }
 
 /**
- * Converts an exit code to a wait(2) status. Like shells, Gantry reports death by signal as 128 plus the
- * signal number.
+ * Converts an exit code to a wait(2) status. If a signal killed the process, Gantry's exit code is 128 plus
+ * the signal number, as in a shell.
  */
 function waitStatus(exitCode: number): number {
   return exitCode > 128 ? exitCode - 128 : exitCode * 256;

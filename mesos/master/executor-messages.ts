@@ -20,7 +20,10 @@ export interface ExecutorMessagesOptions {
 
 export class ExecutorMessages {
   readonly #options: ExecutorMessagesOptions;
-  /** The abort controllers of the open streams, by the UID of the executor's task. */
+  /**
+   * The abort controller of each open message stream to an executor, keyed by the UID of the task that runs
+   * the executor.
+   */
   readonly #streams = new Map<string, AbortController>();
 
   constructor(options: ExecutorMessagesOptions) {
@@ -28,8 +31,8 @@ export class ExecutorMessages {
   }
 
   /**
-   * Opens a message stream to each running executor whose framework's scheduler is connected to the master.
-   * Closes the streams to all other executors.
+   * Opens a message stream to each running executor, provided that the scheduler of the executor's framework
+   * is connected to the master. Closes the streams to all other executors.
    */
   keep(): void {
     const wanted = new Map(this.#executors().map((task) => [task.metadata.uid ?? '', task]));

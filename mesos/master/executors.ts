@@ -1,6 +1,6 @@
 /**
- * Builds the Task objects for launches that use a framework's custom executors. An executor is created
- * together with the first task that it runs.
+ * Builds the Task objects for Mesos tasks that run under a framework's custom executor. The executor has its
+ * own Task object, which is created when the executor's first task is launched.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Task } from '../../api/kinds/resources.ts';
@@ -25,11 +25,13 @@ export interface ExecutorLaunch {
 }
 
 export class Executors {
-  /** The ExecutorInfo of each running executor, by the name of its task. */
+  /**
+   * The ExecutorInfo of each running executor, keyed by the name of the Task object that runs the executor.
+   */
   readonly #known: Map<string, ExecutorInfo>;
   readonly #isNameTaken: (name: string) => boolean;
 
-  /** `tasks` are the Task objects that run the framework's custom executors. */
+  /** The parameter `tasks` lists the Task objects that run one framework's custom executors. */
   constructor(tasks: readonly Task[], isNameTaken: (name: string) => boolean) {
     this.#isNameTaken = isNameTaken;
     const live = tasks.filter(({ status }) => !isTerminal(status.phase));

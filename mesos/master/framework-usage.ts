@@ -17,7 +17,10 @@ interface Use {
 }
 
 export class FrameworkUsage {
-  /** The usage of each bound, non-terminated task, by key. */
+  /**
+   * The resource usage of each task that is bound to a node and has not terminated, keyed by the task's
+   * `namespace/name`.
+   */
   readonly #tasks = new Map<string, Use>();
   readonly #frameworks = new Map<string, Map<string, ResourceAmounts>>();
   readonly #changed = new Set<string>();

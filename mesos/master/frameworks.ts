@@ -46,8 +46,9 @@ export class Frameworks {
   }
 
   /**
-   * Creates the Framework for a subscribing scheduler, or updates the existing one if `info` has an ID.
-   * Throws ApiError with a message for the scheduler.
+   * Creates the Framework object for a Mesos scheduler that is subscribing. If `info` has a framework ID,
+   * updates the existing object instead. On failure, throws an ApiError whose message is meant for the
+   * scheduler.
    */
   async register(info: FrameworkInfo, principal: string | undefined): Promise<Framework> {
     const problem = frameworkProblem(info);
@@ -158,7 +159,7 @@ export class Frameworks {
 }
 
 /**
- * Null values for the optional Framework fields, for use in a merge patch. If a scheduler omits a field that
- * it sent earlier, the null value removes that field.
+ * Null values for the optional Framework fields, for use in a merge patch. If a framework's scheduler omits a
+ * field that it sent earlier, the null value removes that field from the Framework object.
  */
 const absent = { user: null, principal: null, hostname: null, webUrl: null };

@@ -1,7 +1,7 @@
 /**
  * Sends inverse offers, which ask frameworks to vacate nodes that are cordoned or scheduled for maintenance.
- * Responses are only informational for operators: a drain evicts the remaining tasks regardless, subject to
- * disruption budgets.
+ * A framework's response serves only as information for cluster administrators. Whatever the response, a
+ * drain evicts the remaining tasks, subject to disruption budgets.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Node } from '../../api/kinds/resources.ts';
@@ -26,7 +26,7 @@ interface SentInverseOffer {
   node: string;
   unavailability: Unavailability;
   id: string;
-  /** The framework's latest response and its wall-clock time. */
+  /** The framework's latest response to the inverse offer, and the wall-clock time of that response. */
   answer: { status: 'UNKNOWN' | 'ACCEPT' | 'DECLINE'; atMs: number };
   /** The monotonic time at which to send the inverse offer again. Set once the framework has responded. */
   resendAtMs?: number;
@@ -114,8 +114,8 @@ export class InverseOffers {
   }
 
   /**
-   * Returns each node's unavailability. A cordoned node is unavailable immediately, regardless of its
-   * maintenance schedule.
+   * Returns the time window in which each node will be unavailable. For a cordoned node, the window has
+   * already started, regardless of the node's maintenance schedule.
    */
   #unavailable(): Map<string, Unavailability> {
     const { cluster, clock } = this.#options;

@@ -40,14 +40,14 @@ export interface MasterOptions {
   namespace: string;
   region?: string;
   mayUseRole?: RoleAccess;
-  /** The address that the master advertises to schedulers. */
+  /** The address that the Mesos master advertises to framework schedulers. */
   info: Omit<MasterInfo, 'id'>;
 }
 
 const heartbeatSeconds = 15;
 /**
- * The maximum idle time before a heartbeat. Some clients consider a master dead after ten seconds without an
- * event.
+ * The longest time without an event before the master sends a heartbeat. Some clients consider a master dead
+ * after ten seconds without an event.
  */
 const longestSilenceMs = 5_000;
 /**
@@ -74,7 +74,10 @@ export class Master {
   #deliveredVersion = '';
   /** The duration of the last offer cycle. */
   #roundMs = 0;
-  /** The debounce timer. While it is pending, further changes do not schedule another offer cycle. */
+  /**
+   * The timer that debounces offer cycles, in which the master offers free resources to frameworks. While the
+   * timer is pending, further changes in the cluster do not schedule another cycle.
+   */
   #gathering: Timer | undefined;
 
   constructor(options: MasterOptions) {
@@ -141,9 +144,9 @@ export class Master {
   }
 
   /**
-   * The master has delivered all status updates for Task changes up to this resourceVersion. If a task was
-   * deleted at or before this version, the framework's scheduler has acknowledged the task's terminal status
-   * update.
+   * The resourceVersion up to which the master has turned all Task changes into status updates and delivered
+   * them to frameworks. For every task that was deleted at or before this version, the framework's scheduler
+   * has acknowledged the terminal status update.
    */
   get deliveredVersion(): string {
     const { cluster } = this.#options;
@@ -153,9 +156,10 @@ export class Master {
   }
 
   /**
-   * Starts the master. The informer caches must already have synced. The previous leader delivered status
-   * updates up to the Task resourceVersion `deliveredVersion`. `missed` lists the tasks that were deleted after that
-   * version.
+   * Starts the master. The informer caches must already have synced.
+   *
+   * `deliveredVersion` is the Task resourceVersion up to which the previous leading master delivered status
+   * updates. `missed` lists the tasks that were deleted after that version.
    */
   start({
     missed,
@@ -209,7 +213,10 @@ export class Master {
     this.#gathering?.cancel();
   }
 
-  /** Returns a framework's object and, if its scheduler is connected, its session. */
+  /**
+   * Returns the Framework object with this ID. Also returns the framework's session, if the framework's
+   * scheduler is connected.
+   */
   speakerOf(id: string): { framework?: Framework | undefined; session?: Session | undefined } {
     const session = this.#sessions.get(id);
     return { session, framework: session?.framework ?? this.#options.cluster.framework(id) };
@@ -226,7 +233,10 @@ export class Master {
     });
   }
 
-  /** Handles UPDATE_FRAMEWORK. Throws ApiError with a message for the scheduler. */
+  /**
+   * Handles the UPDATE_FRAMEWORK call. On failure, throws an ApiError whose message is meant for the
+   * framework's scheduler.
+   */
   async update(
     session: Session,
     { framework_info, suppressed_roles = [] }: NonNullable<SchedulerCall['update_framework']>,

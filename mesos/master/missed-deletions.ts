@@ -1,8 +1,8 @@
 /**
- * Finds tasks that were deleted while no master was the leader, so that their schedulers still get a terminal
- * status update. The leader stores a Task resourceVersion on its Lease. That version records how far the
- * leader has got in delivering status updates. The next leader finds the missed deletions by starting a watch
- * at that version.
+ * Finds tasks that were deleted while no master was the leader, so that their frameworks' schedulers still
+ * get a terminal status update. The leader stores a Task resourceVersion on its Lease. All status updates up
+ * to that version have been delivered. The next leader finds the missed deletions by starting a watch at that
+ * version.
  */
 import { Task } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';

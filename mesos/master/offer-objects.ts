@@ -33,8 +33,8 @@ const leftOutMs = 30_000;
 export class OfferObjects {
   readonly #options: OfferObjectsOptions;
   /**
-   * The existing Offer objects, by name. Undefined until the objects left by the previous master have been
-   * listed.
+   * The Offer objects that exist in the API server, keyed by name. Undefined until this master has listed the
+   * Offer objects that the previous master left behind.
    */
   #shown: Map<string, ObjectMeta> | undefined;
 

@@ -162,8 +162,8 @@ export class Offers {
 
   #rescind(offered: OfferedResources): void {
     const id = this.#ids.get(offered);
-    // If the offer has no ID, the master is already processing the framework's response to it. No RESCIND
-    // event is needed in that case.
+    // An offer's ID is removed when the master starts to process the framework's response to the offer. If
+    // the ID is already gone, the framework needs no RESCIND event.
     if (id === undefined) return;
     this.#close(id, offered);
     this.#options

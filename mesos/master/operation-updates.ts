@@ -17,8 +17,8 @@ export interface OperationUpdatesOptions {
 interface Waiting {
   status: OperationStatus;
   /**
-   * `dueMs` is the time at which to resend the update, on the monotonic clock. `pauseMs` is the delay between
-   * that retry and the following one.
+   * `dueMs` is the monotonic time at which the unacknowledged status update is next resent. `pauseMs` is the
+   * delay from that resend to the one after it.
    */
   dueMs: number;
   pauseMs: number;
@@ -29,7 +29,10 @@ const mostWaiting = 10_000;
 
 export class OperationUpdates {
   readonly #options: OperationUpdatesOptions;
-  /** The unacknowledged updates, by framework ID and then by operation ID. */
+  /**
+   * The operation status updates that frameworks have not acknowledged yet, indexed by framework ID and then
+   * by operation ID.
+   */
   readonly #waiting = new Map<string, Map<string, Waiting>>();
 
   constructor(options: OperationUpdatesOptions) {
@@ -70,7 +73,10 @@ export class OperationUpdates {
     }
   }
 
-  /** Immediately resends all unacknowledged updates to a scheduler that has subscribed. */
+  /**
+   * Called when a framework's scheduler has subscribed. Immediately resends all operation status updates that
+   * the scheduler has not acknowledged.
+   */
   join(framework: string): void {
     for (const waiting of this.#waiting.get(framework)?.values() ?? []) {
       waiting.pauseMs = retry.baseMs;
@@ -78,14 +84,14 @@ export class OperationUpdates {
     }
   }
 
-  /** Resends the updates whose retry time has passed. */
+  /** Resends each unacknowledged operation status update whose retry time has passed. */
   repeat(): void {
     const nowMs = this.#options.clock.monotonicMs();
     for (const [framework, own] of this.#waiting)
       for (const waiting of own.values()) if (waiting.dueMs <= nowMs) this.#sendUpdate(framework, waiting);
   }
 
-  /** Discards the updates of a framework that was deleted. */
+  /** Discards the unacknowledged operation status updates of a framework that was deleted. */
   forget(framework: string): void {
     this.#waiting.delete(framework);
   }

@@ -14,7 +14,10 @@ export interface ReconciliationOptions {
   clock: Clock;
   /** Returns whether the task's launch is still in progress. */
   isLaunching: (framework: string, taskId: string) => boolean;
-  /** Returns the terminal status of a deleted task, if it has not been acknowledged yet. */
+  /**
+   * Returns the terminal status of a deleted task, if the task's framework has not acknowledged that status
+   * yet.
+   */
   endOf: (framework: string, taskId: string) => TaskStatus | undefined;
 }
 

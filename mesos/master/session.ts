@@ -14,13 +14,14 @@ export interface EventStream {
   send(event: SchedulerEvent): void;
   end(): void;
   /**
-   * Calls `closed` once when the connection closes for any reason, or immediately if it is already closed.
+   * Registers the callback `closed`, which is called once when the connection closes for any reason. If the
+   * connection is already closed, the callback is called immediately.
    */
   onClose(closed: () => void): void;
 }
 
 export class Session {
-  /** The Framework object as last written or read. */
+  /** The Framework object, as the Mesos master last wrote it to the API server or read it from there. */
   framework: Framework;
   readonly stream: EventStream;
   /** The monotonic time of the last event sent to the scheduler. */
@@ -29,7 +30,7 @@ export class Session {
   lastResponseMs = Number.NEGATIVE_INFINITY;
   readonly #clock: Clock;
   readonly #logger: Logger;
-  /** Resolves when all calls so far have finished. */
+  /** Resolves when all calls received so far from the framework's scheduler have been processed. */
   #calls: Promise<unknown> = Promise.resolve();
   /**
    * Some calls, such as KILL, block all later calls until they finish. This promise resolves when the most

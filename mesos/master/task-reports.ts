@@ -9,7 +9,7 @@ import type { TaskInfo, TaskState, TaskStatus } from '../../client/mesos/message
 import { originOf } from '../tasks/origin.ts';
 import { lastStatusesOf, statusesOf } from '../tasks/task-statuses.ts';
 
-/** `status.reason` of a task that the master could not bind. */
+/** The `status.reason` of a task that the Mesos master could not bind to a node. */
 export const droppedReason = 'Dropped';
 
 export function hasEnded({ state }: TaskStatus): boolean {
@@ -50,8 +50,8 @@ function isDropped({ spec, status }: Task): boolean {
 }
 
 /**
- * Returns a status for each Mesos task of a dropped launch. The state is TASK_DROPPED, or TASK_LOST if the
- * framework is not PARTITION_AWARE.
+ * Returns a status for each Mesos task in a Task object that was dropped because it could not be bound to its
+ * node. The state is TASK_DROPPED, or TASK_LOST if the framework is not PARTITION_AWARE.
  */
 function droppedReports(task: Task): TaskStatus[] {
   const { agent = '', capabilities = [], tasks = [] } = originOf(task) ?? {};
@@ -68,7 +68,10 @@ function droppedReports(task: Task): TaskStatus[] {
   }));
 }
 
-/** Derives a UUID from a string, so that every master generates the same UUID for the same update. */
+/**
+ * Derives a deterministic UUID from a string, so that every master generates the same UUID for the same task
+ * status update.
+ */
 function uuidOf(words: string): string {
   return createHash('sha256').update(words).digest().subarray(0, 16).toString('base64');
 }

@@ -22,7 +22,7 @@ export interface TerminatedTaskCleanupOptions {
 
 export class TerminatedTaskCleanup {
   readonly #options: TerminatedTaskCleanupOptions;
-  /** The tasks to delete, as a map from key to UID. */
+  /** The tasks to delete. Maps each task's `namespace/name` to its UID. */
   readonly #toDelete = new Map<string, string>();
   /**
    * The terminated tasks whose final status update has been acknowledged, grouped by framework. Each inner

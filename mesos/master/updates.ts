@@ -23,17 +23,19 @@ export interface UpdatesOptions {
   sessionOf: (framework: string) => Session | undefined;
 }
 
-/** The backoff for resending an update. It doubles up to ten minutes, as in Mesos. */
+/**
+ * The backoff for resending an unacknowledged task status update. It doubles up to ten minutes, as in Mesos.
+ */
 export const retry = { baseMs: 10_000, maxMs: 600_000 };
 
 /** The unacknowledged status updates of one task. */
 interface UpdateStream {
   waiting: TaskStatus[];
-  /** The UUID of the last acknowledged update. */
+  /** The UUID of the task's last status update that the framework acknowledged. */
   acknowledgedUuid?: string | undefined;
   /**
-   * When to resend the oldest unacknowledged update, on the monotonic clock. `pauseMs` is the delay between
-   * that retry and the following one.
+   * `dueMs` is the monotonic time at which to resend the task's oldest unacknowledged status update.
+   * `pauseMs` is the delay from that retry to the next one.
    */
   dueMs: number;
   pauseMs: number;
@@ -41,7 +43,10 @@ interface UpdateStream {
 
 export class Updates {
   readonly #options: UpdatesOptions;
-  /** The update streams, by framework ID and then by Mesos task ID. */
+  /**
+   * The status updates that are waiting to be acknowledged, with one stream per task. Keyed by framework ID
+   * and then by Mesos task ID.
+   */
   readonly #streams = new Map<string, Map<string, UpdateStream>>();
 
   readonly #notes: Acknowledgements;
@@ -64,7 +69,10 @@ export class Updates {
     this.#notes.forget(object);
   }
 
-  /** Immediately resends the unacknowledged updates to a scheduler that has subscribed. */
+  /**
+   * Called when a framework's scheduler has subscribed. Immediately resends the status updates that the
+   * scheduler has not acknowledged.
+   */
   join(session: Session): void {
     for (const task of this.#options.cluster.tasksOf(session.framework))
       this.taskChanged({ type: 'added', object: task });
@@ -74,7 +82,10 @@ export class Updates {
     }
   }
 
-  /** Returns the latest unacknowledged status of a task. Used for tasks whose object was deleted. */
+  /**
+   * Returns a task's latest status update that the framework has not acknowledged. This is used when the Task
+   * object has already been deleted.
+   */
   latestUnacknowledged(framework: string, taskId: string): TaskStatus | undefined {
     return this.#streams.get(framework)?.get(taskId)?.waiting.at(-1);
   }
@@ -88,7 +99,7 @@ export class Updates {
     return false;
   }
 
-  /** Discards the updates of a framework that was deleted. */
+  /** Discards the unacknowledged task status updates of a deleted framework. */
   forget(framework: string): void {
     this.#streams.delete(framework);
   }
@@ -105,8 +116,8 @@ export class Updates {
   }
 
   /**
-   * Handles ACKNOWLEDGE. Ignores a UUID that is not pending: it was already acknowledged, or a previous
-   * master sent it.
+   * Handles the ACKNOWLEDGE call. Ignores the call if no status update with this UUID is waiting for
+   * acknowledgement. That happens if the update was already acknowledged, or was sent by a previous master.
    */
   async acknowledge(session: Session, taskId: string, uuid: string): Promise<void> {
     const stream = this.#streams.get(session.id)?.get(taskId);
@@ -149,7 +160,10 @@ export class Updates {
     stream.pauseMs = Math.min(retry.maxMs, stream.pauseMs * 2);
   }
 
-  /** Records the acknowledgement on the task, so that no later master resends the update. */
+  /**
+   * Records on the Task object that the framework has acknowledged the status update, so that no later master
+   * resends the update.
+   */
   async #note(session: Session, taskId: string): Promise<void> {
     const task = this.#options.cluster.task(session.id, taskId);
     if (task) await this.#notes.add({ task, taskId });

@@ -17,8 +17,8 @@ export async function teardown(master: MasterView, id: string): Promise<undefine
 }
 
 /**
- * Cordons an agent and evicts its framework tasks. If a disruption budget blocks an eviction, throws ApiError
- * after trying all the other tasks.
+ * Cordons an agent, and evicts the tasks that Mesos frameworks launched on it. If a disruption budget blocks
+ * an eviction, this function still tries to evict all other tasks, and then throws ApiError.
  */
 export async function drain(master: MasterView, agent: string): Promise<undefined> {
   await cordon(master, agent, true);
@@ -38,8 +38,8 @@ export async function drain(master: MasterView, agent: string): Promise<undefine
 
 export async function cordon(master: MasterView, agent: string, unschedulable: boolean): Promise<undefined> {
   const { cluster, client } = master.facts;
-  // The agent ID is used as the node name in an API request path. Check first that a node with this name
-  // exists.
+  // The Mesos agent ID comes from the caller, and is used as a node name in the path of an API request. So
+  // first check that a node with this name exists.
   if (!cluster.nodes.cache.get(agent))
     throw new ApiError('NotFound', `No agent found with ID ${JSON.stringify(agent)}`);
   await client.patch(Node, { name: agent }, { type: 'merge', body: { spec: { unschedulable } } });

@@ -26,7 +26,10 @@ const endpoints: Readonly<Record<string, FilesHandler>> = {
   }),
 };
 
-/** The file endpoint paths, each also with the `.json` suffix that older tools use. */
+/**
+ * The paths of the Mesos `/files` endpoints. Each path is also listed with the `.json` suffix that older
+ * tools use.
+ */
 export const filePaths: readonly string[] = Object.keys(endpoints).flatMap((path) => [path, `${path}.json`]);
 
 export async function handleFilesRequest(request: MesosRequest, master: MasterView): Promise<MesosResponse> {

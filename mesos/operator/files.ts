@@ -70,8 +70,8 @@ export async function wholeFile(master: MasterView, path: string): Promise<Buffe
 }
 
 /**
- * Returns the size of a log. Sizes are cached and only new output is counted, because clients that tail a
- * file poll repeatedly.
+ * Returns the size of a log. Clients that tail a log request its size repeatedly. The size is therefore
+ * cached, and each call reads only the output that was added since the previous call.
  */
 export async function sizeOfFile(master: MasterView, path: string): Promise<number> {
   const file = fileAt(master, path);
@@ -92,7 +92,7 @@ const mostSizes = 1000;
 
 interface PrintedFile {
   task: TaskState;
-  /** The log stream name in the API: `Stdout` or `Stderr`. */
+  /** The name of the log stream in Gantry's API: `Stdout` or `Stderr`. */
   stream: string;
 }
 
@@ -113,8 +113,8 @@ function textOf(
 }
 
 function partsOf(path: string): string[] {
-  // Check the type here, because JSON requests to the operator API are not validated against the Mesos
-  // schema.
+  // Check at run time that `path` is a string, because JSON requests to the operator API are not validated
+  // against the Mesos schema.
   if (typeof path !== 'string')
     throw new ApiError('BadRequest', `path ${JSON.stringify(path)} must be a string`);
   return path.split('/').filter((part) => part !== '');

@@ -14,7 +14,8 @@ import { mesosVersion } from './master-info.ts';
 type Json = Record<string, unknown>;
 
 /**
- * Returns resources as an object keyed by name. The standard resources are included even if they are zero.
+ * Formats resource amounts as a JSON object that is keyed by Mesos resource name. `cpus`, `mem`, `disk` and
+ * `gpus` are included even if they are zero.
  */
 export function resourcesJson(amounts: Record<string, number>, ports: readonly Range[] = []): Json {
   const scalars = scalarsOf(amounts).map(({ name, scalar }) => [name, scalar?.value]);

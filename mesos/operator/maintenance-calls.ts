@@ -123,7 +123,8 @@ function namesOf({ hostname, ip }: MachineId, nodes: readonly Node[]): string[] 
 }
 
 /**
- * Lists nodes from the API server instead of the cache, so that each call sees the previous call's writes.
+ * Lists the nodes. Reads from the API server instead of the cache, so that each Mesos maintenance call sees
+ * the writes of the previous call.
  */
 async function nodesOf({ facts }: MasterView): Promise<Node[]> {
   return (await facts.client.list(Node)).items;

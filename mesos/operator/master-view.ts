@@ -6,15 +6,15 @@ import type { Framework } from '../../api/kinds/resources.ts';
 import type { Master } from '../master/master.ts';
 
 export interface MasterView extends Pick<Master, 'id' | 'facts' | 'speakerOf'> {
-  /** Whether the caller may change agents and reservations. */
+  /** Whether the caller is a Mesos operator, who may modify Mesos agents and resource reservations. */
   isOperator: boolean;
   canAccess(framework: Framework): boolean;
 }
 
 /**
- * Returns the view of the master that this caller may see. `principal` is undefined if the master has no
- * credentials configured. Such a master serves only the user who started it, and treats that user as an
- * operator.
+ * Returns a view of the Mesos master that is limited to what the caller may see. `principal` is the caller's
+ * identity, and is undefined if the master has no credentials configured. A master without credentials serves
+ * only the user who started it, and treats that user as an operator (administrator).
  */
 export function viewFor(
   master: Master,

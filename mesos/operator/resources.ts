@@ -15,7 +15,10 @@ export interface ResourcesCall {
   volumes?: Resource[];
 }
 
-/** Applies a resource operation to an agent. Offers that no longer fit afterwards are rescinded. */
+/**
+ * Applies a resource operation, such as RESERVE, to a Mesos agent. An outstanding offer is rescinded if the
+ * agent no longer has the offered resources after the operation.
+ */
 export async function changeResources(
   master: MasterView,
   type: 'RESERVE' | 'UNRESERVE' | 'CREATE' | 'DESTROY',

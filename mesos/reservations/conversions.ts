@@ -12,7 +12,7 @@ interface Conversion {
   given: Resource[];
 }
 
-/** The caller that requested an operation. */
+/** The framework or operator that requested a resource operation, such as reserving resources. */
 export interface OperationRequester {
   principal: string | undefined;
   /** The role of the accepted offer. Undefined for an operator, who may reserve for any role. */

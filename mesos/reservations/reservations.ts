@@ -31,8 +31,8 @@ export interface ReservationsOptions {
 
 const pollMs = 50;
 /**
- * How long to wait for a Reservation to get its capacity on the node. That capacity was free just before the
- * wait began, so a timeout means that another task took it.
+ * How long to wait for a Reservation to be granted capacity on its node. The capacity was free just before
+ * the wait began. A timeout therefore means that some other task has taken the capacity.
  */
 const longestWaitMs = 5_000;
 const maxTries = 10;
@@ -89,9 +89,9 @@ export class Reservations {
   }
 
   /**
-   * Updates the Reservation object for an agent and role. The `room` field holds the resource amounts to add,
-   * which are negative to release resources. If no resources remain, deletes the Reservation and returns
-   * undefined.
+   * Updates the Reservation object for an agent and a Mesos role. The argument's `room` field holds the
+   * resource amounts to add to the Reservation. Negative amounts release resources. If no resources remain,
+   * deletes the Reservation and returns undefined.
    */
   async #write({ agent, role, room: change }: StoredReservation): Promise<Reservation | undefined> {
     const { client, namespace } = this.#options;
@@ -144,8 +144,8 @@ export class Reservations {
     if (amount < 0) return void (await client.delete(PersistentVolumeClaim, key).catch(undefinedIfNotFound));
     const isMade = await this.#pollUntil(async () => {
       const before = await client.get(PersistentVolumeClaim, key).catch(undefinedIfNotFound);
-      // If the PersistentVolumeClaim already exists, use it. If it is still terminating, keep polling until
-      // it is gone.
+      // If the PersistentVolumeClaim already exists, use it, unless it is terminating. In that case, keep
+      // polling until it is gone.
       if (before) return before.metadata.deletionTimestamp === undefined;
       await client.create(PersistentVolumeClaim, draft);
       return true;

@@ -19,7 +19,10 @@ export type ReservationInfo = NonNullable<Resource['reservations']>[number];
 export interface Reserved {
   /** The name of the node resource that is reserved, or `volume` for a persistent volume. */
   is: string;
-  /** The reservation stack. The last entry is in effect, and earlier entries belong to ancestor roles. */
+  /**
+   * The stack of Mesos reservations on the resource. The last entry is the reservation in effect. The earlier
+   * entries are reservations for the ancestors of that entry's role.
+   */
   reservations: ReservationInfo[];
   /** For a persistent volume: its Mesos DiskInfo and its size. */
   volume?: { disk: NonNullable<Resource['disk']>; mebibytes: number };
@@ -27,7 +30,10 @@ export interface Reserved {
 
 const isReserved = (name: string): boolean => name.startsWith('{');
 const read = new Map<string, Reserved>();
-/** The maximum size of the cache of decoded keys. There are few distinct keys, and each is read often. */
+/**
+ * The maximum size of the cache of decoded keys. A key is the JSON-encoded name of a reserved resource. There
+ * are few distinct keys, and each is read often.
+ */
 const mostRead = 10_000;
 
 /** Decodes the key of a reserved resource. Returns undefined for an unreserved resource. */
@@ -39,7 +45,10 @@ export function reservedAs(name: string): Reserved | undefined {
   return known;
 }
 
-/** Returns the role that owns a reserved resource, which is the role of its last reservation. */
+/**
+ * Returns the role that owns a reserved resource. A Mesos resource can have a stack of reservations, and the
+ * owner is the role of the last one.
+ */
 export function ownerOf({ reservations }: Reserved): string {
   return reservations.at(-1)?.role ?? '';
 }
@@ -79,8 +88,8 @@ function plainReservation({
 
 /**
  * Returns an error message for the first invalid resource, or undefined if all are valid. Negative amounts
- * are invalid. A framework could otherwise use one to cancel out its request for a resource that it was not
- * offered, such as another role's volume.
+ * are invalid. Otherwise a framework could request a resource that it was not offered, such as another role's
+ * volume, and hide the request by adding a negative amount of the same resource.
  */
 export function invalidResource(resources: readonly Resource[]): string | undefined {
   for (const { name, scalar } of resources) {
@@ -163,7 +172,7 @@ export function reservedFor(role: string, room: ResourceAmounts): ResourceAmount
   return Object.fromEntries(Object.entries(room).filter(isOpen));
 }
 
-/** Returns only the reserved resources. */
+/** Filters a set of resource amounts, keeping only the resources that are reserved for a Mesos role. */
 export function reservedPart(room: ResourceAmounts): ResourceAmounts {
   return Object.fromEntries(Object.entries(room).filter(([name]) => isReserved(name)));
 }

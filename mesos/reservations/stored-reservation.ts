@@ -26,7 +26,10 @@ import {
 export interface StoredReservation {
   agent: string;
   role: string;
-  /** The reserved resources, keyed by the encoded names from `reserved-resources.ts`. */
+  /**
+   * The amount of each reserved resource. Each key is a JSON string that encodes the resource's name and its
+   * reservations (see `reserved-resources.ts`).
+   */
   room: ResourceAmounts;
 }
 
@@ -65,7 +68,10 @@ export function storedReservationDraft(
   };
 }
 
-/** Caches parsed reservations, keyed by the annotations object. */
+/**
+ * Caches the Mesos reservations that were parsed from an annotation on a Reservation. The key is the
+ * Reservation's `metadata.annotations` object.
+ */
 const known = new WeakMap<object, StoredReservation>();
 
 /**
@@ -131,8 +137,9 @@ function isInside({ metadata }: Task, namespace: string | undefined, unit: strin
 }
 
 /**
- * Returns the reserved resources in `room`, reduced so that they fit into `left`. `left` is the capacity that
- * the Reservation holds on the node and that no task uses yet. Persistent volumes are never reduced.
+ * `room` holds the amounts of a Mesos reservation. Returns those amounts, reduced so that they fit into
+ * `left`. `left` is the part of the Reservation's capacity on the node that no task uses yet. The amounts of
+ * persistent volumes are never reduced.
  */
 function within(room: ResourceAmounts, left: ResourceAmounts): ResourceAmounts {
   const rest = { ...left };
@@ -150,7 +157,7 @@ export function usesReserved({ metadata }: Pick<Draft<Task>, 'metadata'>): boole
   return metadata.annotations?.[mesosReservedAnnotation] !== undefined;
 }
 
-/** Returns the reserved resources that a task uses, from its annotation. */
+/** Returns the reserved Mesos resources that a task uses. They are recorded in an annotation on the task. */
 function usedIn({ metadata }: Task): ResourceAmounts {
   const text = metadata.annotations?.[mesosReservedAnnotation];
   return text === undefined ? {} : (JSON.parse(text) as ResourceAmounts);
@@ -158,8 +165,8 @@ function usedIn({ metadata }: Task): ResourceAmounts {
 
 /**
  * Records on a new Task which reserved resources it uses. The resources are read from the `resources` field
- * of each entry in `parts`. Throws LaunchError if they are reserved for more than one role, because a task
- * can run in only one Reservation.
+ * of each entry in `parts`. Throws LaunchError if they are reserved for more than one Mesos role. Each role's
+ * reserved resources are held by a separate Reservation, and a task can run in only one Reservation.
  */
 export function withReservedResources(
   draft: Draft<Task>,

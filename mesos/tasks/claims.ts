@@ -8,7 +8,10 @@ import type { Draft } from '../../client/client.ts';
 import type { Resource } from '../../client/mesos/messages.ts';
 import { LaunchError } from './launch.ts';
 
-/** Identifies a volume. Mesos persistence IDs are unique only per agent and role. */
+/**
+ * Identifies a Mesos persistent volume. The persistence ID alone is not enough, because it is unique only
+ * within one agent and role.
+ */
 interface VolumeIdentity {
   agent: string;
   role: string;

@@ -21,7 +21,7 @@ const longNames: Readonly<Record<string, string>> = {
   net: 'network',
 };
 
-/** Options that affect only Docker's own bookkeeping and are ignored. */
+/** The Docker options that Gantry ignores, because they affect only Docker's own bookkeeping. */
 const meaningless: ReadonlySet<string> = new Set(['label', 'name', 'rm', 'log-driver', 'log-opt', 'restart']);
 
 type TaskParameter = (info: TaskInfo, value: string) => TaskInfo;

@@ -1,6 +1,6 @@
 /**
- * Escapes text so that it reaches a container unchanged. Node agents expand `$(NAME)` references, but Mesos
- * does not.
+ * Escapes the text of a Mesos task so that the text reaches the container unchanged. Escaping is needed
+ * because Gantry's node agents expand `$(NAME)` references, whereas Mesos does not.
  */
 
 /** Escapes `$` as `$$` wherever it would otherwise start a variable reference or an escape. */

@@ -11,7 +11,7 @@ import { escapeVariables } from './escape-variables.ts';
 import { LaunchError } from './launch.ts';
 import { type SandboxPlace, sandboxMount } from './sandbox.ts';
 
-/** The name of the fetcher program on nodes. */
+/** The name of the program that downloads a Mesos task's URIs on the node. */
 const program = 'gantry-fetch';
 
 /**

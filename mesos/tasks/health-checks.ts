@@ -14,15 +14,15 @@ type Probe = NonNullable<Probes['livenessProbe']>;
 type Handler = Pick<Probe, 'exec' | 'httpGet' | 'tcpSocket'>;
 
 /**
- * The target of a probe: the host to connect to, and a function that maps a health check's port to the port
- * to connect to.
+ * Describes where a probe connects. `host` is the host to connect to. `portOf` maps the port in a Mesos
+ * health check to the port that the probe connects to.
  */
 interface Target {
   host: { host?: string };
   portOf: (port: number) => number;
 }
 
-/** Probes 127.0.0.1, as Mesos does. */
+/** The health check target that connects to 127.0.0.1, which is the address that Mesos probes. */
 const loopback: Target = { host: { host: '127.0.0.1' }, portOf: (port) => port };
 
 /**
@@ -38,8 +38,8 @@ function ownAddress(ports: Container['ports'] = []): Target {
 }
 
 /**
- * In Mesos, a check with a timeout of 0 has no time limit. The probe for such a check gets this timeout
- * instead.
+ * The probe timeout for a Mesos check whose timeout is 0. In Mesos, 0 means no time limit, so this timeout is
+ * very long.
  */
 const noTimeoutSeconds = 86_400;
 

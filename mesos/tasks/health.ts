@@ -12,8 +12,8 @@ export interface Health {
 }
 
 /**
- * Returns the health fields for a Mesos status update. No result is reported until the check has passed once.
- * This matches how Mesos behaves during a health check's grace period.
+ * Returns the health fields for a Mesos status update. No result is reported until the task's health check
+ * has passed once. Mesos behaves the same way during a health check's grace period.
  */
 export function healthOf(task: Task, member: Member): Health {
   const { isHealthChecked, check } = member;

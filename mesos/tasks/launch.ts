@@ -6,13 +6,16 @@ import type { Framework, Node } from '../../api/kinds/resources.ts';
 
 export interface Launch {
   framework: Framework;
-  /** The node of the accepted offer. */
+  /** The node whose resource offer the framework accepted. */
   node: Node;
-  /** The role that the offer was allocated to. */
+  /** The Mesos role to which the accepted resource offer was allocated. */
   role: string;
 }
 
-/** An invalid launch. Its tasks are reported as TASK_ERROR with this reason and message. */
+/**
+ * The error for a framework's invalid request to launch tasks. The master reports those tasks as TASK_ERROR,
+ * with this error's reason and message.
+ */
 export class LaunchError extends Error {
   readonly reason: 'REASON_TASK_INVALID' | 'REASON_TASK_GROUP_INVALID';
 

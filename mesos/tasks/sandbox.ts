@@ -23,7 +23,10 @@ export function memberSandbox(container: string): SandboxPlace {
   return `tasks/${container}`;
 }
 
-/** Returns a mount of the sandbox, or of its subdirectory `within` if that is set. */
+/**
+ * Returns a volume mount for a task's Mesos sandbox directory. If `within` is set, only that subdirectory of
+ * the sandbox is mounted.
+ */
 export function sandboxMount(
   place: SandboxPlace,
   { mountPath = sandboxPath, within, readOnly = false }: Partial<VolumeMount> & { within?: string } = {},

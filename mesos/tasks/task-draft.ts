@@ -59,7 +59,7 @@ function inGroup<T>({ task_id }: TaskInfo, make: () => T): T {
 }
 
 interface Parts {
-  /** The Mesos task or executor ID from which the object name is derived. */
+  /** The ID of the Mesos task or executor. The name of the Task object is derived from this ID. */
   id: string;
   infos: readonly TaskInfo[];
   parts: readonly ContainerDraft[];
@@ -119,15 +119,18 @@ function memberOf(info: TaskInfo, container: string): Member {
   };
 }
 
-/** Returns the grace period. A task group uses the longest, because its members are terminated together. */
+/**
+ * Returns the termination grace period in seconds. For a Mesos task group, this is the longest grace period
+ * of any member, because the members are terminated together.
+ */
 function graceOf(infos: readonly TaskInfo[]): number {
   const seconds = infos.map(({ kill_policy }) => secondsOf(kill_policy?.grace_period) ?? defaultGraceSeconds);
   return Math.max(...seconds);
 }
 
 /**
- * Returns the maximum run time in seconds. A task group uses the shortest limit among its members, because
- * the failure of one member fails the whole group.
+ * Returns the task's maximum run time in seconds. A task group uses the shortest limit among its members,
+ * because a member that exceeds its limit fails, and that fails the whole group.
  */
 function deadlineOf(infos: readonly TaskInfo[]): number | undefined {
   const seconds = infos.flatMap(({ max_completion_time: most }) => secondsOf(most) ?? []);

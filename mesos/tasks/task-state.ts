@@ -14,8 +14,9 @@ type ContainerStatus = NonNullable<Task['status']['containerStatuses']>[number];
 export type Terminated = NonNullable<ContainerStatus['state']['terminated']>;
 
 /**
- * Container waiting reasons that are unlikely to clear without user action. Mesos fails such a launch
- * immediately.
+ * The reasons for a container's Waiting state that are unlikely to clear without user action. If a container
+ * waits for one of these reasons, its task is immediately reported as a failed launch, as it would be in
+ * Mesos.
  */
 const launchProblems: ReadonlySet<string> = new Set([
   'ErrImagePull',

@@ -99,8 +99,8 @@ function statusOf(
     agent_id: { value: origin.agent },
     executor_id: { value: origin.executor ?? member.id },
     ...(timestamp === undefined ? {} : { timestamp }),
-    // Omit the UUID for TASK_STAGING. This status is built several times per task launch, and hashing it for
-    // a UUID would take most of that time.
+    // Omit the UUID for TASK_STAGING. This status is built several times per task launch. The UUID is a hash
+    // of the status, and computing that hash would be most of the cost of building the status.
     ...(state === 'TASK_STAGING'
       ? {}
       : { uuid: uuidOf(statusIdentity(task, member, { ...statusFields, timestamp })) }),
@@ -160,9 +160,9 @@ function statusIdentity(
     timestamp,
   }: TaskStateInfo & { healthy?: boolean; timestamp: number | undefined },
 ): string[] {
-  // For a terminal state, leave the reason, health and timestamp out of the values that identify the status
-  // update. Otherwise, a later change to one of those fields would produce a second update for the same
-  // terminal state.
+  // A status update is identified by a list of values. For a terminal state, omit the reason, health and
+  // timestamp from that list. Otherwise, a later change to one of those fields would produce a second update
+  // for the same terminal state.
   const changingFields = isFinal(state) ? [] : [reason, `${healthy}`, `${timestamp}`];
   return [metadata.uid ?? '', id, state, ...changingFields];
 }

@@ -49,9 +49,11 @@ export function readIfExists(path: string): string {
 }
 
 /**
- * If `isIdle` is set, adds cpu.idle (Linux 5.15 and later) to a cgroup's CPU weight settings. Any other
- * cgroup can immediately preempt an idle cgroup. The kernel rejects weight changes while a cgroup is idle.
- * The returned settings therefore clear cpu.idle first, then write the weight, and finally set cpu.idle.
+ * If `isIdle` is set, extends a cgroup's CPU weight settings so that they also mark the cgroup as idle
+ * (cpu.idle, Linux 5.15 and later). Any other cgroup can immediately preempt an idle cgroup.
+ *
+ * The kernel rejects weight changes while a cgroup is idle. The returned settings therefore clear cpu.idle
+ * first, then write the weight, and finally set cpu.idle.
  */
 export function withIdle(weight: GroupSettings, isIdle = false): GroupSettings {
   if (!isIdle) return weight;
@@ -134,7 +136,7 @@ export async function killProcesses(directory: string, clock: Clock): Promise<vo
       try {
         process.kill(pid, 'SIGKILL');
       } catch {
-        // The process has exited since the list was read.
+        // Ignore the error. The process has exited since the cgroup's process list was read.
       }
     }
     if (clock.monotonicMs() >= untilMs) throw new Error(`failed to kill processes ${pids.join(', ')}`);

@@ -6,8 +6,8 @@ import { readFile, realpath, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 
 /**
- * Returns the disk's device number, or undefined if the directory is not on a block device (such as tmpfs or
- * a network file system).
+ * Returns the device number of the disk that holds the directory. Returns undefined if the directory is not
+ * on a block device, for example on tmpfs or a network file system.
  */
 export async function diskDeviceOf(directory: string, sysfs = '/sys'): Promise<string | undefined> {
   const { dev } = await stat(directory);

@@ -1,6 +1,6 @@
 /**
- * Limits a container's disk read and write bandwidth. The agent sets the limit on the container's cgroup
- * itself, because runtimes do not.
+ * Limits a container's disk read and write bandwidth. Container runtimes do not set this limit, so the agent
+ * writes it directly to the container's cgroup.
  */
 import { diskRate } from '../../api/kinds/tasks/bandwidth.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';

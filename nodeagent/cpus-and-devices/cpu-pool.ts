@@ -71,10 +71,7 @@ export class CpuPool {
     return own.cpus ?? this.#shared();
   }
 
-  /**
-   * Returns the CPUs that are assigned exclusively to a container. The CPUs of the container passed as `own`
-   * are left out.
-   */
+  /** Returns all CPUs that are assigned exclusively to containers, except the CPUs of the container `own`. */
   #taken(own?: ContainerRecord): Set<number> {
     const held = this.#options
       .records()
@@ -102,7 +99,8 @@ export class CpuPool {
         const path = `${groupOf(record)}/${cid}`;
         const wanted = container.cpus ?? shared;
         const present = cgroups.cpus(path);
-        // `present` is undefined if the container has not started yet or has exited.
+        // `present` is the container's current cpuset. It is undefined if the container has not started yet
+        // or has exited.
         if (present === undefined || present === wanted) continue;
         await cgroups.setCpus(path, wanted).catch((error: unknown) => {
           logger.warn(

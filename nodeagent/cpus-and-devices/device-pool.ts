@@ -32,8 +32,9 @@ export class DevicePool {
   }
 
   /**
-   * Returns the device entries for the node's capacity. Devices that are assigned whole are counted by kind.
-   * Shared devices are reported as one total, in thousandths of a device.
+   * Returns the device resources to list in the node's capacity. Devices that are assigned exclusively to one
+   * task are counted per resource name. Devices that tasks can share are reported as one total, in
+   * thousandths of a device.
    */
   capacity(): Record<string, string> {
     const counts = new Map<string, number>();
@@ -84,8 +85,8 @@ export class DevicePool {
   }
 
   /**
-   * Returns the container's requests for CDI devices. Other extended resources are only counted and need no
-   * assignment.
+   * Returns the container's requests for devices that are managed through CDI (Container Device Interface).
+   * Other extended resources are only counted, so no specific device has to be assigned for them.
    */
   #requested({ resources }: Container): Record<string, number> {
     const known = new Set(this.#whole.map(({ resource }) => resource));

@@ -17,8 +17,8 @@ export interface CpuPoolFlags {
 }
 
 /**
- * Returns undefined for `--cpu-policy none`. Throws ApiError BadRequest if the node cannot support the static
- * policy.
+ * Creates the pool of CPUs for the static CPU policy. Returns undefined for `--cpu-policy none`. Throws
+ * ApiError BadRequest if the node cannot support the static policy.
  */
 export async function openCpuPool(options: CpuPoolFlags): Promise<CpuPool | undefined> {
   const { flags, cgroups, records, logger } = options;

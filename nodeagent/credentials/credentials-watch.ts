@@ -16,7 +16,10 @@ import type { Logger } from '../../lib/logger.ts';
 
 export interface CredentialsWatchOptions {
   client: Client;
-  /** The directory that holds the cached copy of the cluster's revocation and rotation state. */
+  /**
+   * The directory in which the agent caches the cluster's list of revoked certificates and the state of
+   * credential rotations.
+   */
   directory: string;
   clock: Clock;
   logger: Logger;
@@ -30,7 +33,10 @@ export class CredentialsWatch {
   #data: RecordData = {};
   #saved: Promise<void> = Promise.resolve();
 
-  /** Creates a watch, initialized from the copy on disk. Call `start` to begin watching the API server. */
+  /**
+   * Creates a watch on the cluster's credentials record, which lists revoked certificates. The initial data
+   * comes from the copy that the agent saved on disk. Call `start` to begin watching the API server.
+   */
   static async open(options: CredentialsWatchOptions): Promise<CredentialsWatch> {
     const watch = new CredentialsWatch(options);
     try {

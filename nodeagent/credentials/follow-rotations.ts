@@ -43,9 +43,9 @@ export interface NodeFiles {
 }
 
 /**
- * The interval of the loop that performs this node's steps of a CA or key rotation, when nothing has changed.
- * The loop reports the node's progress in an annotation on the Node object. The periodic run is needed only
- * to restore that annotation if the Node was recreated.
+ * A loop performs this node's steps of a CA or key rotation, and reports its progress in an annotation on the
+ * Node object. This is how often the loop runs while nothing changes. The periodic run is needed only to
+ * restore the annotation if the Node was recreated.
  */
 const intervalMs = 5 * 60_000;
 

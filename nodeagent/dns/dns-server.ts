@@ -27,7 +27,10 @@ export class DnsServer {
     this.#options = options;
   }
 
-  /** Starts listening and returns the port. If either socket cannot be bound, closes both and rejects. */
+  /**
+   * Starts listening on UDP and TCP, and returns the port. If either socket cannot be bound, closes both
+   * sockets and rejects.
+   */
   async listen(address: string, port: number): Promise<number> {
     try {
       const bound = await this.#listenUdp(address, port);

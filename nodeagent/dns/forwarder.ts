@@ -114,8 +114,8 @@ function askByUdp(
   let isOpen = true;
   socket.on('message', onResponse);
   socket.on('error', onError);
-  // Use the event, not the callback of `connect`: the callback also runs on failure and suppresses the error
-  // event.
+  // Wait for the `connect` event instead of passing a callback to `socket.connect`. A callback would also run
+  // on failure, and would suppress the socket's error event.
   socket.once('connect', () => {
     if (isOpen) socket.send(query);
   });

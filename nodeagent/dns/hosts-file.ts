@@ -14,8 +14,8 @@ export interface HostsFacts {
 }
 
 /**
- * The same header that the kubelet writes. Some programs use it to detect that this is not the node's hosts
- * file.
+ * The start of a task's /etc/hosts file. The kubelet writes the same header. Some programs use the header to
+ * detect that the file is not the node's own hosts file.
  */
 const ownHosts = `# Kubernetes-managed hosts file.
 127.0.0.1\tlocalhost

@@ -47,7 +47,10 @@ export interface TaskResolution {
   zone: string;
 }
 
-/** The inputs to a task's DNS policy. `resolution` is unset if the node has no cluster DNS. */
+/**
+ * The inputs for generating a task's resolv.conf according to its DNS policy. `resolution` describes the
+ * cluster DNS, and is unset if the node has none.
+ */
 export interface ResolutionFacts {
   namespace: string;
   resolution?: TaskResolution | undefined;

@@ -35,7 +35,7 @@ export interface ServiceNames {
   slicesOfJob(namespace: string, job: string): EndpointSlice[];
   /** Returns the EndpointSlices that have an endpoint with this address. */
   slicesAt(address: string): EndpointSlice[];
-  /** Returns whether any DNS name exists in the namespace. */
+  /** Returns whether the cluster DNS has any names in this Kubernetes namespace. */
   hasNames(namespace: string): boolean;
 }
 
@@ -109,10 +109,10 @@ const isRoot = (label: string | undefined): label is Root =>
   label === 'svc' || label === 'task' || label === 'pod';
 
 /**
- * Returns whether a DNS name, given as a list of labels, has the form of an in-cluster name. It is not enough
- * that the name is in the cluster's DNS zone. The zone is named after the cluster, so it may have the same
- * name as a public top-level domain. For example, in a cluster named `dev`, `www.svc.dev` may be a public
- * name.
+ * Returns whether a DNS name, given as a list of labels, has the form of an in-cluster name. A name in the
+ * cluster's DNS zone is not necessarily an in-cluster name. The zone is named after the cluster, and the
+ * cluster's name may also be a public top-level domain. For example, in a cluster named `dev`, `www.svc.dev`
+ * may be a public name.
  */
 function isClusterName(names: ServiceNames, labels: readonly string[]): boolean {
   const [namespace = '', root] = labels.slice(-2);
@@ -314,8 +314,9 @@ function answerReverse(
 }
 
 /**
- * Returns the DNS names of an endpoint's address. The names are based on the Services that include the
- * endpoint. If no Service includes it, the name is based on the task's job.
+ * Returns the DNS names of an endpoint's IP address, for a reverse lookup. The names are based on the
+ * Services that include the endpoint. If no Service includes the endpoint, its name is based on the job of
+ * the endpoint's task.
  */
 function namesAt({ names, zones }: ZoneOptions, address: string): string[] {
   const service = names.serviceAt(address)?.metadata;

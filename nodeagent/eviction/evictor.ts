@@ -49,8 +49,8 @@ const reclaimAgainMs = 300_000;
 /** How long a measurement of the tasks' disk usage stays valid. */
 const freshMs = 10_000;
 /**
- * How long an evicted task has to exit after its grace period ends. After this time another task may be
- * evicted, as in the kubelet.
+ * How long the agent waits for an evicted task to exit after the task's grace period has ended. After this
+ * time, the agent may evict another task, as the kubelet does.
  */
 const cleanUpMs = 30_000;
 

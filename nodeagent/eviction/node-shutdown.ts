@@ -13,7 +13,7 @@ import type { Logger } from '../../lib/logger.ts';
 import { allContainersTerminated, type Eviction, type TaskRecord } from '../task/task-record.ts';
 
 export interface ShutdownOptions {
-  /** The total grace period for all tasks. */
+  /** The total time that the tasks get to terminate when the node shuts down. */
   graceSeconds: number;
   agent: {
     readonly records: readonly TaskRecord[];

@@ -16,7 +16,7 @@ export type StorageUsage = Pick<TaskStorage, 'disk' | 'volumes'> & {
   containers: readonly Pick<ContainerUsage, 'name' | 'rootfs' | 'logs'>[];
 };
 
-/** Returns the eviction message, or undefined if the task is within its limits. */
+/** Returns an eviction message if the task exceeds one of its storage limits. Otherwise returns undefined. */
 export function overStorageLimit(usage: StorageUsage): string | undefined {
   return overVolume(usage) ?? overAll(usage) ?? overContainer(usage);
 }

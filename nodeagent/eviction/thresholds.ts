@@ -15,7 +15,9 @@ export const signals = [
 ] as const;
 export type Signal = (typeof signals)[number];
 
-/** An absolute amount, or a fraction of the capacity. */
+/**
+ * The amount in an eviction threshold: either an absolute quantity, or a fraction of the resource's capacity.
+ */
 export type Amount = { units: number } | { share: number };
 
 export interface Threshold {
@@ -23,7 +25,10 @@ export interface Threshold {
   less: Amount;
   /** The grace period of a soft threshold. Unset for a hard threshold, which evicts immediately. */
   graceMs?: number;
-  /** The amount that must be free beyond the threshold before eviction stops. */
+  /**
+   * The minimum amount to reclaim. Once eviction has started, it continues until the free amount exceeds the
+   * threshold by this much.
+   */
   minReclaim?: Amount;
 }
 

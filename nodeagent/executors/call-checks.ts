@@ -14,7 +14,10 @@ const uuidBytes = 16;
  */
 const maxStatusLength = 512 * 1024;
 
-/** Returns the reason to reject the call, or undefined if it is valid. */
+/**
+ * Validates a call from a Mesos executor. Returns the reason to reject the call, or undefined if the call is
+ * valid.
+ */
 export function callProblem(call: Partial<ExecutorCall>, caller: Caller): string | undefined {
   if (!call.type) return "Expecting 'type' to be present";
   const problem =

@@ -38,8 +38,8 @@ export interface ExecutorsState {
 }
 
 /**
- * How long a task waits for its executor to appear on the node. The agent may observe the task before the
- * executor.
+ * How long a task waits for its Mesos executor to appear on the node. The wait is needed because the agent
+ * may learn of the task before it learns of the executor.
  */
 export const executorArrivalTimeoutMs = 30_000;
 

@@ -37,7 +37,10 @@ export async function reportDelegated(
   return task.metadata.deletionTimestamp !== undefined && (!delegated || isEnded(delegated));
 }
 
-/** Writes the oldest queued status to the API server and returns the updated Task. */
+/**
+ * Writes the oldest queued status update of an executor's task to the API server, and returns the updated
+ * Task.
+ */
 async function patchStatus(
   delegated: DelegatedTask,
   known: Task,

@@ -32,7 +32,9 @@ export interface DelegatedTask {
   killedWithin?: number;
 }
 
-/** The number of recent update UUIDs to retain per task for detecting duplicates. */
+/**
+ * How many of the most recent status update UUIDs the agent remembers per task, to detect duplicate updates.
+ */
 const rememberedUuids = 50;
 
 export function newDelegatedTask(task: Task, nowMs: number): DelegatedTask {

@@ -19,7 +19,10 @@ export class DelegatedTasks {
     this.#logger = logger;
   }
 
-  /** Loads the state that the previous agent process saved. */
+  /**
+   * Loads the state of the tasks that Mesos executors run. The previous agent process saved this state to
+   * disk.
+   */
   load(): void {
     mkdirSync(this.#directory, { recursive: true, mode: 0o700 });
     for (const name of readdirSync(this.#directory).filter((each) => each.endsWith(suffix))) {
@@ -46,8 +49,8 @@ export class DelegatedTasks {
   }
 
   /**
-   * Saves the task's state to disk. Throws if the disk is full. The caller must then not report the unsaved
-   * change of state.
+   * Saves the task's state to disk. Throws if the disk is full. After such a failure, the caller must not
+   * report the task's new state, because that state was not saved.
    */
   save(delegated: DelegatedTask): void {
     const path = this.#pathOf(delegated.uid);

@@ -17,8 +17,8 @@ type Resources = Container['resources'];
 const defaultPidLimit = 1024;
 
 /**
- * Returns a copy of the Task that runs a Mesos executor. In the copy, the resources of `tasks` are added to
- * those of the first container.
+ * `executor` is the Task that runs a Mesos executor. Returns a copy of it in which the first container also
+ * has the resources of all of `tasks`.
  */
 export function withTaskResources(executor: Task, tasks: readonly Task[]): Task {
   const [first, ...others] = executor.spec.containers;

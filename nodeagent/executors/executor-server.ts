@@ -18,8 +18,8 @@ export interface ExecutorServerOptions extends Endpoint {
   /** Returns whether the socket's peer is one of the executor's processes. */
   isExecutor: (socket: Socket) => Promise<boolean>;
   /**
-   * Handles a call. If it throws because the call cannot be stored, the request fails and the executor
-   * retries.
+   * Handles an API call from the Mesos executor. The handler throws if it cannot store the call. The HTTP
+   * request then fails, and the executor retries it.
    */
   onCall: (call: ExecutorCall) => void;
   /** Called when the executor's event stream closes. */
@@ -78,8 +78,8 @@ export class ExecutorServer {
   }
 
   /**
-   * Sends an event, or drops it if the executor is not subscribed. Uses one write per event, because clients
-   * parse one event per chunk.
+   * Sends an event to the Mesos executor, or drops the event if the executor is not subscribed. Each event is
+   * sent in a single write, because executors expect one event per HTTP chunk.
    */
   send(event: ExecutorEvent): void {
     this.#stream?.write(encodeRecord(this.#encode(event)));
@@ -95,7 +95,10 @@ export class ExecutorServer {
     this.#last = this.#last.then(() => this.#respond(reading, request, response));
   }
 
-  /** Processes a call and writes the response. Never rejects. */
+  /**
+   * Processes an API call from a Mesos executor and writes the HTTP response. The returned promise never
+   * rejects.
+   */
   async #respond(
     reading: Promise<ExecutorCall>,
     request: IncomingMessage,

@@ -100,9 +100,9 @@ export class Executors {
   }
 
   /**
-   * Receives the complete list of the node's tasks. This class manages the tasks that run inside Mesos
-   * executors, and returns all other tasks. The returned tasks include the executors themselves. Each
-   * returned executor has its resources increased to fit the tasks that it runs.
+   * Takes the complete list of the node's tasks, and divides it. The tasks that run inside Mesos executors
+   * are managed by this class. All other tasks, including the executors themselves, are returned to the
+   * caller. The resources of each returned executor are increased to fit the tasks that it runs.
    */
   follow(tasks: readonly Task[]): Task[] {
     const delegated = tasks.filter(({ spec }) => spec.executor);
@@ -123,7 +123,9 @@ export class Executors {
     return this.#tasks.get(uid);
   }
 
-  /** Removes the task's oldest queued status update, after it has reached the API server. */
+  /**
+   * Removes the task's oldest queued status update. Call this once that update has reached the API server.
+   */
   markReported(delegated: DelegatedTask): void {
     delegated.said.shift();
     this.#tasks.save(delegated);
@@ -308,7 +310,8 @@ export class Executors {
     for (const { status } of known?.unacknowledged_updates ?? []) this.#update(uid, executor, status);
     const received = new Set(known?.unacknowledged_tasks?.map(({ task_id: id }) => id.value));
     for (const delegated of this.#tasks.list().filter((each) => each.handedTo === uid && !isEnded(each))) {
-      // A KILL sent on the previous connection may have been lost, so send it again.
+      // A KILL event that was sent on the executor's previous connection may have been lost. Forget that it
+      // was sent, so that it is sent again.
       delete delegated.killedWithin;
       if (delegated.said.length > 0 || received.has(delegated.taskId)) continue;
       if (known) delete delegated.handedTo;
@@ -329,7 +332,10 @@ export class Executors {
     executor.send({ type: 'ACKNOWLEDGED', acknowledged: { task_id: id, uuid } });
   }
 
-  /** Stores a status update and notifies the agent. If it cannot be saved, throws and discards the update. */
+  /**
+   * Saves a task status update to disk and notifies the agent. If saving fails, discards the update and
+   * throws.
+   */
   #recordStatus(delegated: DelegatedTask, status: TaskStatus): void {
     const { said, uuids } = delegated;
     const next = { said: [...said], uuids };
@@ -340,7 +346,8 @@ export class Executors {
   }
 
   /**
-   * Applies the changes and saves them. If saving fails, for example on a full disk, reverts them and throws.
+   * Applies changes to the agent's record of a task that a Mesos executor runs, and saves the record to disk.
+   * If saving fails, for example on a full disk, reverts the changes and throws.
    */
   #write(delegated: DelegatedTask, changes: Partial<DelegatedTask>): void {
     const before = { ...delegated };

@@ -9,14 +9,18 @@ export class MessageBox {
   #kept: string[] = [];
   #listener: ((data: string) => void) | undefined;
 
-  /** Delivers or buffers a message. `data` is base64-encoded. */
+  /**
+   * Delivers a message to the current listener, or buffers the message if there is no listener. `data` is
+   * base64-encoded.
+   */
   put(data: string): void {
     if (this.#listener) this.#listener(data);
     else this.#kept = [...this.#kept, data].slice(-maxBuffered);
   }
 
   /**
-   * Replaces the current listener and delivers any buffered messages. Returns a function that unsubscribes.
+   * Makes `listener` the only receiver of messages, in place of any previous listener, and passes it all
+   * buffered messages. Returns a function that unsubscribes it.
    */
   listen(listener: (data: string) => void): () => void {
     this.#listener = listener;

@@ -1,6 +1,6 @@
 /**
- * The routes through which the API server relays Mesos framework messages. `GET /messages/…` streams an
- * executor's messages, and `POST` sends one to it.
+ * The node agent's HTTP routes for Mesos framework messages, which the API server relays. `GET /messages/…`
+ * streams the messages from an executor, and `POST /messages/…` sends a message to an executor.
  */
 import type { ServerResponse } from 'node:http';
 import { json } from 'node:stream/consumers';
@@ -8,7 +8,10 @@ import { ApiError } from '../../api/meta/api-error.ts';
 import { type HttpRequest, type HttpServer, queryOf } from '../../client/transport/http-server.ts';
 import type { Executors } from './executors.ts';
 
-/** Messages are dropped while a slow reader has this many bytes unread. */
+/**
+ * The maximum number of bytes that a client may leave unread in the stream of executor messages. While a slow
+ * client is at this limit, new messages are dropped.
+ */
 const maxUnreadBytes = 16 * 1024 * 1024;
 
 export class MessageRequests {

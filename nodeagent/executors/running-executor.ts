@@ -31,7 +31,7 @@ export interface RunningExecutorOptions {
   clock: Clock;
 }
 
-/** The same heartbeat interval as a Mesos agent. */
+/** The interval between heartbeats to the executor. A Mesos agent uses the same interval. */
 const heartbeatMs = 30 * 60_000;
 
 export class RunningExecutor {

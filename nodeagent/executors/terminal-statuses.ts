@@ -54,9 +54,9 @@ export function afterExecutor(executor: TaskRecord, { said }: Pick<DelegatedTask
       reason: 'REASON_CONTAINER_LAUNCH_FAILED',
       message: end.message ?? "the task's executor never started",
     };
-  // Report that the executor was shut down only if the agent's stop request came before the executor exited.
-  // The times must be compared, because the agent also records a stop request after an executor exits on its
-  // own.
+  // Report the executor as shut down only if the agent asked it to stop before it exited. A recorded stop
+  // request alone does not prove this, because the agent also records one after an executor exits on its own.
+  // So compare the time of the request with the time of the exit.
   if (stop && ends.some(({ finishedAtMs }) => finishedAtMs >= stop.sinceMs))
     return { state: 'TASK_LOST', reason, message: "the task's executor was shut down" };
   const message = end?.message ?? `the task's executor exited with code ${end?.exitCode ?? 'unknown'}`;

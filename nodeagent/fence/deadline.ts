@@ -9,7 +9,10 @@
  */
 
 export interface Deadline {
-  /** The deadline, in whole seconds since boot. */
+  /**
+   * The time by which AtMostOnce tasks must stop unless the node's lease is renewed, in whole seconds since
+   * boot.
+   */
   atSeconds: number;
   /** The kernel's boot ID. A deadline from another boot is invalid, because uptime restarts at zero. */
   bootId: string;
@@ -24,8 +27,9 @@ export interface Deadline {
  */
 const share = 0.8;
 /**
- * A safety margin for the deadline. The process that kills AtMostOnce tasks after the lease expires
- * (guard.ts) checks only once a second, and needs time to kill them.
+ * A safety margin that is subtracted from the deadline for renewing the node's lease. If the deadline passes,
+ * a separate process (guard.ts) kills the AtMostOnce tasks. That process checks the deadline only once a
+ * second, and also needs time to kill the tasks.
  */
 const guardSeconds = 2;
 
@@ -41,8 +45,8 @@ export function hasPassed(
 }
 
 /**
- * Formats the contents of the deadline file as one line. The script that enforces the deadline (guard.ts)
- * reads only the first field.
+ * Formats the fencing deadline as one line of text, for the file in which it is stored. The script that
+ * enforces the deadline (guard.ts) reads only the first field of the line.
  */
 export function formatDeadline({ atSeconds, bootId, heardAt }: Deadline): string {
   return `${atSeconds} ${bootId} ${heardAt}\n`;

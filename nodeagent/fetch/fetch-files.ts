@@ -15,7 +15,10 @@ export interface FetchOptions {
   onMessage: (message: string) => void;
 }
 
-/** Fetches each file. Throws an Error with the source that failed and the cause. */
+/**
+ * Downloads each requested file. If a download fails, throws an Error whose message gives the file's source
+ * and the cause.
+ */
 export async function fetchFiles(
   requests: readonly FetchRequest[],
   { directory, cached, onMessage }: FetchOptions,

@@ -15,7 +15,7 @@ export interface FetchRequest {
   executable: boolean;
   /** Whether to extract the file if it has an archive extension. */
   extract: boolean;
-  /** Whether a previously cached copy may be used. */
+  /** Whether the node's cached copy of the file may be used instead of downloading the file again. */
   cache: boolean;
 }
 

@@ -12,8 +12,8 @@ import { isPlainProcess } from './hook.ts';
 const fetchName = 'gantry-fetch';
 const ownPrograms = new Map([
   [fetchName, 'nodeagent/fetch/main.js'],
-  // The `gantry-ingress` helper program runs alongside HAProxy. Both are part of the job that serves the
-  // cluster's Ingresses.
+  // The `gantry-ingress` helper program runs alongside HAProxy in the job that serves the cluster's
+  // Ingresses.
   ['gantry-ingress', 'controllers/ingress/proxy/main.js'],
 ]);
 const place = '/run/gantry-fetch';

@@ -22,7 +22,7 @@ export interface Start {
   readonly cid: string;
   readonly volumes: TaskVolumes;
   readonly images: Pick<ImagePuller, 'ensure'>;
-  /** Returns the records of all tasks on this node. */
+  /** Returns the agent's saved state for every task on this node. */
   readonly tasks: () => readonly TaskRecord[];
   /**
    * Retries starting the container. Called when background work that the start depends on, such as an image
@@ -46,11 +46,11 @@ export function isPlainProcess({ node, root }: Pick<Start, 'node' | 'root'>): bo
   return node.cgroups === undefined && root.from === 'host';
 }
 
-/** Why a container cannot be started now. */
+/** The reason why a container cannot be started yet. */
 export interface Postponement extends ContainerStartFailure {
   /**
-   * The time at which to retry the start. If a hook sets this field, the hook must also emit any events about
-   * the failure. If unset, the task runner retries with backoff.
+   * The time at which to try starting the container again. If a hook sets this field, the hook must also emit
+   * any events about the failure. If the field is unset, the task runner retries with backoff.
    */
   retryAtMs?: number;
 }

@@ -3,8 +3,8 @@ import { containerLimits, oomQosClass } from '../task/limits.ts';
 import type { StartHook } from './hook.ts';
 
 /**
- * The minimum memory limit. Below it, the kernel kills the container before the runtime can report a useful
- * error.
+ * The lowest memory limit that a container may have. With a lower limit, the kernel kills the container
+ * before the runtime can report a useful error.
  */
 const minMemoryBytes = 64 * 1024;
 

@@ -7,7 +7,7 @@ export const logHook: StartHook = async ({ node, record, containerRecord, spec }
   const paths = logPaths(node.logDirectory, record.uid, containerRecord.name);
   spec.logPath = paths.current(containerRecord.starts);
   if (containerRecord.starts < 2) return undefined;
-  // Retain the logs of the current and previous start, and delete older ones.
+  // Retain the logs of the container's current run and of its previous run. Delete the logs of older runs.
   for (const old of await paths.olderThan(containerRecord.starts - 1)) await rm(old, { force: true });
   return undefined;
 };

@@ -15,14 +15,14 @@ import { isPlainProcess, type Start, type StartHook } from './hook.ts';
 export const namesHook: StartHook = async (start) => {
   if (isPlainProcess(start)) return undefined;
   const { node, record, spec, cid } = start;
-  // Give each container its own copy of these files. If containers shared a file, starting one container
-  // would replace the file while another was about to mount it.
+  // Give each container its own copy of /etc/hosts, /etc/hostname and /etc/resolv.conf. If containers shared
+  // a file, starting one container could replace the file while another container was about to mount it.
   const directory = join(containerDirectory(taskDirectory(node, record.uid), cid), 'names');
   mkdirSync(directory, { recursive: true, mode: 0o711 });
   const mounts = spec.mounts ?? [];
   for (const [name, text] of Object.entries(filesOf({ node, record }))) {
     const destination = `/etc/${name}`;
-    // A volume that the task mounts at this path takes precedence.
+    // Do not generate this file if the task mounts its own volume at the same path.
     if (mounts.some((mount) => mount.destination === destination)) continue;
     const source = join(directory, name);
     writeFileSync(source, text, { mode: 0o644 });

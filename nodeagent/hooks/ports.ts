@@ -11,9 +11,9 @@ import type { StartHook } from './hook.ts';
 
 export const portsHook: StartHook = async ({ container, node, record }) => {
   const { spec } = record.task;
-  // Do not check for port conflicts if the task has its own network namespace. For such a task, the portmap
-  // CNI plugin forwards the host ports without binding them. The forwarding begins when the task's first
-  // container starts.
+  // Do not check for port conflicts if the task has its own network namespace. Such a task does not bind its
+  // host ports on the node. Instead, the portmap CNI plugin forwards them to the task, from the time when the
+  // task's first container starts.
   if (spec.hostNetwork === false) return undefined;
   for (const port of container.ports ?? []) {
     const error = await bindError(port);

@@ -6,8 +6,9 @@ import { stat } from 'node:fs/promises';
 import type { StartHook } from './hook.ts';
 
 export const sharedDirectoriesHook: StartHook = async ({ node, root, spec }) => {
-  // Do not mount the shared directories if the container has an image. Also do not mount them if the task
-  // runs as a plain host process, because such a process already sees the node's file system.
+  // Shared directories are the host directories given with `gantry up --mount`. Do not mount them if the
+  // container has an image. Also do not mount them if the task runs as a plain host process, because such a
+  // process already sees the node's file system.
   if (!node.cgroups || root.from !== 'host') return undefined;
   const mounts = spec.mounts ?? [];
   for (const { path, writable } of node.sharedDirectories ?? []) {

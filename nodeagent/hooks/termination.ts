@@ -22,7 +22,7 @@ export const terminationHook: StartHook = async (start) => {
   const source = messageFile(node, record, cid);
   mkdirSync(dirname(source), { recursive: true, mode: 0o700 });
   writeFileSync(source, '');
-  // The container must be able to write the file, whichever user it runs as.
+  // Make the termination message file writable for everyone, because the container may run as any user.
   chmodSync(source, 0o666);
   const destination = container.terminationMessagePath ?? defaultPath;
   spec.mounts = [...(spec.mounts ?? []), { source, destination, readOnly: false }];

@@ -47,7 +47,10 @@ async function* unzipped(path: string): AsyncGenerator<Buffer> {
   }
 }
 
-/** Decompresses with an external tool, because the oldest supported Node.js version lacks these formats. */
+/**
+ * Decompresses a file with an external tool. This is for the compression formats that the oldest supported
+ * Node.js version cannot decompress itself.
+ */
 async function* unpackedBy(tool: Compression, path: string): AsyncGenerator<Buffer> {
   const { execa } = await import('execa');
   const child = execa(tool, ['-dc', '--', path], {

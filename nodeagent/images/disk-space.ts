@@ -6,7 +6,10 @@ import { formatMebibytes } from '../../api/meta/quantity.ts';
 /** Tries to free this many bytes of disk space for images. */
 export type FreeDiskSpace = (bytes: number) => Promise<unknown>;
 
-/** Ensures that `bytes` are free, freeing space if needed. Throws ApiError InsufficientStorage otherwise. */
+/**
+ * Ensures that the disk has at least `bytes` of free space, and tries to free space if it does not. Throws
+ * ApiError InsufficientStorage if there is still too little.
+ */
 export async function requireSpace(
   directory: string,
   bytes: number,

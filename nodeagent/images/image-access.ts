@@ -24,8 +24,9 @@ export function isAllowed(access: ImageAccess, fingerprint?: string): boolean {
 }
 
 /**
- * Allows the credential with this fingerprint to use a private image. For a new image, call this function
- * before storing the image. An existing public image stays public.
+ * Grants access to a locally stored private image. `fingerprint` identifies the registry credential that gets
+ * access. For a new image, call this function before storing the image. If the image already exists and is
+ * public, it stays public.
  */
 export async function grantPrivateAccess(
   directory: string,

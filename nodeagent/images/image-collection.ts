@@ -20,7 +20,7 @@ export interface ImageGcOptions {
    * Returns the digests of the images that tasks currently need, even if no container is running from them.
    */
   inUse: () => Promise<ReadonlySet<string>>;
-  /** Images used more recently than this are retained. */
+  /** An image is retained if it was last used less than this many milliseconds ago. */
   minAgeMs: number;
   /** Stop after freeing this many bytes. If unset, all unused images are removed. */
   bytes?: number;

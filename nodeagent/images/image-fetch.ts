@@ -33,8 +33,8 @@ export interface FetchOptions {
   /** Tries to free disk space for the image. */
   freeDiskSpace?: FreeDiskSpace;
   /**
-   * The blobs that are stored on this node only as part of other tenants' private images. This pull may not
-   * reuse them, and must download them itself.
+   * The blobs that this node stores only because they belong to other tenants' private images. The current
+   * image pull may not reuse these blobs, and must download its own copies.
    */
   foreign: ReadonlySet<string>;
   /**
@@ -46,7 +46,7 @@ export interface FetchOptions {
 
 /**
  * The number of bytes of disk space needed for each downloaded byte. The compressed layers stay on disk, and
- * the unpacked files take about twice as much space again.
+ * the unpacked files additionally take about twice the compressed size.
  */
 const diskPerDownload = 3;
 const blobsAtOnce = 3;

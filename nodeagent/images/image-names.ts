@@ -11,7 +11,10 @@ import { readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { writeStoreFile } from './atomic-file.ts';
 
-/** The digest that an image name refers to, and whether the image was loaded or pulled. */
+/**
+ * The digest that an image name refers to, and the origin of the image: loaded from an archive or pulled from
+ * a registry.
+ */
 export interface NamedImage {
   digest: string;
   origin: 'loaded' | 'pulled';

@@ -118,8 +118,8 @@ export class ImagePulls {
   }
 
   /**
-   * Downloads the image for this node's platform, unless it is already present and accessible. Returns its
-   * digest.
+   * Downloads the image for this node's platform, and returns its digest. The download is skipped if the node
+   * already has the image and this pull's registry credential gives access to that copy.
    */
   async #ensureLocal(resolved: ResolvedImage, how: FetchParams): Promise<string> {
     const { directory } = this.#options;

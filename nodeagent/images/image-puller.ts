@@ -27,7 +27,10 @@ export interface PullerOptions extends PullOptions {
 }
 
 export interface ImageRequest {
-  /** Identifies the container that needs the image. It stays the same across restarts. */
+  /**
+   * Identifies the container that needs the image. This identifier stays the same when the container
+   * restarts.
+   */
   owner: string;
   image: string;
   policy?: PullPolicy;

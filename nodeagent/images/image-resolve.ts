@@ -1,6 +1,6 @@
 /**
- * Resolves an image name to a digest. Tries the mirrors first and then the registry. At each of them, tries
- * every credential that matches.
+ * Resolves an image name to a digest. Tries the registry's mirrors first and then the registry itself. For
+ * each mirror or registry, tries every matching credential.
  */
 import type { ImageName } from '../../api/kinds/tasks/image-reference.ts';
 import { ApiError, asApiError, hasReason } from '../../api/meta/api-error.ts';
@@ -33,12 +33,15 @@ export interface ResolveOptions {
 export interface ResolvedImage {
   /** The digest that the name resolves to. For a multi-platform image this is the digest of the index. */
   namedDigest: string;
-  /** The repository (registry or mirror) that resolved the name. */
+  /** The repository, in a registry or a mirror, that resolved the image name to a digest. */
   from: Repository;
   /** Other repositories that may have the image's blobs. */
   others: readonly Repository[];
   client: RegistryClient;
-  /** The manifest or index that the name resolves to, if it was downloaded during resolution. */
+  /**
+   * The manifest or image index that the image name resolves to. Set only if it was downloaded while the name
+   * was being resolved.
+   */
   named?: FoundManifest;
 }
 
@@ -61,7 +64,8 @@ export async function resolveImage(name: ImageName, options: ResolveOptions): Pr
         return { ...found, from, others, client };
       } catch (error) {
         options.signal.throwIfAborted();
-        // Prefer the error from an authenticated request, which is more informative than an anonymous one.
+        // Prefer the error from an authenticated request, because it is more informative than the error from
+        // an anonymous request.
         if (from.login || problem === undefined) problem = error;
         if (!hasReason(error, 'Unauthorized', 'Forbidden', 'NotFound')) break;
       }

@@ -73,7 +73,8 @@ export async function imageSizeBytes(directory: string, digest: string): Promise
 /** Records that the image was just used, which delays its garbage collection. */
 export async function touchImage(directory: string, digest: string, nowMs: number): Promise<void> {
   const path = join(imageDirectory(directory, digest), 'meta.json');
-  // Ignore an image that was just deleted: the caller finds out when it tries to use the image.
+  // Ignore the error if the image was just deleted. The caller will notice the deletion when it tries to use
+  // the image.
   await utimes(path, nowMs / 1000, nowMs / 1000).catch(() => {});
 }
 
@@ -95,8 +96,9 @@ async function digestNamed(directory: string, name: ImageName): Promise<string |
   // If the reference is only a digest, with no name, treat it as the ID of an image that was loaded from an
   // archive.
   if (isDigest(normal)) return normal;
-  // Look up the reference in the stored image names first, even if it contains a digest. That digest may
-  // identify a multi-platform index, and only the stored name maps it to the image for this node's platform.
+  // Look up the image reference among the stored image names first, even if the reference contains a digest.
+  // That digest may identify a multi-platform index. Only the entry for the stored name maps the index to the
+  // image for this node's platform.
   const named = await lookUpImageName(directory, normal);
   return named?.digest ?? (isDigest(name.digest ?? '') ? name.digest : undefined);
 }
@@ -106,9 +108,9 @@ export async function makeBlobDirectory(directory: string): Promise<void> {
 }
 
 /**
- * Moves the blobs of a temporary OCI layout into the image store. External tools must write to such a layout
- * and never directly to the store. Otherwise readers could see a partial blob, because skopeo truncates and
- * rewrites existing manifests.
+ * Moves the blobs from a temporary OCI layout directory into the image store. External tools must write to a
+ * temporary layout and never directly to the store. The reason is that skopeo truncates and rewrites existing
+ * manifests, so a reader of the store could see a partial blob.
  */
 export async function moveBlobs(layout: string, directory: string): Promise<void> {
   await makeBlobDirectory(directory);

@@ -8,9 +8,9 @@ import { layoutIndex, parseManifest, sha256 } from './image-manifest.ts';
 import { blobPath } from './image-store.ts';
 
 /**
- * Creates an OCI layout at `path` that contains one image. The image's reference name is the literal string
- * `image`. `manifest` must use OCI media types. Blobs come from the image store by default. The `own` map can
- * override that by giving a different file for a digest.
+ * Creates an OCI image layout at `path` that contains one image. The image's reference name is the literal
+ * string `image`. `manifest` must use OCI media types. Each blob comes from the node's image store, unless
+ * `own` maps the blob's digest to another file.
  */
 export async function linkLayout(
   directory: string,

@@ -9,6 +9,7 @@ export type PullPolicy = 'Always' | 'IfNotPresent' | 'Never';
  * IfNotPresent otherwise. `known` is the image that this node already stores under the name, if any.
  */
 export function defaultPullPolicy({ tag }: ImageName, known?: NamedImage): PullPolicy {
-  // Unlike in Kubernetes, a `latest` image that a user loaded from an archive is not replaced by a pull.
+  // An image with the tag `latest` is normally always pulled. Unlike Kubernetes, Gantry makes an exception if
+  // a user loaded the image from an archive, so that a pull does not replace it.
   return tag === 'latest' && known?.origin !== 'loaded' ? 'Always' : 'IfNotPresent';
 }

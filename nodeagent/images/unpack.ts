@@ -27,8 +27,8 @@ export function timeoutFor(bytes: number): number {
 }
 
 /**
- * Unpacks an image whose blobs are all in the store. The caller cleans up `scratch`. Throws ApiError
- * BadRequest or InsufficientStorage.
+ * Unpacks an image whose blobs are all in the node's image store. The caller cleans up the temporary
+ * directory `scratch`. Throws ApiError BadRequest or InsufficientStorage.
  */
 export async function unpackImage(directory: string, digest: string, scratch: string): Promise<void> {
   const home = imageDirectory(directory, digest);
@@ -58,19 +58,21 @@ export async function unpackImage(directory: string, digest: string, scratch: st
   await runCommand('umoci', ['raw', 'unpack', ...owners, ...source], { timeoutMs });
   const sizeBytes = layers.reduce((sum, { size }) => sum + size, unpackedBytes);
   await writeFile(join(staged, 'meta.json'), JSON.stringify({ config, sizeBytes }));
-  // Flush before the rename, so that a power failure cannot leave an image with empty files.
+  // Flush the unpacked files to disk before their staging directory is renamed into place. Otherwise a power
+  // failure could leave an image with empty files.
   await runCommand('sync', ['--file-system', staged], { timeoutMs });
   await mkdir(join(directory, 'images'), { recursive: true, mode: 0o755 });
-  // A concurrent unpack may have finished first. That is fine, because the same digest means the same
-  // content.
+  // The rename fails if a concurrent unpack of the same image finished first. That is fine, because images
+  // with the same digest have the same content.
   await rename(staged, home).catch(async (error: unknown) => {
     if (!(await stat(home).catch(() => undefined))) throw error;
   });
 }
 
 /**
- * Prepares layers for umoci, which supports only uncompressed and gzip layers and relies on their media
- * types. Other formats are decompressed to temporary files.
+ * Prepares image layers for umoci, the tool that unpacks them. umoci supports only uncompressed and gzip
+ * layers, and detects the format from a layer's media type. Layers in other formats are therefore
+ * decompressed to temporary files.
  */
 async function readableLayers(
   directory: string,

@@ -1,5 +1,6 @@
 /**
- * Signals when a log may have grown. Uses inotify if a watch is available, and always polls as a fallback.
+ * Notifies the reader of a container log that the log may have grown. Uses inotify if the log's directory can
+ * be watched, and always polls as a fallback.
  */
 import type { FSWatcher } from 'node:fs';
 import { dirname } from 'node:path';
@@ -7,8 +8,8 @@ import type { Clock } from '../../lib/clock.ts';
 import { watchDirectory } from '../watch-directory.ts';
 
 /**
- * The polling interval. It also bounds how long it takes to notice that the container exited or the client
- * disconnected.
+ * The interval at which a followed log is polled for changes. This is also the longest time that it takes to
+ * notice that the container has exited or the client has disconnected.
  */
 const pollMs = 100;
 

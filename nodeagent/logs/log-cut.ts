@@ -37,8 +37,8 @@ async function nextEntry(path: string, behind: number): Promise<number> {
       const { bytesRead, buffer } = await file.read(Buffer.allocUnsafe(blockBytes), 0, blockBytes, at);
       const end = buffer.subarray(0, bytesRead).indexOf(newline);
       if (end >= 0) return at + end + 1;
-      // No newline follows the offset, so the rest of the file is a single line. Cut the log in the middle of
-      // that line.
+      // The log should be cut at the first newline after the requested offset, but there is none before the
+      // end of the file. Cut at the offset itself, in the middle of the line.
       if (bytesRead === 0) return behind;
     }
   } finally {

@@ -1,5 +1,6 @@
 /**
- * Log file paths: `<log dir>/<task uid>/<container>/<start>.log`, rotated to `.log.1` (newest) … `.log.4`.
+ * Builds the paths of container log files. The current log is `<log dir>/<task uid>/<container>/<start>.log`,
+ * where `<start>` numbers the container's runs. Rotated files end in `.log.1` (newest) to `.log.4` (oldest).
  * Paths are built only from UIDs and validated names.
  */
 import { readdir } from 'node:fs/promises';

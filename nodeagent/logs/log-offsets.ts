@@ -9,7 +9,10 @@ import { type LogEntry, LogLines, LogPrinter } from './log-lines.ts';
 import type { LogSource } from './log-reader.ts';
 
 export interface OffsetQuery {
-  /** The offset in the formatted output, not in the log files. */
+  /**
+   * The byte offset at which to start reading. It counts bytes of the formatted log output, not of the log
+   * files.
+   */
   offsetBytes: number;
   limitBytes?: number;
   stream?: LogEntry['stream'] | undefined;
@@ -33,8 +36,8 @@ interface LogFile {
 
 const chunkBytes = 64 * 1024;
 /**
- * The number of output bytes between two cached file positions (marks). It bounds how much of the log a
- * request must read again.
+ * The reader caches a position in the log (a mark) each time it has produced this many bytes of output. A
+ * later request resumes from a mark, so this value bounds how much of the log must be read again.
  */
 const betweenMarks = 256 * 1024;
 /**
@@ -99,7 +102,10 @@ export class LogOffsets {
     }
   }
 
-  /** Returns a log's cached file positions (marks) in order, dropping those that refer to deleted files. */
+  /**
+   * Returns the cached file positions of a log, in order. These positions are called marks. Marks that point
+   * into deleted files are dropped.
+   */
   #marksOf(log: string, files: readonly LogFile[]): Mark[] {
     const known = (this.#marks.get(log) ?? []).filter((mark) => files.some(({ ino }) => ino === mark.ino));
     this.#marks.delete(log);

@@ -145,7 +145,8 @@ async function* growingFile(
       const isOld = (await successorOf(file, path)) !== undefined;
       yield* rest(file, lines);
       if (isOld) {
-        // Look up the next file again, because the log may have been rotated during a long read.
+        // Look up again which log file follows this one. Reading this file may have taken a long time, and
+        // the log may have been rotated again in the meantime.
         const next = await successorOf(file, path);
         await file.handle.close();
         file = next === undefined ? undefined : await openLog(next);
@@ -186,8 +187,8 @@ export async function openNewestLog(
 }
 
 async function* rest(file: OpenLog, lines: LogLines): AsyncGenerator<LogEntry[]> {
-  // The log of a task that runs as a plain process is truncated in place, so restart from the beginning if
-  // the file shrank.
+  // If the log file has shrunk, read it again from the beginning. This happens when a task runs as a plain
+  // process, without a container, because such a task's log is truncated in place.
   if ((await file.handle.stat()).size < file.atBytes) file.atBytes = 0;
   for (;;) {
     const { bytesRead, buffer } = await file.handle.read(
@@ -214,8 +215,8 @@ async function successorOf({ handle }: OpenLog, path: string): Promise<string | 
     if (found?.ino === ino) return newer.at(-1)?.name;
     if (found) newer.push({ name, timeMs: Math.trunc(found.mtimeMs) });
   }
-  // If the open file's inode was not found, log-cut.ts may have replaced the file with a trimmed copy.
-  // Recognize that copy by its unchanged mtime.
+  // No log file has the inode of the file that is being read. Log trimming (log-cut.ts) may have replaced
+  // that file with a shorter copy. The copy has the same mtime as the original, so find it by mtime.
   const copy = newer.findIndex(({ timeMs }) => timeMs === Math.trunc(mtimeMs));
   return copy < 0 ? newer.at(-1)?.name : newer[copy - 1]?.name;
 }

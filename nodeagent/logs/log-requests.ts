@@ -104,8 +104,9 @@ function sendNow(reply: HttpReply, text: AsyncIterable<Buffer | string>): HttpRe
 }
 
 /**
- * A container has one log per start. Returns the zero-based number of the requested start, which is either
- * the latest or the previous one. Throws ApiError BadRequest if that start does not exist.
+ * A container has a separate log for each time that it was started. This function returns the zero-based
+ * number of the run whose log is requested, which is either the latest run or the run before it. Throws
+ * ApiError BadRequest if that run does not exist.
  */
 function requestedStart(
   { task }: TaskRecord,

@@ -47,8 +47,8 @@ async function rotateAll(options: LogRotationOptions, left: WeakSet<ContainerLif
       if (life.state === 'starting' || left.has(life)) continue;
       const path = logPaths(logDirectory, record.uid, name).current(starts - 1);
       try {
-        // Trim the file that was just rotated. Between two rotation checks, a container can write more than
-        // the combined size limit of all its log files.
+        // Trim the most recently rotated log file, because it may be too large. Between two rotation checks,
+        // a container can write more than the combined size limit of all its log files.
         await trimToTail(`${path}.1`, maxBytes * maxLogFiles);
         if (life.state === 'running') await keepSmall(options, life.cid, path);
         else await trimToTail(path, maxBytes * maxLogFiles);

@@ -1,6 +1,7 @@
 /**
- * Reads the log of one container run and optionally follows it across restarts, until the container
- * terminates for good.
+ * Reads a container's log. A container has a separate log for each run, and a restart begins a new run. The
+ * reader can optionally follow the logs across restarts, until the container has terminated and will not
+ * restart.
  */
 import { type Clock, sleep } from '../../lib/clock.ts';
 import type { ContainerRecord, TaskRecord } from '../task/task-record.ts';
@@ -8,7 +9,10 @@ import { type LogQuery, readLog } from './log-reader.ts';
 import { type LogStorage, logSource } from './log-source.ts';
 
 export interface StartsQuery extends LogQuery {
-  /** The number of the first container run to read. */
+  /**
+   * A container's runs are numbered, and each restart begins a new run. This is the number of the first run
+   * whose log is read.
+   */
   start: number;
   /**
    * Whether to continue with the log of the container's next run when the container restarts. Applies only if
@@ -27,8 +31,8 @@ export async function* readStarts(
   let { start, limitBytes: leftBytes = Number.POSITIVE_INFINITY, ...rest } = query;
   for (;;) {
     let source = await logSource({ record, container, start }, place);
-    // The container's start count is incremented before the log file for that start is created. The file may
-    // therefore not exist yet, so wait for it.
+    // Each run of a container has its own log file. The agent counts a new run before it creates that file.
+    // The file may therefore not exist yet, so wait for it.
     while (query.follow && source.files.length === 0 && source.isLive() && !signal.aborted) {
       await sleep(clock, pollMs, signal);
       source = await logSource({ record, container, start }, place);

@@ -30,7 +30,8 @@ export async function tailStart(
   let lines = 0;
   let entryEnd: number | undefined;
   for await (const { beginsAt, head } of entriesBackwards(handle)) {
-    // Skip the first item, which is the incomplete data after the file's last newline.
+    // Skip the first item that the backward scan yields. That item is not a complete log entry, but the data
+    // after the file's last newline.
     if (entryEnd !== undefined && endsLine(head, format) && ++lines > count)
       return { atBytes: entryEnd, lines: count };
     entryEnd = beginsAt;
@@ -38,7 +39,7 @@ export async function tailStart(
   return { lines };
 }
 
-/** Yields the offset and leading bytes of each entry, last entry first. */
+/** Yields the file offset and the first few bytes of each log entry, starting with the last entry. */
 async function* entriesBackwards(
   handle: FileHandle,
 ): AsyncGenerator<{ beginsAt: number; head: Buffer<ArrayBuffer> }> {

@@ -31,7 +31,10 @@ export class OutputFiles {
   readonly #record: TaskRecord;
   readonly #options: OutputFilesOptions;
   readonly #ended = new AbortController();
-  /** The copy operations, by container ID. Each resolves when all output has been copied. */
+  /**
+   * The operations that copy each container's output into the Mesos sandbox directory, keyed by container ID.
+   * Each promise resolves when all of the container's output has been copied.
+   */
   readonly #copies = new Map<string, Promise<void>>();
 
   constructor(record: TaskRecord, options: OutputFilesOptions) {
@@ -39,13 +42,17 @@ export class OutputFiles {
     this.#options = options;
   }
 
-  /** Starts copying the output of containers that have started since the last call. */
+  /**
+   * Starts copying container output to the `stdout` and `stderr` files in the Mesos sandbox directory. Each
+   * call handles the containers that have started since the previous call.
+   */
   follow(): void {
-    // Nothing needs copying on a node without cgroups: tasks there run as plain processes, and their sandbox
-    // directory already links to their log.
+    // On a node without cgroups, there is no need to copy container output to the Mesos sandbox directory.
+    // Tasks on such a node run as plain processes, and a task's sandbox directory already has a link to the
+    // task's log.
     if (!this.#options.node.cgroups) return;
-    // Skip init containers. They share the Mesos sandbox directory with the main containers, so their output
-    // is not copied there and appears only in their own logs.
+    // Copy only the output of the main containers to the Mesos sandbox directory. Init containers share that
+    // directory with the main containers, so they are skipped. Their output appears only in their own logs.
     for (const container of this.#record.containers.filter(isMain)) {
       const cid = liveCid(container);
       const place = cid === undefined ? undefined : this.#sandboxOf(container);

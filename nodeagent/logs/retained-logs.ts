@@ -15,7 +15,10 @@ export interface RetainedLogsOptions {
   /** How long to retain logs. If 0, logs are deleted with their task. */
   keepMs: number;
   keepBytes: number;
-  /** Whether logs are shipped elsewhere. If so, they are retained long enough to be shipped. */
+  /**
+   * Whether logs are also shipped to an external destination. If so, a task's logs stay on the node long
+   * enough to be shipped.
+   */
   areCopied?: boolean;
   clock: Clock;
   logger: Logger;
@@ -44,8 +47,8 @@ export class RetainedLogs {
   }
 
   /**
-   * Retains the logs of a task that the agent is removing, or deletes them if they are empty or retention is
-   * off.
+   * Retains the logs of a task that the agent is removing. The logs are deleted instead if they are empty or
+   * if log retention is disabled.
    */
   async keep(record: TaskRecord): Promise<void> {
     const { logDirectory, keepMs, areCopied = false } = this.#options;

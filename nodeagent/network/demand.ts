@@ -28,7 +28,10 @@ const pollMs = 5_000;
 export class Demand {
   readonly #client: Client;
   readonly #loop: Loop;
-  /** The scale-to-zero jobs behind each Service port, keyed by address and port (`10.96.0.7 80`). */
+  /**
+   * For each Service port, the jobs that serve it and can scale to zero. The key is the Service's address and
+   * port, such as `10.96.0.7 80`.
+   */
   #jobs: ReadonlyMap<string, readonly string[]> = new Map();
   #packets: ReadonlyMap<string, number> = new Map();
 

@@ -6,8 +6,8 @@ import { connect, type Socket } from 'node:net';
 import type { Clock } from '../../lib/clock.ts';
 
 /**
- * Connects to a target in the Service rules' format (`10.0.0.1 . 8080`). Returns undefined if the connection
- * fails or times out.
+ * Opens a TCP connection to `target`. The target is an address and a port in the syntax of the nftables rules
+ * for Services, such as `10.0.0.1 . 8080`. Returns undefined if the connection fails or times out.
  */
 export function connectTo(target: string, clock: Clock): Promise<Socket | undefined> {
   const [host = '', port] = target.split(' . ');

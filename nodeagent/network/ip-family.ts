@@ -23,8 +23,9 @@ export interface FamilySyntax {
   /** The prefix length of a single address. */
   bits: 32 | 128;
   /**
-   * `name` is the name of the ICMP protocol. `toPort` is a bit offset for matching ICMP errors. An ICMP error
-   * includes the start of the packet that caused it, and the offset points to that packet's destination port.
+   * The ICMP settings of this IP family. `name` is the protocol name. `toPort` is used to match ICMP error
+   * messages, each of which quotes the start of the packet that caused the error. `toPort` is the bit offset
+   * of the quoted packet's destination port.
    */
   icmp: { name: 'icmp' | 'icmpv6'; toPort: number };
   multicast: string;
@@ -60,8 +61,8 @@ export const syntaxByFamily: Readonly<Record<Family, FamilySyntax>> = {
 };
 
 /**
- * Returns the keywords for the IP family of an address or CIDR. Anything else, such as `localhost`, is
- * treated as IPv4.
+ * Returns the names that networking tools such as nftables use for the IP family of `text`. If `text` is
+ * neither an IP address nor a CIDR, such as `localhost`, it is treated as IPv4.
  */
 export function familySyntax(text: string): FamilySyntax {
   const range = text.includes('/') ? rangeOrNone(text) : undefined;

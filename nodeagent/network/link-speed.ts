@@ -8,7 +8,10 @@ import { diskBandwidth, networkBandwidth } from '../../api/kinds/tasks/bandwidth
 import { canonicalQuantity, type ResourceList } from '../../api/meta/quantity.ts';
 import type { AgentFlags } from '../flags.ts';
 
-/** Returns the bandwidth entries for the node's capacity. An unknown bandwidth is omitted. */
+/**
+ * Returns the network and disk bandwidth to report in the node's capacity. Each value is omitted if it is
+ * unknown.
+ */
 export async function bandwidthCapacity({
   address,
   networkBandwidth: network,

@@ -14,7 +14,7 @@ import { runStartCommand } from '../start-command.ts';
 
 export interface NetworkOwner {
   range: UserRange;
-  /** The path at which to mount the user namespace. */
+  /** The file path at which the task's user namespace is bind-mounted. */
   path: string;
 }
 

@@ -39,8 +39,8 @@ export interface NodeNetworkOptions {
   /** The node's name. */
   node: string;
   /**
-   * Whether nftables forwards Service IPs to endpoints. The rules apply to the agent's whole network
-   * namespace.
+   * Whether the agent installs nftables rules that forward traffic from Service IPs to endpoints. The rules
+   * affect the whole network namespace in which the agent runs.
    */
   serviceProxy: 'nft' | 'none';
   /**
@@ -124,7 +124,10 @@ export class NodeNetwork {
     return this.#resolution;
   }
 
-  /** The node's task CIDRs, one per IP family. Empty if there are none or not all of them are set up yet. */
+  /**
+   * The node's task CIDRs, one per IP family. The list is empty if the node has no CIDRs, or if any of its
+   * CIDRs is not set up yet.
+   */
   get taskRanges(): readonly string[] {
     const all = this.#ranges?.own ?? [];
     const present = this.#routes.flatMap(({ range }) => range ?? []);

@@ -35,8 +35,9 @@ function burstOf(rate: number): number {
 }
 
 /**
- * Removes the qdiscs from the host end of the task's veth pair. The `bandwidth` CNI plugin does not remove
- * these qdiscs, because normally the whole interface is deleted when a rate limit is removed.
+ * Removes the traffic control queues (qdiscs) from the host end of the task's veth pair. The `bandwidth` CNI
+ * plugin leaves them in place when it removes a rate limit, because normally the whole interface is deleted
+ * at that point.
  */
 export async function removeQueues({ interfaces = [] }: CniResult): Promise<void> {
   const ends = interfaces.filter(({ name, sandbox }) => !sandbox && name.startsWith('veth'));

@@ -25,9 +25,10 @@ export async function claimNetwork(runDirectory: string): Promise<void> {
 }
 
 /**
- * Removes the node's network configuration. Idempotent; the tasks must have exited. Does nothing if the agent
- * used another network namespace, as nodes of local clusters do, because that namespace is deleted as a
- * whole.
+ * Removes the node's network configuration. All tasks must have exited first. The call is idempotent.
+ *
+ * Does nothing if the agent ran in a different network namespace from this process, as the agents of a local
+ * cluster do. That namespace is deleted as a whole, so it needs no cleanup.
  */
 export async function removeNodeNetwork(runDirectory: string): Promise<void> {
   const claimed = await readFile(claimIn(runDirectory), 'utf8').catch(() => undefined);

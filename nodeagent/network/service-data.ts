@@ -87,14 +87,17 @@ export class ServiceData implements ServiceNames {
     await Promise.all([this.#services.stop(), this.#slices.stop(), this.#copying.stop()]);
   }
 
-  /** Calls `listener` after every change. */
+  /** Calls `listener` after every change to a Service or an EndpointSlice. */
   onChange(listener: () => void): void {
     this.#services.onChange(listener);
     this.#slices.onChange(listener);
     void Promise.all([this.#services.whenSynced(), this.#slices.whenSynced()]).then(listener);
   }
 
-  /** Whether the data is complete, either from the API server or from the on-disk copy. */
+  /**
+   * Whether all Services and EndpointSlices have been loaded, either from the API server or from the copy
+   * that the agent saved on disk.
+   */
   get isKnown(): boolean {
     return this.#hasSynced || this.#copied !== undefined;
   }

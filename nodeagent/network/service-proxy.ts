@@ -109,8 +109,8 @@ export class ServiceProxy {
   }
 
   /**
-   * Starts the proxy. Resolves when the first table is installed, and rejects if nftables does not work on
-   * this node.
+   * Starts the proxy. Resolves when the nftables table of Service rules has been installed for the first
+   * time. Rejects if nftables does not work on this node.
    */
   async start(): Promise<void> {
     await this.#apply();

@@ -61,7 +61,10 @@ async function isOnNetwork(range: string): Promise<boolean> {
   return routes.some((route) => isWithin(route, range));
 }
 
-/** Returns whether the route lies within the range. Unreachable routes, whose device is `*`, are ignored. */
+/**
+ * Returns whether the route's destination lies within the given CIDR. Returns false for an unreachable route,
+ * whose device is `*`.
+ */
 function isWithin({ device, destination, bits }: Route, range: string): boolean {
   return device !== '*' && bits >= Number(range.split('/')[1]) && isInRange(parseRange(range), destination);
 }

@@ -1,14 +1,15 @@
 /**
- * Renders the Service rules as one nftables table per IP family. Pure functions that produce input for `nft
- * -f -`, which applies it atomically. The chains are:
+ * Renders the Service rules as one nftables table per IP family. These pure functions produce the input for
+ * `nft -f -`, which applies the input atomically. The chains are:
  * - `services` translates a Service address and port to an endpoint.
  * - `sources` drops clients outside a load balancer's allowed source ranges.
  * - `outside` handles external clients of Services with `externalTrafficPolicy: Local`.
  * - `balanced` rejects connections to the machine's own ports through a load balancer IP.
- * - `endpoint_ID` selects one endpoint of a Service with session affinity. The set `clients_ID` holds its
- *   clients until they time out.
+ * - `endpoint_ID` selects one endpoint of a Service with session affinity. The set `clients_ID` holds that
+ *   endpoint's clients until they time out.
  * - `use` counts packets to Services whose jobs can scale to zero (service-use.ts).
- * - `waker` rejects direct connections to the agent ports that hold connections during scale-up.
+ * - `waker` protects the ports on which the agent keeps connections waiting while a job scales up from zero.
+ *   It rejects direct connections to those ports.
  * - `unreachable` immediately rejects connections to Services without endpoints.
  */
 import { createHash } from 'node:crypto';
@@ -90,8 +91,8 @@ export function serviceTable(
     ...chain('output', 'type nat hook output priority -100; policy accept;', ['jump services']),
     ...chain('filter_output', 'type filter hook output priority filter; policy accept;', [
       'jump unreachable',
-      // Drop ICMP "port unreachable" responses to DNS queries. DNS clients then retry while the agent
-      // restarts, instead of failing.
+      // The agent serves cluster DNS, so the DNS port is closed while the agent restarts. Drop the resulting
+      // ICMP "port unreachable" responses, so that DNS clients retry instead of failing.
       `${nft} saddr ${nodeAddress} ${icmp.name} type destination-unreachable @th,${icmp.toPort},16 53 drop`,
     ]),
     ...chain('filter_forward', 'type filter hook forward priority filter; policy accept;', [
@@ -104,8 +105,8 @@ export function serviceTable(
       ...(taskRange
         ? [`oifname "${taskBridge}" ct status dnat ct original ${nft} saddr ${taskRange} masquerade`]
         : []),
-      // Do not masquerade traffic to or from local tasks. Replies pass through this node anyway, and the task
-      // sees the real client address.
+      // Do not masquerade traffic to or from the tasks on this node. Their replies pass through this node
+      // anyway. Without masquerading, the receiving task also sees the real client address.
       `meta mark & ${fromNodeMark} == ${fromNodeMark}${taskRange ? ` oifname != "${taskBridge}" ${nft} saddr != ${taskRange}` : ''} masquerade`,
       ...ownSource(rules),
     ]),
@@ -156,14 +157,18 @@ function chain(name: string, hook: string, rules: readonly string[]): string[] {
   return block(`chain ${name}`, [...(hook === '' ? [] : [hook]), ...rules]);
 }
 
-/** Renders a block. The nft version in Debian 12 requires the closing brace on its own line. */
+/**
+ * Renders an nftables block: a heading, followed by lines in braces. The nft version in Debian 12 requires
+ * the closing brace on its own line.
+ */
 function block(head: string, lines: readonly string[]): string[] {
   return [`${head} {`, ...lines, '}'];
 }
 
 /**
- * Renders the nftables objects for session affinity. Each endpoint gets a chain, and a set that holds the
- * endpoint's clients. The names of both contain an ID, which is the key of the returned map.
+ * Renders the nftables objects for session affinity. Each endpoint gets a chain and a set. The set holds the
+ * addresses of the endpoint's clients. The names of the chain and the set contain an ID for the endpoint, and
+ * the returned map is keyed by that ID.
  */
 function affinityChains(rules: readonly ServicePortRule[]): Map<string, string[]> {
   const found = new Map<string, string[]>();
@@ -220,8 +225,9 @@ function sourceRangeFilter({ sources, ...rule }: ServicePortRule): string[] {
 }
 
 /**
- * Returns the rules for clients outside the cluster. If the Service has no endpoints on this node, the rules
- * drop the packets, so that the load balancer notices. Kubernetes does the same.
+ * Returns the nftables rules for traffic from outside the cluster to a Service with `externalTrafficPolicy:
+ * Local`. If the Service has no endpoints on this node, the rules drop the packets, so that the load balancer
+ * notices that this node cannot serve them. Kubernetes does the same.
  */
 function externalClientRules({ outside, ...rule }: ServicePortRule): string[] {
   if (!outside) return [];

@@ -20,10 +20,14 @@ export function useOfServices(rules: readonly ServicePortRule[]): string[] {
 
 const countingRule = /ct original ip6? daddr (\S+) ct original proto-dst (\d+) counter packets (\d+)/g;
 
-/** Parses the packet counts since the table was last replaced, keyed by address and port (`10.96.0.7 80`). */
+/**
+ * Parses the packet counters in a listing of the nftables table. Returns the counts keyed by Service address
+ * and port (`10.96.0.7 80`). The counters cover the time since the table was last replaced.
+ */
 export function countedPackets(listed: string): Map<string, number> {
   const counted = new Map<string, number>();
-  // Sum the counts, because TCP and UDP on the same port have separate rules.
+  // Add up the packet counts for each address and port, because TCP and UDP have separate nftables rules for
+  // the same port.
   for (const [, address, port, packets] of listed.matchAll(countingRule)) {
     const key = `${address} ${port}`;
     counted.set(key, (counted.get(key) ?? 0) + Number(packets));

@@ -54,7 +54,8 @@ export function sourceTable(links: readonly TaskLink[]): string {
         : []),
       'drop',
     ].map((rule) => `add rule ${inTable} from_task ${rule}`),
-    // Use hook priority -310, so that this chain runs before the bridge chain for network policies.
+    // Use hook priority -310, so that this nftables chain runs before the chain that enforces network
+    // policies on the bridge.
     `add chain ${inTable} prerouting { type filter hook prerouting priority -310; policy accept; }`,
     `add rule ${inTable} prerouting iifname vmap @tasks`,
     ...links.flatMap(linkElements).sort(),
@@ -91,7 +92,10 @@ export interface SourceGuardOptions extends Pick<LoopOptions, 'clock'> {
   logger: Logger;
 }
 
-/** How often to check that the table still exists, and to remove the entries of deleted interfaces. */
+/**
+ * How often to check that the source guard's nftables table still exists, and to remove the table's entries
+ * for deleted network interfaces.
+ */
 const intervalMs = 60_000;
 
 export class SourceGuard {

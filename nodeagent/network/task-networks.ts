@@ -38,8 +38,8 @@ export interface TaskNetworksOptions {
    */
   subnets: () => readonly string[];
   /**
-   * Returns whether a node-wide rule masquerades outgoing task traffic. By default, each task gets its own
-   * rules.
+   * Returns whether a single node-wide rule masquerades the outgoing traffic of all tasks. By default there
+   * is no such rule, and each task gets its own masquerading rules.
    */
   masquerades?: () => boolean;
   /** The MTU of the node's interface. Defaults to the Ethernet MTU. */
@@ -134,8 +134,8 @@ export class TaskNetworks {
   }
 
   /**
-   * Returns the bridge plugin's configuration. The plugin requires a CIDR even for calls that allocate no
-   * address.
+   * Returns the configuration for the `bridge` CNI plugin. The plugin requires a CIDR even for calls that
+   * allocate no address, so a dummy CIDR is used while the node has none.
    */
   #bridge(given = this.#options.subnets()): PluginConfig {
     const { mtu } = this.#options;
@@ -218,7 +218,7 @@ export class TaskNetworks {
     return { ...addressesOf({ address, secondAddress }), result, mappings };
   }
 
-  /** Replaces the bandwidth limits of an existing task network. */
+  /** Replaces the bandwidth limits of a task whose network has already been set up. */
   async limit(uid: string, rates: NetworkRates): Promise<void> {
     const known = await this.#attachment(uid);
     if (!known || known.offline || isDeepStrictEqual(known.rates ?? {}, rates)) return;
@@ -276,7 +276,8 @@ export class TaskNetworks {
   async #detach(uid: string, known: Attachment | undefined): Promise<void> {
     const path = join(this.#directory, uid);
     const call = callOf('DEL', uid, (await isMounted(path)) ? path : '');
-    // Without a saved CNI result, setup may have stopped at any step, so assume that port mappings exist.
+    // If no CNI result was saved for the task, its network setup may have been interrupted at any step. In
+    // that case, assume that there are port mappings to remove.
     const mappings = known ? known.mappings : [anyMapping];
     if (mappings.length > 0) await runPlugin(call, portmap(mappings), known?.result);
     if (!known || known.rates) await runPlugin(call, rateLimit({}), known?.result);

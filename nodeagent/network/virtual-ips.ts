@@ -34,13 +34,13 @@ export interface ServicePortRule {
   address: string;
   protocol: string;
   port: number;
-  /** The endpoints, sorted, in the form `10.0.0.1 . 8080`. */
+  /** The sorted endpoints. Each is an address and a port in nftables syntax, such as `10.0.0.1 . 8080`. */
   targets: Target[];
   /** ClientIP session affinity: the Service port that it applies to, and its idle timeout in seconds. */
   clients?: { of: string; seconds: number };
   /**
-   * Whether to masquerade connections, so that replies return through this node even from an endpoint on
-   * another node.
+   * Whether to masquerade connections to the Service. Replies then return through this node, even if the
+   * endpoint is on another node.
    */
   fromNode?: boolean;
   /**
@@ -56,8 +56,8 @@ export interface ServicePortRule {
    */
   isAllocated?: boolean;
   /**
-   * The jobs behind the Service that can scale to zero, such as `default/web`. While they have no tasks,
-   * connections are held until one starts.
+   * The jobs that serve this Service and can scale to zero, such as `default/web`. While these jobs have no
+   * tasks, the agent holds incoming connections open until a task starts.
    */
   wakes?: string[];
 }
@@ -146,8 +146,8 @@ function externalAddressRules(service: Service, { slicesOf, node }: VirtualIpInp
     const family = familyOf(address);
     return family !== undefined && ipFamilies.includes(familyNames[family]);
   };
-  // Skip addresses that are not in one of the Service's IP families. The Service can have such addresses,
-  // because an external load balancer may translate between IP families.
+  // Skip addresses that are not in one of the Service's IP families. An external load balancer may translate
+  // between IPv4 and IPv6, so its address can be in a family that the Service does not use.
   const balanced = balancedAddresses(service).filter(isOfFamily);
   const others = externalAddresses(service).filter((each) => isOfFamily(each) && !balanced.includes(each));
   if (balanced.length + others.length === 0) return [];

@@ -19,7 +19,10 @@ import { familySyntax, ofFamily } from './ip-family.ts';
 import type { ServicePortRule } from './virtual-ips.ts';
 
 export interface WakerOptions {
-  /** The node addresses to listen on, at most one per IP family. */
+  /**
+   * The node addresses on which to listen for connections to jobs that are scaled to zero. There is at most
+   * one per IP family.
+   */
   nodeAddresses: readonly string[];
   /**
    * Asks for the jobs (such as `default/web`) to be scaled up from zero. Called repeatedly while a connection
@@ -27,9 +30,9 @@ export interface WakerOptions {
    */
   demand: (jobs: readonly string[]) => Promise<void>;
   /**
-   * Returns whether network policies allow the client to connect to the target, which is an address and port
-   * such as `10.0.0.1 . 8080`. The agent must do this check, because the agent itself connects to the target
-   * on the client's behalf. By default, all connections are allowed.
+   * Returns whether network policies allow the client to connect to the target. The target is an address and
+   * port in nftables syntax, such as `10.0.0.1 . 8080`. The agent must do this check itself, because it
+   * connects to the target on the client's behalf. If this function is unset, all connections are allowed.
    */
   isAllowed?: (client: string, target: string) => boolean;
   clock: Clock;
@@ -51,7 +54,7 @@ export interface WakerOptions {
  * the scale-up request at this interval, in case an earlier request had no effect.
  */
 const repeatMs = 2_000;
-/** The delay between attempts to connect to a ready endpoint. */
+/** The delay between the agent's attempts to connect a waiting client to a ready endpoint of the Service. */
 const retryMs = 100;
 
 interface Listener {
@@ -60,7 +63,10 @@ interface Listener {
   port: number;
   jobs: readonly string[];
   targets: readonly string[];
-  /** The callbacks of waiting connections, called when endpoints become available. */
+  /**
+   * One callback for each connection that is waiting for its Service to scale up from zero. The callbacks are
+   * called when the Service's endpoints become available.
+   */
   waiting: Set<() => void>;
 }
 

@@ -65,7 +65,7 @@ export class ServingCertificate {
 }
 
 async function readServingFiles(directory: string): Promise<ServingFiles> {
-  // Read sequentially, so that the error names the same file every time if several are missing.
+  // Read the files one after another. If several are missing, the error then names the same file every time.
   const ca = await read(join(directory, 'ca.crt'));
   const cert = await read(join(directory, 'node.crt'));
   return { ca, cert, key: await read(join(directory, 'node.key')) };

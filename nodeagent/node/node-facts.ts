@@ -33,7 +33,7 @@ export interface NodeFacts {
   memoryBytes: number;
   /** The kernel's boot ID, which changes on every boot. */
   bootId?: string;
-  /** The agent's private directories. Paths below them are not revealed to users. */
+  /** The agent's private directories. Paths inside these directories are not revealed to users. */
   ownDirectories?: readonly string[];
   logDirectory: string;
   /** Retains the logs of deleted tasks. If unset, logs are deleted with their task. */

@@ -24,8 +24,8 @@ import type { L2Announcer } from '../network/l2-announcer/l2-announcer.ts';
 
 export interface NodeLeaseOptions {
   /**
-   * A client with its own connections. On a shared connection that has silently died, a renewal would block
-   * until its timeout.
+   * The API client for lease renewals. It must not share connections with other clients: if a shared
+   * connection died silently, a renewal would block until its timeout.
    */
   client: Client;
   /** The node's name. */
@@ -39,7 +39,8 @@ export interface NodeLeaseOptions {
    */
   announcer?: Pick<L2Announcer, 'links' | 'isAnnouncing' | 'onChange' | 'recordApiContact'> | undefined;
   /**
-   * Called before each renewal is sent. The function that it returns is called after the renewal succeeds.
+   * A callback that is called before each lease renewal is sent. The callback returns a second function,
+   * which is called after the renewal succeeds.
    */
   onRenewal?: () => () => Promise<void>;
   logger: Logger;
@@ -62,7 +63,7 @@ const agentAnnotation = 'gantry.dev/agent';
 interface OtherHolder {
   agent: string;
   renewTime: string | undefined;
-  /** The monotonic time at which this agent first saw the other holder. */
+  /** The monotonic time at which this agent first saw that another agent holds the node's Lease. */
   seenMs: number;
 }
 
@@ -124,7 +125,8 @@ export class NodeLease {
       await this.#renew(known, signal);
       this.#settle();
     } catch (error) {
-      // The cached Lease is outdated if another client wrote it or the response to a renewal was lost.
+      // After a Conflict or NotFound error, the cached Lease is outdated. This happens if another client
+      // wrote the Lease, or if the response to an earlier renewal was lost.
       const isOutdated = this.#lease && hasReason(error, 'Conflict', 'NotFound');
       this.#lease = undefined;
       if (isOutdated) return this.#tryRenew(signal);

@@ -58,8 +58,8 @@ export interface NodeResources {
    */
   evictor?: Evictor;
   /**
-   * Offers requested but unused resources to other tasks (overcommit). Unset with `--lending off`, and when
-   * tasks run as plain processes (the `unconfined` driver).
+   * The component that offers requested but unused resources to other tasks (overcommit). It is unset if the
+   * agent runs with `--lending off`, or if tasks run as plain processes (the `unconfined` driver).
    */
   overcommit?: OvercommitManager;
   start(): void;
@@ -128,8 +128,8 @@ function createLender(
 }
 
 /**
- * Creates the resource management for a node that runs tasks as plain processes (the `unconfined` driver). It
- * only measures usage.
+ * Sets up the agent's resource management on a node that runs tasks as plain processes (the `unconfined`
+ * driver). On such a node, resource management consists only of measuring usage.
  */
 export function plainResources({ flags, records, ...options }: PlainOptions): NodeResources {
   const usage = usageSampler({

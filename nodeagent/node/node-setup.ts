@@ -66,7 +66,10 @@ export interface NodeSetup extends Preflight {
    * has none.
    */
   taskRange?: string;
-  /** The node's configuration and services that task runners use. */
+  /**
+   * The parts of the node that the agent needs in order to run tasks: the node's configuration and its
+   * services.
+   */
   facts: NodeFacts;
 }
 

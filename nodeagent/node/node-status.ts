@@ -52,7 +52,9 @@ export interface NodeIdentity {
 
 export interface NodeState {
   /**
-   * The node's conditions other than Ready and Unconfined, such as resource pressure and network features.
+   * The node's conditions, such as those for resource pressure and network features. The Ready condition is
+   * added separately. So is the Unconfined condition, which reports that tasks run without container
+   * isolation.
    */
   conditions: NewCondition[];
   images: Image[];

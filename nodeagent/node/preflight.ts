@@ -17,8 +17,8 @@ export type DriverChoice = 'auto' | DriverName;
 export interface Preflight {
   driver: DriverName;
   /**
-   * The explanation of why this driver was chosen. It is shown in the node's Unconfined condition, which
-   * reports whether tasks run without isolation.
+   * Explains why this container runtime driver was chosen. The text is shown in the node's Unconfined
+   * condition, which reports whether tasks run without isolation.
    */
   reason: string;
   cgroups?: Cgroups;
@@ -40,7 +40,10 @@ const tools = {
   cri: ['containerd', 'ctr', 'runc', 'umoci', 'skopeo', 'cgcreate', 'busybox'],
 };
 
-/** Selects a driver. Throws ApiError ServiceUnavailable if the explicitly requested driver cannot work. */
+/**
+ * Selects the driver with which the agent runs tasks. Throws ApiError ServiceUnavailable if a specific driver
+ * was requested and cannot work on this machine.
+ */
 export async function preflight(wanted: DriverChoice, options: PreflightOptions): Promise<Preflight> {
   if (wanted === 'unconfined')
     return plainProcesses('the agent was started with --driver=unconfined', options);

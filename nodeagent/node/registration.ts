@@ -64,8 +64,8 @@ export class Registration {
 
   start(): void {
     let isFromRestore = false;
-    // If the Node disappears because the cluster was restored from an older backup, it was not deleted on
-    // purpose, so register it again.
+    // A Node object can disappear because the cluster was restored from an older backup. In that case nobody
+    // deleted the Node on purpose, so the agent registers it again.
     this.#node.onList((isRestored) => {
       isFromRestore = isRestored;
       queueMicrotask(() => {

@@ -30,7 +30,7 @@ export interface MemoryView {
   /** The free memory available to tasks on the node. */
   leftBytes: number;
   /**
-   * The total memory usage of the regular (not overcommitted) tasks. The next field, `requestedBytes`, is
+   * `ownersBytes` is the total memory usage of the regular (not overcommitted) tasks. `requestedBytes` is
    * their total memory request.
    */
   ownersBytes: number;
@@ -57,8 +57,8 @@ export function evictionForMemory(
   const coming = overcommitted
     .filter(({ isEnding }) => isEnding)
     .reduce((sum, one) => sum + one.memoryBytes, 0);
-  // Assume that the regular (not overcommitted) tasks grow only up to their memory requests. Any further
-  // growth must fit in `reserveBytes`, the memory that the node keeps free.
+  // Assume that the memory usage of the regular (not overcommitted) tasks grows no further than their
+  // requests. Any growth beyond the requests must fit in `reserveBytes`, the memory that the node keeps free.
   const owed = Math.max(0, now.requestedBytes - now.ownersBytes);
   const growing = Math.min(owed, growthOf(now, before) * endingSeconds);
   const lackBytes = reserveBytes + growing - now.leftBytes - coming;

@@ -2,8 +2,8 @@
  * Adjusts the safety margin for overcommit. Pure functions.
  *
  * Overcommit runs extra tasks on resources that regular tasks have requested but are not using. Some regular
- * tasks may suddenly need their full request. The margin is the fraction of regular tasks that can do so
- * before an extra task must be evicted.
+ * tasks may suddenly need their full request. The margin is the fraction of regular tasks that can use their
+ * full request before an extra task must be evicted.
  *
  * The margin grows while evictions are more frequent than a target rate. Otherwise it shrinks slowly. For
  * comparison, Google's Borg tried three fixed margins (EuroSys'15, section 5.5).
@@ -17,8 +17,8 @@ export interface Margin {
    */
   surging: number;
   /**
-   * The number of overcommitted tasks that were evicted. The next field, `taskDays`, is the total run time of
-   * overcommitted tasks. Both values decay with a half-life of 30 days.
+   * The number of evictions of tasks that ran on overcommitted capacity. The next field, `taskDays`, is the
+   * total run time of tasks on such capacity. Both values decay with a half-life of 30 days.
    */
   ends: number;
   taskDays: number;
@@ -32,9 +32,10 @@ const dayMs = 24 * 3600_000;
  */
 const memoryDays = 30;
 /**
- * The initial safety margin for overcommit. At 0.5, the node offers the unused resources of only half of its
- * tasks to other tasks. It is rare for more than half of the tasks to spike at the same time. Half of the
- * tasks still provide a useful amount of resources.
+ * The initial safety margin for overcommit. The margin is the fraction of regular tasks whose unused
+ * resources are not offered to other tasks, in case their usage spikes. A margin of 0.5 is a compromise. It
+ * is rare for more than half of the tasks to spike at the same time, and the other half still provides a
+ * useful amount of resources.
  */
 const first = 0.5;
 const least = 0.1;

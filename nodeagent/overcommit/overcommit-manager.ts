@@ -50,7 +50,10 @@ export interface OvercommitOptions {
    * usage at this rate.
    */
   halfLifeMs: number;
-  /** The target eviction rate for overcommitted tasks, in evictions per day of task run time. */
+  /**
+   * The target eviction rate for tasks that run on overcommitted capacity. The rate is the number of
+   * evictions per 24 hours that these tasks run.
+   */
   evictionsPerDay: number;
   /** The node's allocatable CPU and memory. */
   allocatable: Amounts;
@@ -105,8 +108,8 @@ export class OvercommitManager {
   readonly #watch: Loop;
   readonly #saving: Loop;
   /**
-   * An offset for the monotonic clock. Adding it gives a time that can be compared with the timestamps in the
-   * usage forecasts that were saved to disk.
+   * The offset to add to the monotonic clock's time. The sum can be compared with the timestamps in the usage
+   * forecasts that the agent loaded from disk.
    */
   readonly #offsetMs: number;
   #state: OvercommitState;
@@ -125,7 +128,9 @@ export class OvercommitManager {
     this.#saving = new Loop({ ...loop, name: 'lending-file', intervalMs: saveMs, step: () => this.#save() });
   }
 
-  /** Creates an instance with the forecasts that the previous agent process saved. */
+  /**
+   * Creates the overcommit manager, and loads the task usage forecasts that the previous agent process saved.
+   */
   static async open(options: OvercommitOptions): Promise<OvercommitManager> {
     return new OvercommitManager(options, await loadState(options.directory));
   }
@@ -262,8 +267,8 @@ function fileIn(directory: string): string {
 }
 
 /**
- * Loads the saved state. Returns undefined if the file is missing or invalid, in which case forecasting
- * starts over.
+ * Loads the saved overcommit state, which includes the usage forecasts. Returns undefined if the state file
+ * is missing or invalid. Forecasting then starts from scratch.
  */
 async function loadState(directory: string): Promise<OvercommitState | undefined> {
   try {
@@ -274,8 +279,8 @@ async function loadState(directory: string): Promise<OvercommitState | undefined
     } = JSON.parse(await readFile(fileIn(directory), 'utf8')) as OvercommitState;
     const numbers = [margin.ends, margin.taskDays, margin.atMs, before.cpuMilli, before.memoryBytes];
     if (!forecasts || !numbers.every(Number.isFinite)) return undefined;
-    // Reset the overcommit safety margin if the saved state has no value for it (the `surging` field).
-    // Earlier agent versions did not save that field.
+    // Earlier agent versions did not save the `surging` field of the overcommit safety margin. If the saved
+    // state lacks that field, start with a new margin.
     const known = Number.isFinite(margin.surging) ? margin : newMargin(margin.atMs);
     return { forecasts, margin: known, told: before };
   } catch {

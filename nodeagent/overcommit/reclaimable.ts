@@ -20,7 +20,8 @@ export interface Owner {
   uid: string;
   requests: Amounts;
   /**
-   * The task's current usage. Unset if it has not been measured, in which case it may need its full request.
+   * The task's current usage. Unset if the usage has not been measured. An unmeasured task may need all the
+   * resources that it requested.
    */
   used?: Amounts;
 }
@@ -32,7 +33,8 @@ export const zeroAmounts: Amounts = { cpuMilli: 0, memoryBytes: 0 };
 const parts = ['cpuMilli', 'memoryBytes'] as const;
 
 /**
- * Returns the forecasts updated with a new usage sample. Forecasts of tasks that no longer exist are dropped.
+ * Updates each task's usage forecast with a new usage sample, and returns the updated forecasts. Forecasts of
+ * tasks that no longer exist are dropped.
  */
 export function updatedForecasts(
   known: Forecasts,
@@ -88,8 +90,9 @@ export function told(before: Amounts, now: Amounts, allocatable: Amounts): Amoun
   const next = { ...before };
   for (const part of parts) {
     const step = Math.ceil((allocatable[part] * stepShare) / grains[part]) * grains[part];
-    // The reported amount is rounded to a multiple of `step`. Ignore an increase of less than two steps,
-    // because a small gain is not worth a status write. Report any decrease of more than half a step.
+    // The amount of reclaimable resources that the node reports is rounded to a multiple of `step`. Ignore an
+    // increase of less than two steps, because a small gain is not worth a write to the node's status. Report
+    // any decrease of more than half a step.
     const isOther = now[part] >= before[part] + 2 * step || now[part] < before[part] - step / 2;
     if (isOther) next[part] = Math.floor(now[part] / step) * step;
   }

@@ -49,7 +49,10 @@ export function healthAfter(
   return verdict === 'passed' ? { started: true, ready: !container.readinessProbe } : health;
 }
 
-/** The probes whose failure kills the container. Its restart policy then applies. */
+/**
+ * The kinds of probe whose failure kills the container. The container's restart policy then decides whether
+ * it is restarted.
+ */
 export type FatalProbe = Exclude<ProbeKind, 'readiness'>;
 
 export function isFatalFailure(kind: ProbeKind, verdict: ProbeResult): kind is FatalProbe {

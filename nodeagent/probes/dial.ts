@@ -14,8 +14,8 @@ export interface Peer {
 }
 
 /**
- * Connects to the peer from the network namespace at path `network`, or from the node's if it is unset.
- * Throws if the connection fails or `signal` aborts.
+ * Connects to the given host and port. `network` is the path of the network namespace to connect from. If it
+ * is unset, the node's network namespace is used. Throws if the connection fails or `signal` aborts.
  */
 export async function dial({ host, port }: Peer, signal: AbortSignal, network?: string): Promise<Duplex> {
   if (network === undefined) {
@@ -56,7 +56,8 @@ async function dialFrom(network: string, peer: Peer, signal: AbortSignal): Promi
     killSignal: 'SIGKILL',
   });
   const { stdin, stdout, stderr } = child;
-  // Create the stream immediately, because execa discards output that has no reader.
+  // Wrap the child process's stdin and stdout in a stream immediately, because the execa library discards
+  // output that has no reader.
   const stream = quiet(Duplex.from({ readable: stdout, writable: stdin }));
   let problem = '';
   stderr.on('data', (chunk: Buffer) => {
@@ -68,7 +69,8 @@ async function dialFrom(network: string, peer: Peer, signal: AbortSignal): Promi
   });
   ended.catch(() => {});
   await Promise.race([once(child.stdio[3], 'data'), ended]);
-  // Kill the relay on close. It would otherwise wait for the peer, which may never close the connection.
+  // A child process relays the connection from inside the task's network namespace. Kill that process when
+  // the stream closes. It would otherwise wait for the remote host, which may never close the connection.
   stream.once('close', () => child.kill('SIGKILL'));
   return stream;
 }

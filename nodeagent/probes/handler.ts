@@ -26,7 +26,10 @@ export interface Outcome {
   isUnknown?: true;
 }
 
-/** The address at which a task listens: its own or, on the host network, the node's. */
+/**
+ * The address at which a task listens. This is the task's own address, or the node's address if the task uses
+ * the host network.
+ */
 export interface TaskAddress {
   address: string;
   hostNetwork: boolean;
@@ -47,7 +50,10 @@ export interface HandlerTarget extends TaskAddress {
 export const maxResponseBytes = 10 * 1024;
 const maxRedirects = 10;
 
-/** Runs the handler with a timeout. Never throws; any error becomes a failed outcome. */
+/**
+ * Runs the action of a probe or lifecycle hook, with a timeout. Never throws; any error is returned as a
+ * failed outcome.
+ */
 export async function runHandler(
   handler: Handler,
   target: HandlerTarget,
@@ -107,8 +113,8 @@ function hostOf({ address }: Pick<HandlerTarget, 'address'>): string {
 }
 
 /**
- * Returns the host and port to connect to. `isOther` is true if the handler specifies its own host. That host
- * can be something other than the task.
+ * Returns the host and port that a probe or lifecycle hook connects to. `isOther` is true if the probe or
+ * hook specifies a host explicitly. In that case, the target may be something other than the task.
  */
 function peerOf(
   { host, port }: { host?: string; port: number | string },
@@ -156,7 +162,8 @@ async function getHttp(httpGet: HttpGet, target: HandlerTarget, signal: AbortSig
   const { scheme, path } = httpGet;
   const peer = peerOf(httpGet, target);
   const origin = `${scheme.toLowerCase()}://${hostOf({ address: peer.host })}:${peer.port}`;
-  // Use only the path and query, so that a crafted `path` cannot direct the request to another host.
+  // Take only the path and query from the parsed URL. Otherwise a crafted `httpGet.path` could direct the
+  // request to another host.
   const { pathname, search } = new URL(path, origin);
   let url = new URL(`${origin}${pathname}${search}`);
   for (let redirects = 0; redirects <= maxRedirects; redirects++) {

@@ -26,7 +26,10 @@ export interface ProbeWorkerOptions {
   health: Health;
   startedAtMs: number;
   attempt: (probe: Probe, signal: AbortSignal) => Promise<Outcome>;
-  /** Called when `health` or `fatal` changes. */
+  /**
+   * Called when the container's probe results (`health`) change, or when a failed probe requires the
+   * container to be killed (`fatal`).
+   */
   onChange: () => void;
   onFailure: (kind: ProbeKind, message: string) => void;
   /** Called when a probe passes with a warning or could not be run. */

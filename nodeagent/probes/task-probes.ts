@@ -32,7 +32,10 @@ export class TaskProbes {
     this.#options = options;
   }
 
-  /** Starts workers for running containers, and stops those of exited or terminating containers. */
+  /**
+   * Starts a probe worker for each running container that has probes. Stops the workers of containers that
+   * have exited or are terminating.
+   */
   follow(record: TaskRecord): void {
     const probed = new Set<string>();
     for (const container of record.containers) {

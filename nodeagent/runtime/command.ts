@@ -29,7 +29,10 @@ export interface Command {
 export interface Attachment {
   /** Writes to the container's standard input. Null if the client may not write to it. */
   stdin: Writable | null;
-  /** The container's output from now on. If unset, the output must be read from the log. */
+  /**
+   * The output that the container writes after the client has attached. If unset, the output must be read
+   * from the container's log.
+   */
   output?: Pick<Command, 'stdout' | 'stderr'> & { ended: Promise<void> };
   /** Resizes the container's terminal. */
   resize(size: TerminalSize): Promise<void>;

@@ -20,7 +20,10 @@ export interface Exit {
 }
 
 const rescanMs = 10_000;
-/** The shorter rescan interval that is used when the directory cannot be watched. */
+/**
+ * How often to scan the directory for container exit files when the directory cannot be watched. This is
+ * shorter than the normal rescan interval.
+ */
 const unwatchedRescanMs = 1000;
 
 export class ExitFiles {
@@ -55,8 +58,9 @@ export class ExitFiles {
   }
 
   /**
-   * Returns a container's exit, or undefined if it has not exited or its file is incomplete. Synchronous
-   * because it is polled for every container, and the read is cheaper than a thread pool round trip.
+   * Returns a container's exit code and exit time. Returns undefined if the container has not exited, or if
+   * its exit file is incomplete. The read is synchronous because every container is polled, and reading the
+   * file is cheaper than a round trip through the thread pool.
    */
   read(cid: string): Exit | undefined {
     const path = join(this.directory, cid);
@@ -70,8 +74,8 @@ export class ExitFiles {
   }
 
   /**
-   * Writes a container's exit code to its exit file, for cases in which the process that supervises the
-   * container could not. Never overwrites an existing file.
+   * Writes a container's exit code to its exit file. This is needed when the process that supervises the
+   * container was unable to write the file. Never overwrites an existing file.
    */
   async write(cid: string, exitCode: number): Promise<void> {
     await writeFile(join(this.directory, cid), `${exitCode}`, { flag: 'wx' }).catch(() => {});

@@ -13,8 +13,8 @@ import { isRunning, type ProcessId, signalProcess } from './process-id.ts';
 const maxRounds = 10;
 
 /**
- * Kills the leader and every process in its session. Does nothing if the leader has exited or its PID was
- * reused.
+ * Kills a session leader and every other process in its session. Does nothing if the leader has exited or its
+ * PID was reused.
  */
 export async function killSession(leader: ProcessId): Promise<void> {
   if (!isRunning(leader)) return;

@@ -48,7 +48,8 @@ export async function prepareRootless(
   const wanted = { ...spec, user: { uid: 0, gid: 0 }, security: { ...security, groups: [] } };
   const config = configJson(wanted, { host, rootPath: join(directory, 'root'), sysfs: '/sys', seccomp });
   const text = JSON.stringify(withoutRoot(config as Config));
-  // Restrict the file's mode, because the environment may contain secrets.
+  // Make config.json readable only by its owner, because it holds the container's environment variables,
+  // which may contain secrets.
   await writeFile(join(directory, 'config.json'), text, { mode: 0o600 });
   const command = ['unshare', ...ownNamespaces, 'sh', '-c', script, root.rootfs, directory, spec.cid];
   return { command };
@@ -61,8 +62,8 @@ interface Config {
 }
 
 /**
- * Removes the settings that require root. /sys is bound recursively, because an unprivileged user may not
- * bind it without its submounts.
+ * Removes the settings that require root from a container's OCI configuration. Also makes the bind mount of
+ * /sys recursive, because an unprivileged user may not bind-mount /sys without its submounts.
  */
 function withoutRoot({ mounts, process, linux, ...config }: Config): object {
   const { rlimits: _files, oomScoreAdj: _score, ...ownProcess } = process;

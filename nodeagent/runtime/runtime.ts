@@ -27,7 +27,7 @@ export interface ContainerSpec {
   user: { uid: number; gid: number };
   root: ContainerRoot;
   readOnlyRoot: boolean;
-  /** If unset, the container uses the host network. */
+  /** The container's network namespace. If unset, the container uses the host network. */
   networkNamespace?: NetworkNamespace;
   /** Whether to allocate a TTY for the standard streams. */
   terminal?: boolean;
@@ -36,7 +36,10 @@ export interface ContainerSpec {
    * detaches. With 'open', it stays open indefinitely. If unset, stdin is empty.
    */
   stdin?: 'once' | 'open';
-  /** The host PID of a process whose PID namespace the container joins. If unset, it gets its own. */
+  /**
+   * The host PID of a process whose PID namespace the container joins. If unset, the container gets its own
+   * PID namespace.
+   */
   processesOf?: number;
   /**
    * Set if the task's containers share a PID namespace. If the containers also have a user namespace,
@@ -101,7 +104,7 @@ export interface ContainerStartFailure {
   /** A CamelCase reason, as shown in a container's status. */
   reason: string;
   message: string;
-  /** If true, retrying on this node cannot succeed, so the task fails. */
+  /** Whether the container can never start on this node. If true, the task fails instead of retrying. */
   isFinal?: boolean;
 }
 

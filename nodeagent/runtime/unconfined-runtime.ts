@@ -171,8 +171,9 @@ export class UnconfinedRuntime implements Runtime {
 
   async state(cid: string): Promise<ContainerState> {
     const identity = await this.#identity(cid);
-    // Check whether the process is alive before reading its exit file. The process is a wrapper that writes
-    // the exit file and then exits. In the opposite order, an exit between the two checks would be missed.
+    // The process is a wrapper that writes the container's exit file and then exits. Check whether the
+    // process is alive first, and read the exit file second. In the opposite order, the process could exit
+    // between the two steps, and its exit status would be missed.
     const isAlive = identity && isRunning(identity);
     const exit = this.#exits.read(cid);
     if (exit) return { status: 'exited', ...exit, oomKilled: false };
@@ -249,9 +250,9 @@ export class UnconfinedRuntime implements Runtime {
   }
 
   /**
-   * Returns a container's directory. The other runtime drivers keep their containers in a different parent
-   * directory. A driver cannot stop another driver's containers, and the separate directories ensure that it
-   * never deletes them.
+   * Returns a container's directory. Each runtime driver uses its own parent directory, so that it never
+   * deletes the directory of another driver's container. This matters because a driver cannot stop another
+   * driver's containers.
    */
   #directory(cid = ''): string {
     return join(this.#options.rootDirectory, 'p', cid);

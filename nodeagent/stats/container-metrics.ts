@@ -1,6 +1,7 @@
 /**
  * Renders container usage metrics (GET /metrics/cadvisor) with cAdvisor's names and labels, so that
- * Kubernetes dashboards work. `container=""` is a whole task, and `id="/"` is the node. Pure functions.
+ * Kubernetes dashboards work. A series with the label `container=""` covers a whole task, and a series with
+ * `id="/"` covers the whole node. Pure functions.
  */
 
 import { joinMetrics, type Labels, type MetricType, metric } from '../../lib/prometheus-text.ts';

@@ -1,6 +1,7 @@
 /** Lists the machine's processes with their CPU and memory usage. */
-// This module uses child_process instead of the execa library. The module runs its command synchronously, so
-// it cannot wait for a lazy import. execa would therefore have to be imported at startup.
+// This module uses child_process instead of the execa library, so that execa does not have to be loaded at
+// startup. Importing execa lazily is not possible here, because the import is asynchronous and this module
+// runs its command synchronously.
 import { execFileSync } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import { procStatSync } from '../../lib/proc-stat.ts';
@@ -18,7 +19,7 @@ export interface ProcessRow {
 }
 
 const nanosPerSecond = 1e9;
-/** /proc counts in ticks of 10 ms on all supported Linux platforms. */
+/** /proc reports CPU time in clock ticks. A tick is 10 ms on all supported Linux platforms. */
 const nanosPerTick = nanosPerSecond / 100;
 
 /**

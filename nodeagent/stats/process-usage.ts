@@ -57,7 +57,8 @@ export class ProcessUsage implements Pick<Cgroups, 'usage'> {
     const groups = new Map<string, GroupUsage>();
     const before = new Map<string, number>();
     const add = (path: string, { cpuNanos, memoryBytes, pids }: Counted): void => {
-      // Start from the group's previous total, so that the CPU time of exited processes is still counted.
+      // Start from the CPU total that this node, task or container had in the previous sample, so that the
+      // CPU time of exited processes is still counted.
       const known = groups.get(path) ?? { ...nothing, cpuNanos: this.#groups.get(path)?.cpuNanos ?? 0 };
       const bytes = known.memoryBytes + memoryBytes;
       const memory = { memoryBytes: bytes, workingSetBytes: bytes, rssBytes: bytes };

@@ -40,8 +40,8 @@ export interface TaskDirectories {
   volumes: ReadonlyMap<string, string>;
   logs: ReadonlyMap<string, string>;
   /**
-   * The task's directories other than its volume and log directories. A volume or log directory may be nested
-   * inside one of these directories. Files in a nested directory are still counted only once.
+   * The task's remaining directories, besides its volume and log directories. One of these may contain a
+   * volume or log directory. The files in such a nested directory count only once towards disk usage.
    */
   others: readonly string[];
 }
@@ -162,8 +162,8 @@ export class UsageSampler {
   }
 
   /**
-   * Returns the last measured disk usage of tasks with live containers, including tasks with no CPU sample
-   * yet.
+   * Returns the last measured disk usage of each task that has live containers. A task is included even if
+   * its CPU usage has not been sampled yet.
    */
   storage(): TaskStorage[] {
     return this.#options
@@ -251,8 +251,8 @@ export class UsageSampler {
     const containers: Series = new Map();
     for (const record of records().filter(isLive)) {
       const group = `${cgroupParent}/${record.uid}`;
-      // A task's containers share one network interface, so its traffic is attributed to the first running
-      // container.
+      // A task's containers share one network interface. All traffic on that interface is therefore
+      // attributed to the task's first running container.
       const first = record.containers.find(({ life }) => life.state === 'running');
       const network = networkOf(record, first);
       const own = { key: record.uid, group, beganAtMs: record.startedAtMs };

@@ -16,8 +16,8 @@ export interface Sample {
 /** The latest sample, with the rates since the previous sample. */
 export interface UsageMeasurement extends Sample {
   /**
-   * The average CPU usage over `spanMs`, in millicores. The first sample has no earlier sample to compare
-   * with, so its value is unset unless the start time is known.
+   * The average CPU usage since the previous sample, in millicores. `spanMs` is the length of that period.
+   * The first sample has a value only if the start time of the measured processes is known.
    */
   cpuMilli?: number;
   spanMs?: number;
@@ -25,7 +25,9 @@ export interface UsageMeasurement extends Sample {
   rates?: { disk?: number; network?: number };
 }
 
-/** Usage percentiles over the window. CPU is in millicores, and memory (working set) in bytes. */
+/**
+ * Usage percentiles over the last five minutes. CPU is in millicores, and memory (working set) is in bytes.
+ */
 export interface Quantiles {
   p50: Amounts;
   p95: Amounts;
@@ -50,7 +52,10 @@ interface Point extends Amounts {
 }
 
 const windowMs = 300_000;
-/** The minimum interval between samples. Over shorter ones, timer noise dominates the rate. */
+/**
+ * The minimum interval between usage samples. Over a shorter interval, timer noise would dominate the
+ * computed usage rate.
+ */
 const shortestSpanMs = 500;
 
 export class UsageWindow {

@@ -27,7 +27,10 @@ export async function connectPort(port: number, host = '127.0.0.1'): Promise<Soc
   }
 }
 
-/** Forwards data in both directions until both are closed. Supports half-closed connections. */
+/**
+ * Forwards data in both directions between the client and the task's port, until both directions are closed.
+ * One direction may close while the other stays open.
+ */
 export async function servePort(socket: ChannelSocket, target: Socket, port: number): Promise<void> {
   target.on('error', () => target.destroy());
   socket.gone.addEventListener('abort', () => target.destroy(), { once: true });

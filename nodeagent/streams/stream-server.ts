@@ -49,7 +49,10 @@ export interface StreamLimits {
 
 const retryAfterSeconds = 1;
 
-/** A session that is set up before the WebSocket upgrade, so that failures can be returned as HTTP errors. */
+/**
+ * A streaming session that is ready to be served. The session is set up before the WebSocket upgrade, so that
+ * setup failures can still be returned as HTTP errors.
+ */
 interface Prepared {
   serve(socket: ChannelSocket): Promise<void>;
   /** Cleans up if the client disconnects before the upgrade completes. */
@@ -178,7 +181,10 @@ function taskPort({ task }: TaskRecord, port: number): number {
   return targetPortNumber(task.spec, { targetPort: port, protocol: 'TCP' }) ?? port;
 }
 
-/** Connects to the task's port. The stream still reports the port number that the client requested. */
+/**
+ * Connects to the port on which the task listens, which may differ from the port that the client requested.
+ * Messages to the client still use the requested port number.
+ */
 async function preparePort(record: TaskRecord, port: number): Promise<Prepared> {
   const target = await connectPort(taskPort(record, port), record.address);
   return { serve: (socket) => servePort(socket, target, port), abandon: () => void target.destroy() };

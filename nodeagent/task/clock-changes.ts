@@ -7,7 +7,10 @@ import type { Clock } from '../../lib/clock.ts';
 import { longestDelayMs } from './restart-policy.ts';
 import type { TaskRecord } from './task-record.ts';
 
-/** Smaller clock changes are treated as drift and ignored. */
+/**
+ * The smallest change of the system clock that counts as a jump. Smaller changes are treated as drift and
+ * ignored.
+ */
 const leastJumpMs = 1000;
 
 export class ClockChanges {

@@ -35,7 +35,7 @@ export interface ContainerStartOptions {
   tasks: () => readonly TaskRecord[];
   file: RecordWriter;
   end: Pick<ContainerTerminator, 'settle' | 'remove'>;
-  /** Stops the whole task. */
+  /** Stops the whole task, with all of its containers. */
   stop: (graceSeconds: number) => void;
   wake: () => void;
   onEvent: (type: Happening['type'], reason: string, message: string) => void;
@@ -123,8 +123,8 @@ export class ContainerStart {
   }
 
   /**
-   * Removes a partially created container and schedules another attempt. It never ran, so it does not count
-   * as a restart.
+   * Removes a partially created container and schedules another attempt to start it. The container never ran,
+   * so the failed attempt does not count as a restart.
    */
   async discard(container: ContainerRecord, cid: string, why: Postponement): Promise<void> {
     if (container.last) container.restartCount--;

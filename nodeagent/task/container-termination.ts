@@ -37,7 +37,8 @@ export class ContainerTerminator {
     const { runtime, node, clock, onEvent, save } = this.#options;
     const { life } = container;
     if (life.state !== 'running') return;
-    // The signal is recorded only after it is sent, so an agent that crashes in between sends it again.
+    // Send the signal first, and record afterwards that it was sent. If the agent crashes between the two
+    // steps, it sends the signal again after it restarts.
     const { stopSignal = 'TERM' } = container;
     // A connected Mesos executor gets a shutdown message instead of a signal, so that it can stop its tasks
     // first.
@@ -89,8 +90,8 @@ export class ContainerTerminator {
    */
   async remove(cid: string): Promise<void> {
     const { runtime, node, volumes, save } = this.#options;
-    // Save the task's state before deleting the container. If the disk is full, `save` fails without
-    // throwing. A container that has filled the disk is therefore still deleted.
+    // Save the task's state before deleting the container. If the disk is full, `save` fails but does not
+    // throw. The container is therefore deleted even if it has filled the disk.
     await save();
     await runtime.delete(cid);
     await volumes.release(cid);

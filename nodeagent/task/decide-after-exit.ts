@@ -4,7 +4,7 @@ import { isEnding } from './task-order.ts';
 import type { ContainerLife, ContainerRecord, TaskRecord, Termination } from './task-record.ts';
 
 export interface ExitDecision {
-  /** The fields to update in the container's record. */
+  /** The fields to update in the agent's stored state of the container. */
   changes: { life: ContainerLife; last?: Termination; failures?: number };
   /** The warning events to emit. */
   warnings: { reason: string; message: string }[];
@@ -51,7 +51,8 @@ export function decideAfterExit(
 function pauseAfter({ reason, message, exitCode }: Termination, delayMs: number, name: string) {
   if (delayMs === 0) return { reason, message: message ?? `exited with code ${exitCode}; restarting` };
   const backOff = `back-off ${delayMs / 1000} s restarting failed container ${name}`;
-  // A container that failed to start has no log, so include the error in the message.
+  // If the container failed to start, it has no log in which the user could find the error. Include the error
+  // in the container's status message instead.
   const why = reason === 'ContainerCannotRun' && message ? `: ${message}` : '';
   return { reason: 'CrashLoopBackOff', message: `${backOff}${why}` };
 }

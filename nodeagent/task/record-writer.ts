@@ -21,11 +21,11 @@ export class RecordWriter {
     this.#options = options;
   }
 
-  /** Writes the record. Throws if that fails, for example on a full disk. */
+  /** Writes the task's record to disk. Throws if the write fails, for example because the disk is full. */
   async write(): Promise<void> {
-    // Clear `isBehind`, which marks the file as out of date, before the write and not after it. The task's
-    // state may change during the write. That change is not in the file, so it sets `isBehind` again, and the
-    // flag must stay set.
+    // `isBehind` marks the task's state file as out of date. Clear the flag before the write, not after it.
+    // If the task's state changes during the write, the flag is set again. The flag must then stay set,
+    // because the file does not contain that change.
     this.isBehind = false;
     try {
       await this.#options.records.save(this.#record);
@@ -35,7 +35,10 @@ export class RecordWriter {
     }
   }
 
-  /** Tries to write the record, then calls `onChange`. Never throws. */
+  /**
+   * Tries to write the task's record (the agent's stored state of the task) to disk, and then calls
+   * `onChange`. Never throws.
+   */
   async save(): Promise<void> {
     const { onChange, logger } = this.#options;
     await this.write().catch((error: unknown) => {

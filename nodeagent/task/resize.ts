@@ -148,7 +148,8 @@ export class Resizer {
 }
 
 /**
- * Reports whether a container has no pending resize: it runs with its admitted resources, or is not running.
+ * Returns true if the container has no pending resize. That is the case if it already runs with the resources
+ * that the node has admitted for it, or if it is not running.
  */
 export function isInPlace(record: Pick<TaskRecord, 'task'>, container: ContainerRecord): boolean {
   const { life } = container;

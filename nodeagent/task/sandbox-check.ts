@@ -53,7 +53,7 @@ export class SandboxCheck {
     // shutdown.
     if (record.stop || allContainersTerminated(record) || record.lost) return;
     if (hasRebooted) record.lost = rebooted;
-    // A new task has no address yet, and so no network to check.
+    // Skip the network check for a new task. It has no IP address yet, so its network has not been set up.
     else if (record.address !== undefined) await this.#checkNetwork();
   }
 
@@ -70,8 +70,8 @@ export class SandboxCheck {
         life.stop ??= { sinceMs: clock.now(), graceSeconds, message, isInterruption: true };
     this.#record.lost = { reason: 'SandboxChanged', message };
     await save();
-    // Save the task's state first, and only then release the broken network. If the agent is killed before
-    // the save, the network is still there, so the restarted agent detects the problem again.
+    // Release the task's broken network only after the task's state has been saved. If the agent is killed
+    // before the save, the network still exists, so the restarted agent detects the problem again.
     await node.networks?.giveUp(uid);
   }
 }

@@ -6,7 +6,10 @@ import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 /** Status fields that the agent clears when they no longer apply. */
 const removable = ['reason', 'message', 'pending', 'finishTime'] as const;
 
-/** Returns the patch, or undefined if the status on the server is already up to date. */
+/**
+ * Returns the patch that changes a task's status from `known` to `wanted`. Returns undefined if the status on
+ * the API server is already up to date.
+ */
 export function statusPatch(known: TaskStatus, wanted: TaskStatus): Record<string, unknown> | undefined {
   // Keep the existing status message of a finished task. After an upgrade, the agent may describe the same
   // outcome in different words, and that alone must not change the status.

@@ -13,7 +13,10 @@ import { type ContainerRecord, killTimeMs, liveCid, type Stop, type TaskRecord }
 
 export const isMain = ({ role }: ContainerRecord): boolean => role === undefined;
 
-/** Reports whether this is an ephemeral (debug) container. No other container waits for one. */
+/**
+ * Reports whether this is an ephemeral (debug) container. Other containers never wait for an ephemeral
+ * container.
+ */
 export const isEphemeral = ({ role }: ContainerRecord): boolean => role === 'ephemeral';
 
 export const isInit = ({ role }: ContainerRecord): boolean => role === 'init' || role === 'sidecar';

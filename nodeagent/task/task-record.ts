@@ -44,16 +44,20 @@ export type ContainerLife =
       pid: number;
       startedAtMs: number;
       imageID?: string;
-      /** The image in the container's spec at the time it was started. */
+      /** The image that the container's spec named when the container was started. */
       image?: string;
-      /** The resources currently applied. They differ from the spec's while a resize is pending. */
+      /**
+       * The resource requests and limits that are currently applied to the container. While a resize is
+       * pending, they differ from those in the container's spec.
+       */
       resources?: Container['resources'];
       /** The reason that a pending resize has not been applied. */
       resizeProblem?: string;
       /** The latest probe results. Unset if the container has no probes. */
       health?: Health;
       /**
-       * Set when only this container is being stopped. It is then restarted according to its restart policy.
+       * Set when this container is being stopped but the rest of its task is not. The container is then
+       * restarted according to its restart policy.
        */
       stop?: ContainerStop;
       /** True until the postStart hook has finished. */
@@ -65,8 +69,10 @@ export type ContainerLife =
     }
   /**
    * The container has terminated and will not restart. `knownSinceMs` is the time at which the agent noticed
-   * the exit. Other containers, such as sidecars, may have to wait for this exit before they are stopped. For
-   * those containers, the grace period starts at `knownSinceMs`.
+   * the exit.
+   *
+   * Some containers, such as sidecars, are stopped only after this container has exited. Their termination
+   * grace period starts at `knownSinceMs`.
    */
   | { state: 'ended'; termination: Termination; knownSinceMs?: number };
 
@@ -107,9 +113,11 @@ export interface Stop {
 }
 
 export interface ContainerStop extends Stop {
-  /** A human-readable reason, which becomes the container's termination message. */
+  /** A human-readable reason for stopping the container. It becomes the container's termination message. */
   message: string;
-  /** Set if the stop is not the container's fault, so it does not count as a failure. */
+  /**
+   * Set if the container is not to blame for being stopped. Its termination then does not count as a failure.
+   */
   isInterruption?: true;
   failedProbe?: FatalProbe;
   /**

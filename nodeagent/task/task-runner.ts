@@ -119,7 +119,7 @@ export class TaskRunner {
     this.#loop.start();
   }
 
-  /** Triggers a sync now. */
+  /** Makes the runner sync its task now, instead of at the next interval. */
   wake(): void {
     this.#loop.wake();
   }
@@ -154,8 +154,8 @@ export class TaskRunner {
   }
 
   /**
-   * Kills an at-most-once task because the node's lease has expired, and prevents it from restarting.
-   * Resolves once this is saved to disk.
+   * Kills a task with runPolicy AtMostOnce because the node's lease has expired, and prevents the task from
+   * restarting. Resolves once the agent has recorded on disk that the task must not restart.
    */
   async fence(message: string): Promise<void> {
     this.#fence(message);
@@ -176,7 +176,10 @@ export class TaskRunner {
     return this.#whenCleaned;
   }
 
-  /** Deletes the task's record, and its logs unless log retention is enabled. */
+  /**
+   * Deletes the agent's on-disk record of the task. Also deletes the task's logs, unless log retention is
+   * enabled.
+   */
   async forget(): Promise<void> {
     await this.halt();
     const { keptLogs, logDirectory } = this.#context.node;
@@ -202,7 +205,8 @@ export class TaskRunner {
     if (this.#file.isBehind) await this.#file.save();
     await allDone(steps.map((step) => this.#act(step)));
     if (this.record.cleaned) this.#cleaned();
-    // Sync again immediately, because these steps may unblock further ones.
+    // Sync the task again immediately, because an `abandon` or `start` step may have made further steps
+    // possible.
     if (steps.some((step) => step.do === 'abandon' || step.do === 'start')) return 0;
     const pauseMs = this.#checkSoon ? missingCheckMs : checkMs;
     const nextMs = Math.min(deadlineMs, nextAtMs ?? Number.POSITIVE_INFINITY);
@@ -210,8 +214,8 @@ export class TaskRunner {
   }
 
   /**
-   * Stops the task if it has exceeded activeDeadlineSeconds. Returns the deadline, or infinity if none is
-   * pending.
+   * Stops the task if it has exceeded activeDeadlineSeconds. Returns the deadline if it is still ahead and
+   * applies to the task. Otherwise returns infinity.
    */
   #enforceDeadline(): number {
     const { task, startedAtMs, stop } = this.record;
@@ -225,7 +229,10 @@ export class TaskRunner {
     return Number.POSITIVE_INFINITY;
   }
 
-  /** Updates the record of a starting or running container from its state in the runtime. */
+  /**
+   * Asks the container runtime for the state of a starting or running container, and updates the agent's
+   * record of that container to match.
+   */
   async #observe(container: ContainerRecord): Promise<void> {
     const cid = liveCid(container);
     if (cid === undefined) return;
@@ -247,8 +254,8 @@ export class TaskRunner {
   }
 
   /**
-   * Reports whether a container has been missing for too long. A brief gap is normal between a process's exit
-   * and the creation of its exit file.
+   * Returns whether the runtime has been unable to find the container for too long. A container is normally
+   * missing for a short time: after its process exits, and before the file with its exit code is created.
    */
   #isMissingForLong(cid: string): boolean {
     const nowMs = this.#clock.monotonicMs();

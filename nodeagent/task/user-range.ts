@@ -18,8 +18,8 @@ const firstSlot = 16;
 const slots = 32_768 - firstSlot;
 
 /**
- * Returns the first ID of an unused range. The search starts at a hash of the task's UID, so the result is
- * deterministic.
+ * Finds an unused range of host user IDs for a task's user namespace, and returns the first ID of that range.
+ * The search starts at a hash of the task's UID, so the result is deterministic.
  */
 export function freeUserBase(uid: string, taken: ReadonlySet<number>): number {
   const start = createHash('sha256').update(uid).digest().readUInt32BE(0);
@@ -33,8 +33,8 @@ export function freeUserBase(uid: string, taken: ReadonlySet<number>): number {
 type Holder = Pick<TaskRecord, 'uid' | 'userRange'>;
 
 /**
- * Returns the task's ID range, allocating it on first use. Its containers, network and volumes share the
- * range. `tasks` lists all tasks on the node.
+ * Returns the range of user IDs that is assigned to the task, and allocates the range on first use. The
+ * task's containers, network and volumes all share this range. `tasks` lists all tasks on the node.
  */
 export function userRangeOf(record: Holder, tasks: () => readonly Holder[]): UserRange {
   const taken = (): Set<number> => new Set(tasks().flatMap(({ userRange }) => userRange?.base ?? []));

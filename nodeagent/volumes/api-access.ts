@@ -20,8 +20,8 @@ import type { Cgroups } from '../cgroup/control-groups.ts';
 import type { TaskRecord } from '../task/task-record.ts';
 
 /**
- * The projected volume that holds the service account token, as in Kubernetes. Its name contains underscores,
- * which the names of a task's own volumes cannot, so the names never collide.
+ * The projected volume that holds the service account token, as in Kubernetes. Its name contains underscores.
+ * Underscores are not allowed in the names of a task's own volumes, so the names never collide.
  */
 export const apiAccessVolume: Volume = {
   name: 'kube_api_access',
@@ -66,7 +66,7 @@ export interface TokenOptions {
 
 interface CachedToken {
   token: Promise<string>;
-  /** Requests a new token with the same audience and lifetime. */
+  /** Requests a new service account token with the same audience and lifetime as the cached token. */
   requestToken: () => Promise<string>;
   renewMs: number;
 }
@@ -82,7 +82,10 @@ export interface ApiAccessOptions {
 }
 
 export class ApiAccess {
-  /** The contents of the root CA ConfigMap, served from memory instead of from the API server. */
+  /**
+   * The contents of the ConfigMap that holds the cluster's root CA certificate. The agent keeps these
+   * contents in memory instead of reading the ConfigMap from the API server.
+   */
   rootCertificates: ReadonlyMap<string, Buffer>;
   readonly variables: Readonly<Record<string, string>>;
   readonly #client: ApiAccessOptions['client'];

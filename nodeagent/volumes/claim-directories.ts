@@ -37,8 +37,9 @@ export class ClaimDirectories {
    * Returns a volume's directory, or undefined if the path is outside the base directory for volumes
    * (`directory`). On first use, creates the volume's directory and makes it world-writable.
    *
-   * Before it creates a missing directory, this method checks whether the volume already had data. It throws
-   * if the volume had data, or if the check fails.
+   * A missing directory can also mean that the volume's data was lost. Before it creates the directory, this
+   * method therefore asks the API server whether the volume has held data before. It throws if the volume
+   * has, or if the request fails.
    */
   async open(path: string): Promise<string | undefined> {
     if (!this.#isOwn(path)) return undefined;
@@ -51,7 +52,8 @@ export class ClaimDirectories {
     const made = await mkdir(path, { recursive: true, mode: 0o711 });
     // Set the mode only on creation, since tasks may change it later.
     if (made !== undefined) await chmod(path, 0o777);
-    // If annotating fails, the LocalVolumes loop retries it later.
+    // Annotate the PersistentVolume to record that its directory exists. Ignore a failure, because the
+    // background loop in LocalVolumes retries later.
     if (volume) await withApiTimeout(clock, this.note(volume)).catch(() => {});
     return path;
   }

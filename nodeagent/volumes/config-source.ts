@@ -1,6 +1,7 @@
 /**
- * Reads ConfigMaps and Secrets from the API server, with a cache of a few seconds shared by all tasks on the
- * node. Each task keeps its own last good copy for when the API server is unreachable.
+ * Reads ConfigMaps and Secrets from the API server. The results are cached for a few seconds, and all tasks
+ * on the node share the cache. Each task also keeps the last copy that was read successfully, and uses that
+ * copy while the API server is unreachable.
  */
 import { ConfigMap, Secret } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';

@@ -25,8 +25,9 @@ export class FetchCaches {
   }
 
   /**
-   * Creates the download cache for the task's namespace. Also removes the caches of deleted namespaces that
-   * had the same name. Throws if the API server does not confirm which namespace the task belongs to.
+   * Creates the download cache directory for the task's namespace. If earlier, deleted namespaces had the
+   * same name, also removes their caches. Caches are identified by namespace UID, so this method throws if
+   * the API server cannot confirm that UID.
    */
   async open(task: Task): Promise<string> {
     const { rootDirectory, clock } = this.#options;

@@ -72,7 +72,8 @@ export class LocalVolumes {
     const volumes = this.#volumes.cache.list();
     const deleted = volumes.filter(({ metadata }) => {
       const { deletionTimestamp, finalizers = [] } = metadata;
-      // Wait until all other finalizers, such as the one that protects a bound volume, have been removed.
+      // Clean up a deleted volume only when the agent's own finalizer is the last one left. Other finalizers,
+      // such as the one that protects a bound volume, must be removed first.
       return deletionTimestamp !== undefined && finalizers.join() === localVolumeFinalizer;
     });
     await allDone([

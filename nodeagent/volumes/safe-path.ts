@@ -94,8 +94,8 @@ export function openEntry(directory: FileHandle, name: string): Promise<FileHand
 }
 
 /**
- * Returns a /proc path that refers to the open file even if it is moved or replaced. Other processes can use
- * the path too.
+ * Returns a path under /proc that refers to the open file, even if the file is later moved or replaced. Other
+ * processes can use the path too.
  */
 export function handlePath({ fd }: FileHandle): string {
   return `/proc/${process.pid}/fd/${fd}`;

@@ -71,7 +71,8 @@ export class TaskVolumes {
 
   /** Sets up a container's volumes and returns its bind mounts. Throws if a volume cannot be set up. */
   async mount(cid: string, mounts: readonly VolumeMount[]): Promise<BindMount[]> {
-    // Remove mounts left by an earlier start attempt that was postponed.
+    // An earlier attempt to start this container may have been postponed. Remove any mounts that the attempt
+    // left behind.
     await this.release(cid);
     const bound: BindMount[] = [];
     for (const [index, mount] of mounts.entries()) {
@@ -166,7 +167,8 @@ export class TaskVolumes {
   }
 
   /**
-   * Sets up a volume and returns its directory. For a claim, `own` is the directory of its PersistentVolume.
+   * Sets up a volume and returns its directory. If the volume refers to a PersistentVolumeClaim, the `own`
+   * argument is the directory of the bound PersistentVolume.
    */
   #make(volume: Volume, own?: string): Promise<string> {
     const known = this.#setups.get(volume.name);
@@ -196,8 +198,9 @@ export class TaskVolumes {
       if ((await currentVersion(directory)) === undefined) throw error;
     });
     if (files) await this.#write(directory, volume, files);
-    // Remove the setup's promise from the cache, so that the next call writes the volume's files again. The
-    // promise is cached only while the setup runs, so that concurrent callers can share it.
+    // The volume's setup has finished, so remove its promise from `#setups`. The next call then writes the
+    // volume's files again. The promise is stored only while the setup runs, so that concurrent callers can
+    // wait for the same setup.
     this.#setups.delete(name);
     return directory;
   }
@@ -242,7 +245,10 @@ async function openTo(directory: string, group: number | undefined): Promise<voi
   await chmod(directory, group === undefined ? 0o777 : 0o2777);
 }
 
-/** Mounts a tmpfs, unless an earlier call or agent process has already mounted one there. */
+/**
+ * Mounts a tmpfs at `directory`, unless one is already mounted there. An earlier call or a previous agent
+ * process may have mounted it.
+ */
 async function mountTmpfs(directory: string, options: readonly string[]): Promise<void> {
   const mounted = await mountsBelow(join(directory, '..'));
   if (mounted.includes(directory)) return;

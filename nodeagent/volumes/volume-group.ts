@@ -47,7 +47,8 @@ async function giveTree(directory: FileHandle, group: number, depth: number): Pr
         child.close(),
       );
     } catch (error) {
-      // Ignore an entry that was removed or replaced after the directory was listed.
+      // Ignore the error if the file or subdirectory was removed or replaced after its parent directory was
+      // listed.
       if (!hasCode(error, 'ENOENT', 'ELOOP', 'ENOTDIR')) throw error;
     }
   }

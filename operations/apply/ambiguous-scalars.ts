@@ -5,7 +5,10 @@
  */
 import { isStringInYaml12 } from '../../api/meta/yaml-options.ts';
 
-/** The type of a field. `of` returns the type of an object's field, a map's value or a list's item. */
+/**
+ * The type of a field in a manifest. The `of` method returns the type of a nested value: an object's field, a
+ * map's value or a list's item.
+ */
 export interface FieldType {
   isText: boolean;
   of(name: string): FieldType | undefined;

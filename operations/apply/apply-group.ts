@@ -14,8 +14,9 @@ export async function applyManifestObjects(
 ): Promise<Applied[]> {
   try {
     const [first] = group;
-    // A resource without verbs did not come from API discovery. It is defined by a CustomResourceDefinition
-    // that this command has just applied. Wait until the API server serves the new kind.
+    // If the resource descriptor lists no verbs, it did not come from API discovery. Instead, it came from a
+    // CustomResourceDefinition that this command has just applied. Wait until the API server serves the new
+    // kind.
     if (first?.resource.verbs.length === 0 && !settings.clientDryRun && !settings.parameters.dryRun)
       await untilServed(client, first.resource, clock);
     return await applyTogether(client, group, settings);

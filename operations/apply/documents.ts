@@ -42,7 +42,8 @@ export interface SourceDocument {
 /** Parses all documents, skipping empty ones. Throws ApiError BadRequest for the first error. */
 export function readDocuments(bytes: Uint8Array, file: string): SourceDocument[] {
   if (bytes.length > maxBytes) throw new ApiError('BadRequest', `${file}: larger than ${maxBytes >> 20} MiB`);
-  // Classic Mac OS files end lines with a bare carriage return.
+  // Convert each bare carriage return to a newline. Files from classic Mac OS use bare carriage returns as
+  // line endings.
   const whole = new SourceText(file, decoded(bytes, file).replace(/\r(?!\n)/g, '\n'));
   return partsOf(whole).flatMap((source) =>
     parsed(source).flatMap((document) => {
@@ -113,7 +114,7 @@ function parsed({ text, file }: SourceText): Document.Parsed[] {
     });
     return Array.isArray(documents) ? documents : [];
   } catch (error) {
-    // The parser is recursive, so thousands of open brackets overflow the stack.
+    // The YAML parser is recursive, so a document with thousands of nested brackets causes a stack overflow.
     if (error instanceof RangeError) throw new ApiError('BadRequest', `${file}: nested too deeply`);
     throw error;
   }

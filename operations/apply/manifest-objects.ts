@@ -51,8 +51,8 @@ export async function desiredObjects(
 }
 
 /**
- * Returns the manifest's API resource from discovery, or else from a CustomResourceDefinition in the same
- * manifests.
+ * Returns the API resource for a manifest's kind, using API discovery. If the server does not know the kind,
+ * looks for a CustomResourceDefinition of it among the manifests that are being applied.
  */
 async function resourceOf(
   { object: { apiVersion, kind }, place }: Manifest,

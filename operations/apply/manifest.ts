@@ -97,7 +97,10 @@ export function fieldSegments(field: string): string[] {
 }
 
 interface Found {
-  /** The YAML node that errors point at: the key of a map entry, or the item of a list. */
+  /**
+   * The YAML node whose position is reported in error messages. For a map entry, this is the key. For a list
+   * item, it is the item itself.
+   */
   mark: Node;
   value: unknown;
 }
@@ -114,7 +117,8 @@ function writtenAt(origin: SourceDocument, segments: readonly string[]): string 
 }
 
 /**
- * Yields the root node and then the node for each path segment, stopping at the first one that is missing.
+ * Follows a field path through a YAML document. Yields the root YAML node, and then the YAML node for each
+ * path segment. Stops at the first segment that does not exist.
  */
 function* nodesOn({ document }: SourceDocument, segments: readonly string[]): Generator<Found> {
   const { contents } = document;

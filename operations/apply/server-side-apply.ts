@@ -1,6 +1,7 @@
 /**
- * Server-side apply, which tracks field ownership in `metadata.managedFields`. It is used on request, and for
- * objects that are too large for the last-applied annotation of client-side apply.
+ * Server-side apply, which tracks field ownership in `metadata.managedFields`. `gantry apply` uses it when
+ * the user asks for it. It is also used for objects that are too large for the last-applied annotation of
+ * client-side apply.
  */
 import type { Resource } from '../../api/kinds/resources.ts';
 import type { AnyObject, KubeObject, ManagedFieldsEntry } from '../../api/meta/object-meta.ts';
@@ -59,9 +60,9 @@ export function applyWrite(
 }
 
 /**
- * Transfers the fields owned by client-side apply to the server-side field manager. Otherwise the server
- * would keep fields that were removed from the manifest. Throws ApiError Conflict if the object changed
- * concurrently.
+ * Transfers the ownership of fields from client-side apply to the field manager of server-side apply.
+ * Otherwise the server would keep fields that were removed from the manifest. Throws ApiError Conflict if the
+ * object changed concurrently.
  */
 export async function takeOver(
   client: Client,

@@ -60,7 +60,7 @@ const maxShown = 160;
 /** Returns an error such as `web.yaml:7:3: …`, followed by the source line with a caret under the column. */
 export function errorAt({ file, line, column, text }: Place, message: string): ApiError {
   const number = String(line).padStart(5);
-  // For a very long line, such as minified JSON, show only the text around the column.
+  // If the line is very long, as in minified JSON, show only the text around the position of the error.
   const start = column > maxShown ? column - maxShown / 2 : 0;
   const shown = text.slice(start, start + maxShown);
   const indent = text.slice(start, column - 1).replace(/[^\t]/g, ' ');

@@ -13,7 +13,8 @@ import { canonicalJson, type Json, sameJson, setValue } from './canonical-json.t
 export const lastAppliedAnnotation = 'kubectl.kubernetes.io/last-applied-configuration';
 
 /**
- * Returns the merge patch, or `{}` if nothing changes. `lastApplied` is undefined for objects that were never
+ * Returns the three-way merge patch that brings the live object to the desired state, or `{}` if nothing
+ * changes. `lastApplied` is the last applied configuration, and is undefined for an object that was never
  * applied.
  */
 export function threeWayMergePatch(lastApplied: Json | undefined, wanted: Json, current: Json): Json {

@@ -5,7 +5,7 @@ import { withQuery } from '../../client/resource-path.ts';
 import { lines } from '../../lib/terminal/lines.ts';
 
 export interface JournalQuery {
-  /** The start of the period, in milliseconds since the Unix epoch. */
+  /** The start of the time range to query, in milliseconds since the Unix epoch. */
   from: number;
   to?: number;
   /** The namespace to query. If unset, all namespaces, which requires cluster-wide permission. */
@@ -14,7 +14,10 @@ export interface JournalQuery {
   name?: string;
   job?: string;
   node?: string;
-  /** Selects entries about one object and its tasks, such as `Job/web`. */
+  /**
+   * Selects the journal entries about one object and its tasks. The object is given in a form such as
+   * `Job/web`.
+   */
   about?: string;
   /** Whether to return only notable entries, omitting routine task events. */
   notable?: boolean;

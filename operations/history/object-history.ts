@@ -1,6 +1,7 @@
 /**
- * Lists an object's previous versions: from the API server's recorded history if there is one, or else by
- * reading past store revisions. The store retains revisions for at least five minutes.
+ * Lists an object's previous versions. They come from the history that the API server records for the object.
+ * If there is no such history, they are read from past store revisions, which the store retains for at least
+ * five minutes.
  */
 import { hasReason } from '../../api/meta/api-error.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
@@ -54,8 +55,9 @@ async function versionAt(client: Client, located: Located, revision: number): Pr
 }
 
 /**
- * Finds the version that preceded `version`. The search goes back through the store revisions, doubling its
- * step size until the object differs. A binary search then finds the revision at which the object changed.
+ * Finds the version of the object that preceded `version`. The search steps backwards through the store
+ * revisions, doubling the step size until it reads a different version of the object. A binary search then
+ * finds the exact revision at which the object changed.
  */
 async function previousVersion(
   version: Version,

@@ -16,8 +16,8 @@ export interface Edit {
   /** The field manager (client program) that made the change. */
   manager?: string;
   /**
-   * The object's labels and annotations immediately after this change. They may have been edited since,
-   * because editing them does not create a new version.
+   * The object's labels and annotations immediately after this change. The current labels and annotations may
+   * differ, because editing them does not create a new version.
    */
   labels?: Record<string, string>;
   annotations?: Record<string, string>;

@@ -1,6 +1,6 @@
 /**
- * Queries the journal (the API server's log of changes and task events) for a time period, for the whole
- * cluster or for specific objects.
+ * Queries the journal, which is the API server's log of changes and task events. A query selects a time
+ * period, and covers either the whole cluster or specific objects.
  */
 import { isAbout, isNotable, type JournalEntry } from '../../api/kinds/history/journal-entry.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
@@ -12,7 +12,10 @@ import { versionsOf } from './object-history.ts';
 import type { Version } from './recorded-versions.ts';
 
 export interface TimelineQuery {
-  /** Objects as users name them, such as `job/web`. Empty means all objects. */
+  /**
+   * The objects whose timeline to return, written as on the command line, such as `job/web`. An empty list
+   * selects all objects.
+   */
   targets: readonly string[];
   /** The namespace to query, or undefined for all namespaces. Ignored if any target is cluster-scoped. */
   namespace: string | undefined;
@@ -21,7 +24,10 @@ export interface TimelineQuery {
   to?: number;
   /** Restricts the result to warnings, or to `notable` entries (everything except routine task events). */
   only?: 'warnings' | 'notable' | undefined;
-  /** The maximum number of entries; the latest are kept. */
+  /**
+   * The maximum number of timeline entries to return. If more entries match, the most recent ones are
+   * returned.
+   */
   limit: number;
 }
 
@@ -35,7 +41,10 @@ export interface Timeline {
   total: number;
 }
 
-/** The maximum number of objects for which change details are fetched, because each costs extra requests. */
+/**
+ * The maximum number of objects for which the timeline fetches the details of each change. The number is
+ * limited because each object costs extra API requests.
+ */
 const mostDetailed = 50;
 
 export async function queryTimeline(
@@ -67,8 +76,8 @@ interface Selection {
   /** Whether any target is cluster-scoped. */
   isCluster: boolean;
   /**
-   * The object to filter on. It is set only if the query names exactly one object, in which case the API
-   * server can do the filtering.
+   * The object by which the API server should filter the journal entries. The server can do this only if the
+   * query names exactly one object, so the field is unset otherwise.
    */
   about?: string;
   fits: (entry: JournalEntry) => boolean;

@@ -21,11 +21,17 @@ import { objectAt, versionsOf } from './object-history.ts';
 import type { Version } from './recorded-versions.ts';
 
 export type UndoResult = {
-  /** One description for each ConfigMap or Secret that was restored together with a job. */
+  /**
+   * Undoing a change to a job can also restore ConfigMaps and Secrets. This list has one description for each
+   * of them that was restored.
+   */
   settings: readonly string[];
 } & (
   | { outcome: 'recreated'; revision: string | undefined }
-  /** `change` summarizes the fields that changed; it is empty if none did. */
+  /**
+   * The undo updated the existing object. `change` summarizes the fields that changed, and is empty if none
+   * did.
+   */
   | { outcome: 'updated'; change: string }
 );
 

@@ -15,8 +15,8 @@ export interface Workload {
 }
 
 /**
- * Returns the autoscalers that target the workload, in any API version of its group. Returns an empty list if
- * the user may not list autoscalers.
+ * Returns the HorizontalPodAutoscalers that target the workload. An autoscaler may refer to the workload by
+ * any version of the workload's API group. Returns an empty list if the user may not list autoscalers.
  */
 export async function autoscalersOf(
   client: Client,

@@ -29,8 +29,8 @@ export function formatLocalTime(time: string, nowMs?: number): string {
 }
 
 /**
- * Lists the ConfigMaps and Secrets that the job's current rolling update moves to a new revision. Each item
- * includes the time of the new revision, as in `configmap/conf of 14:02`.
+ * Lists the ConfigMaps and Secrets whose new revisions the job's current rolling update is rolling out. Each
+ * item includes the time of the new revision, as in `configmap/conf of 14:02`.
  */
 export function newSettings({ spec, status }: Job, nowMs: number): string[] {
   const before = parseConfigPins(status.stableTemplate?.metadata ?? {});
@@ -89,8 +89,8 @@ export interface SettingsRestore {
   annotations: Record<string, string>;
   writes: Write[];
   /**
-   * A description of each ConfigMap or Secret that is restored. The description also names the other jobs
-   * that use the object.
+   * A message for the user about each ConfigMap or Secret that is restored. Each message also names the other
+   * jobs that use that ConfigMap or Secret.
    */
   descriptions: string[];
 }

@@ -37,8 +37,8 @@ export interface Promotion {
 export async function promoteJob(client: Client, key: ObjectKey): Promise<Promotion> {
   const job = await client.get(Job, key);
   const { metadata, status } = job;
-  // Refuse to promote until the job controller has observed the job's current generation. Before that, the
-  // job's status still has the hash of the previous template.
+  // Refuse to promote the update until the job controller has observed the job's current generation. Until
+  // then, `status.templateHash` still identifies the previous template.
   if (status.observedGeneration !== metadata.generation)
     throw new ApiError(
       'Conflict',

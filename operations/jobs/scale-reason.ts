@@ -4,7 +4,10 @@ import type { Job } from '../../api/kinds/resources.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import { age } from '../../lib/terminal/age.ts';
 
-/** Returns the lines of the explanation, or an empty list if the job is not autoscaled. */
+/**
+ * Returns lines of text that explain the job's current replica count. Returns an empty list if the job is not
+ * autoscaled.
+ */
 export function scaleLines(job: Job, nowMs: number): string[] {
   const { scale } = job.spec;
   if (!scale) return [];

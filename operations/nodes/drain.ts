@@ -50,7 +50,7 @@ export type DrainEvent =
 export interface DrainContext {
   client: Client;
   clock: Clock;
-  /** Stops the drain. The node stays cordoned. */
+  /** Aborting this signal stops the drain. The node stays cordoned. */
   signal: AbortSignal;
   onEvent: (event: DrainEvent) => void;
 }
@@ -147,7 +147,10 @@ class Drain {
    * UID to the time of its last eviction request.
    */
   readonly #leaving = new Map<string, number>();
-  /** The UIDs of tasks that the drain no longer waits for, because their priority band's time is up. */
+  /**
+   * The UIDs of tasks that the drain no longer waits for, because the drain's time limit for their priority
+   * band has expired.
+   */
   readonly #late = new Set<string>();
   #refusals = new Map<string, string>();
   #band = { name: '', startMs: 0, endMs: 0 };
@@ -200,9 +203,10 @@ class Drain {
   }
 
   /**
-   * Returns whether the task must be deleted now to meet the drain's deadline. The drain's time is divided
-   * among the priority bands. A task is deleted once the time left for its band is no longer than the task's
-   * grace period. However, no task is deleted during the first half of its band's time.
+   * Returns whether the task must be deleted now to meet the drain's deadline. The time until the deadline is
+   * divided into one period for each priority band. A task is deleted when the time left in its band's period
+   * is at most the task's grace period. However, no task is deleted during the first half of its band's
+   * period.
    */
   #isUrgent({ spec }: Task): boolean {
     const { startMs, endMs } = this.#band;
@@ -210,7 +214,10 @@ class Drain {
     return endMs - this.#passedMs() <= Math.min(ownMs, (endMs - startMs) / 2);
   }
 
-  /** Requests the task's eviction, or deletes the task if the deadline is too close. */
+  /**
+   * Requests the task's eviction. If too little time remains before the drain's deadline, deletes the task
+   * instead.
+   */
   async #evictOrDelete(task: Task): Promise<void> {
     const leftMs = this.#band.endMs - this.#passedMs();
     const ownMs = task.spec.terminationGracePeriodSeconds * 1000;

@@ -21,7 +21,10 @@ export class Discovery {
   #known: Promise<readonly ApiResource[]> | undefined;
   #fresh: Promise<readonly ApiResource[]> | undefined;
 
-  /** Without `cacheFile`, the discovery result is not cached on disk. */
+  /**
+   * `cacheFile` is the file in which API discovery results are cached. If it is unset, the results are not
+   * cached on disk.
+   */
   constructor(client: Client, clock: Clock, cacheFile?: string) {
     this.#client = client;
     this.#clock = clock;

@@ -7,7 +7,7 @@ import type { ClusterAccess } from './cluster-access.ts';
 import type { ApiResource } from './discovery.ts';
 import { parseTargets, type Target } from './target.ts';
 
-/** An object and the resource it came from. */
+/** A fetched object, together with the API resource (such as `jobs`) that it belongs to. */
 export interface Fetched {
   resource: ApiResource;
   object: AnyObject;
@@ -19,10 +19,10 @@ export interface Located {
   key: ObjectKey;
 }
 
-/** Selects objects of one resource. */
+/** A query that selects objects of one resource type, such as jobs. */
 export interface ObjectQuery {
   resource: ApiResource;
-  /** If unset, all namespaces. */
+  /** The namespace to read from. If unset, objects are read from all namespaces. */
   namespace?: string;
   name?: string;
   labelSelector?: string;

@@ -31,15 +31,18 @@ export interface WaitTarget<T extends KubeObject> {
   key: ObjectKey;
 }
 
-/** The pause between the end of a watch and the next list. */
+/** The delay after a watch ends, before the object is listed and watched again. */
 export const relistMs = 250;
 
-/** The error reasons after which the list and watch are retried. */
+/**
+ * If a list or watch request fails with one of these error reasons, the wait continues with a new list and
+ * watch.
+ */
 export const transientReasons = ['Expired', 'Gone', 'ServiceUnavailable', 'Timeout'] as const;
 
 /**
- * Waits until `predicate` is true, and returns the object. Throws ApiError Timeout. A timeout of 0 checks
- * once.
+ * Waits until `predicate` is true for the object, and returns the object. Throws ApiError Timeout if the
+ * timeout expires first. With a timeout of 0, the predicate is checked once.
  */
 export async function waitForObject<T extends KubeObject>(
   client: Client,

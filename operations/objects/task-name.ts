@@ -96,8 +96,10 @@ export async function taskNamed(
 }
 
 /**
- * Resolves a reference such as `job/web` to a task name. For a workload or a Service, it picks a task from
- * the first of `phases` that has one. It prefers ready tasks and skips terminating tasks.
+ * Resolves a reference such as `job/web` to a task name. For a workload or a Service, it picks one of the
+ * tasks, preferring ready tasks and skipping terminating ones. `phases` lists the acceptable task phases in
+ * order of preference.
+ *
  * Throws UsageError for a kind that has no tasks, and ApiError NotFound if no task matches.
  */
 export async function findTask(

@@ -71,7 +71,10 @@ export class DryRuns {
     return isNowhere ? { ...stored, metadata: { ...stored.metadata, ...own } } : stored;
   }
 
-  /** Returns a copy of the object without references to priority classes that do not exist yet. */
+  /**
+   * Returns a copy of the object for a dry run. The copy omits every `priorityClassName` that names a
+   * PriorityClass that does not exist yet.
+   */
   #without<T>(object: T): T {
     const isNew = (key: string, value: unknown): boolean =>
       key === 'priorityClassName' && this.#classes.has(value as string);
@@ -79,8 +82,9 @@ export class DryRuns {
   }
 
   /**
-   * References to priority classes that do not exist yet are removed before a dry run. This method puts those
-   * names back into the dry run's result. In tasks and Pods, it also sets the priority value of the class.
+   * Before a dry run, the names of priority classes that do not exist yet are removed from the object. This
+   * method puts those names back into the dry run's result. In tasks and Pods, it also sets `spec.priority`
+   * to the value of the class.
    */
   #restorePriorityClasses(stored: object, asked: object, path = ''): void {
     const target = stored as Json;

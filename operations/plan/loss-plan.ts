@@ -27,7 +27,10 @@ import type { WarningHandler } from '../warnings.ts';
 
 export interface LossOptions extends ProfileFlags {
   client: Client;
-  /** A drain respects disruption budgets, whereas a node loss does not. */
+  /**
+   * Whether to simulate draining the nodes or losing them. A drain respects disruption budgets, whereas a
+   * node loss does not.
+   */
   kind: 'drain' | 'lose';
   /** Node names, or `label=value` to select all nodes with that label. */
   targets: readonly string[];
@@ -37,7 +40,9 @@ export interface LossOptions extends ProfileFlags {
 export interface LossPlan {
   /** The nodes that would be removed. */
   nodes: string[];
-  /** The replacements for the tasks on the removed nodes, each with the scheduler's placement decision. */
+  /**
+   * The tasks that would replace those on the removed nodes, each with the scheduler's placement decision.
+   */
   tasks: PlannedTask[];
   /** Tasks that no controller would recreate. */
   unowned: string[];

@@ -75,7 +75,7 @@ export interface PlanOptions extends ProfileFlags {
 }
 
 interface TaskCounts {
-  /** Existing tasks that stay as they are. */
+  /** The number of existing tasks that applying the manifest would leave unchanged. */
   kept: number;
   /** Existing tasks that would be terminated. */
   ended: number;
@@ -83,13 +83,16 @@ interface TaskCounts {
 
 export interface PlacementPlan extends TaskCounts {
   placementPlanned: true;
-  /** The new tasks, with the scheduler's decision on each. */
+  /** The tasks that applying the manifest would create, each with the scheduler's placement decision. */
   tasks: PlannedTask[];
   /** The number of new tasks that would have to wait in their queue. */
   queued: number;
 }
 
-/** The plan for a user who may not read the whole cluster: task counts, without placement. */
+/**
+ * The plan for a user who lacks permission to read the whole cluster. It has task counts, but does not say
+ * which nodes the tasks would run on.
+ */
 export interface PlanWithoutPlacement extends TaskCounts {
   placementPlanned: false;
   tasks: Task[];
@@ -221,8 +224,8 @@ function withOwnUid(task: Task): Task {
 }
 
 /**
- * Returns the first jobs that the manifest's cron jobs and workflows would create. Jobs that already exist
- * are left out.
+ * Returns the first job that each CronJob in the manifest would create, and the jobs for the first steps of
+ * each Workflow. Jobs that already exist are left out.
  */
 async function jobsToCome(
   dryRuns: DryRuns,

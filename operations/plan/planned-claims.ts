@@ -5,9 +5,9 @@ import { keyOf } from '../../api/meta/object-meta.ts';
 import type { DryRuns } from './dry-runs.ts';
 
 /**
- * Returns the new PersistentVolumeClaims that the planned tasks would need. For each claim template, a dry
- * run creates one claim to get the server's defaults. The template's other claims are copies of that claim
- * with different names.
+ * Returns the new PersistentVolumeClaims that the planned tasks would need. For each claim template, one
+ * claim is created as a dry run, so that the API server fills in the defaults. The other claims from the same
+ * template are copies of the dry run's result, with different names.
  */
 export async function plannedClaims(
   dryRuns: DryRuns,

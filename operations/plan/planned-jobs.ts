@@ -33,7 +33,10 @@ export interface TaskChange {
   queued: number;
 }
 
-/** The planned jobs and queues, as the API server would store them, and the cluster's current state. */
+/**
+ * The inputs for predicting task changes. `jobs` and `queues` are the planned objects, in the form in which
+ * the API server would store them. `tasks` and `nodes` are the cluster's current state.
+ */
 export interface PlannedJobs {
   jobs: readonly Job[];
   queues: readonly Queue[];
@@ -112,7 +115,10 @@ async function admittedTasks(
   );
 }
 
-/** Merges planned objects into the live ones. A planned object replaces the live object of the same name. */
+/**
+ * Combines the objects that exist in the cluster (`live`) with the objects that the plan would apply
+ * (`planned`). A planned object replaces the live object of the same name.
+ */
 export function mergePlanned<T extends KubeObject>(live: readonly T[], planned: readonly T[]): T[] {
   const isPlanned = new Set(planned.map(keyOf));
   return [...live.filter((object) => !isPlanned.has(keyOf(object))), ...planned];

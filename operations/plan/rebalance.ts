@@ -40,7 +40,7 @@ export interface RebalanceRequest extends ProfileFlags {
 export interface RebalanceRun extends RebalanceRequest {
   clock: Clock;
   signal: AbortSignal;
-  /** The timeout for each move. */
+  /** The timeout for moving one task to another node. */
   timeoutMs: number;
   /** Called after each attempted move. */
   onMove: (outcome: MoveOutcome) => void;
@@ -87,8 +87,8 @@ export interface SkippedJob {
 }
 
 /**
- * Lists the services that rebalancing skips because moving their tasks would cause downtime, even though the
- * moves would improve placement.
+ * Lists the service jobs that rebalancing skips. Moving the tasks of these jobs would improve placement, but
+ * would cause downtime.
  */
 async function heldBack(request: RebalanceRequest): Promise<SkippedJob[]> {
   if (request.allowGaps) return [];

@@ -21,7 +21,10 @@ export interface ResizeQuery {
 }
 
 export interface ResizePlan {
-  /** The jobs that should be resized, largest gain first. */
+  /**
+   * The jobs that should be resized. The job whose resize would free the largest share of the cluster comes
+   * first.
+   */
   gains: ResizeGain[];
   /** The resources that all resizes together would free. Negative if the jobs request too little. */
   frees: ResourceAmounts;
@@ -29,9 +32,12 @@ export interface ResizePlan {
   allocatable: ResourceAmounts;
   /** The number of active jobs whose requests are close to their recommendation. */
   rightSized: number;
-  /** The active jobs that keep some requests, because their horizontal autoscaling is based on them. */
+  /**
+   * The active jobs in which some resource requests are left unchanged, because the job's horizontal
+   * autoscaling is based on those requests.
+   */
   autoscaled: Job[];
-  /** The active jobs that have no recommendation yet. */
+  /** The active jobs for which there is no recommendation of resource requests yet. */
   unmeasured: Job[];
 }
 

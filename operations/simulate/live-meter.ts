@@ -13,7 +13,10 @@ export interface LiveSummary {
   placed: number;
   /** The number of tasks that terminated early, because they were preempted or lost their node. */
   endedEarly: number;
-  /** How long the scheduled tasks waited for a node, in real time. */
+  /**
+   * How long the scheduled tasks waited for a node. The values are in real seconds, not in the trace's
+   * simulated time.
+   */
   waitingSeconds: { p50: number; p95: number; max: number };
   nodes: { most: number; came: number; went: number };
   /** The total uptime of all nodes, in hours of the trace's simulated time rather than real time. */

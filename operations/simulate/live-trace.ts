@@ -24,7 +24,10 @@ export interface LiveTraceOptions extends LoadChoice {
   client: Client;
   clock: Clock;
   signal: AbortSignal;
-  /** A file with simulated nodes to add for the duration of the run. */
+  /**
+   * The path of a file that defines simulated nodes. The nodes are added to the cluster while the trace is
+   * replayed.
+   */
   nodesFile?: string;
   /** Whether to inject failures of node pool machines. */
   fails?: boolean;
@@ -87,8 +90,8 @@ async function refuseRealNodes(client: Client): Promise<void> {
 }
 
 /**
- * Creates the simulated nodes. Each node's name is appended to `added` before the node is written. The
- * cleanup then includes that node even if the write fails.
+ * Creates the simulated nodes. Each node's name is appended to `added` before the Node object is created. The
+ * caller can then clean up that node even if the create request fails.
  */
 async function addNodes(
   nodes: readonly Node[],

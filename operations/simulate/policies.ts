@@ -26,8 +26,9 @@ import {
 } from './select-load.ts';
 
 /**
- * The options of the policy comparison. If neither a trace nor a synthetic load is selected, the comparison
- * runs every synthetic load, and then runs the `mixed` load again with machine failures.
+ * The options for comparing autoscaling policies in a simulation. The user may select a trace file or a
+ * synthetic load. If neither is selected, the comparison runs every synthetic load, and then runs the `mixed`
+ * load again with machine failures.
  */
 export interface PolicyOptions extends ProfileFlags, LoadChoice {
   /**
@@ -36,8 +37,8 @@ export interface PolicyOptions extends ProfileFlags, LoadChoice {
    */
   nodesFile?: string;
   /**
-   * Whether to simulate machine failures: some machines never join, and others fail later. Applies only if
-   * the user gave a trace file or chose a synthetic load.
+   * Whether to simulate machine failures: some machines never join the cluster, and others fail later.
+   * Applies only if the user gave a trace file or chose one of the synthetic workloads.
    */
   fails?: boolean;
   /**
@@ -92,7 +93,8 @@ function allSyntheticLoads(choice: LoadChoice): (NamedLoad & { fails: boolean })
 }
 
 /**
- * Gives trace tasks a default priority and restart policy, so that node pools provision machines for them.
+ * Sets a default priority and restart policy on the tasks of a workload trace. With these defaults, node
+ * pools provision machines for the tasks.
  */
 function batched(trace: readonly SimTask[]): SimTask[] {
   return trace.map(({ task, ...one }) => {

@@ -47,7 +47,8 @@ function headerOf(line: string | undefined, file: string): Header {
     if (typeof header.name === 'string' && header.settings)
       return { name: header.name, settings: header.settings, lends: header.lends ?? true };
   } catch {
-    // Ignore the parse error. The code below throws the same error for invalid JSON as for an invalid header.
+    // Ignore the JSON parse error. The code below reports that the file is not a scheduler recording, as it
+    // does for an invalid header.
   }
   throw new ApiError('BadRequest', `${file} is not a scheduler recording`);
 }

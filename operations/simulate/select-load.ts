@@ -9,8 +9,9 @@ export interface LoadChoice {
   /** The name of a synthetic load, as passed to `--load`. */
   load?: string;
   /**
-   * The duration of the load in hours. A synthetic load is generated with this duration. For a trace file,
-   * only this many hours at the end of the trace are used, or the whole trace by default.
+   * The duration of the simulated load in hours. A synthetic load is generated with this duration. If the
+   * load comes from a trace file, only this many hours at the end of the trace are used. By default, the
+   * whole trace is used.
    */
   hours?: number;
   cores: number;

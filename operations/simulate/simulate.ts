@@ -74,8 +74,8 @@ export async function runSimulation(options: SimOptions): Promise<Simulation> {
 }
 
 /**
- * Turns the live tasks into a trace in which all arrive at once. Running tasks stay on their nodes, and
- * pending tasks are scheduled.
+ * Converts the tasks of a live cluster into a simulation trace in which all tasks arrive at the same time. In
+ * the simulation, running tasks stay on their nodes, and pending tasks are scheduled.
  */
 function checkpoint(tasks: readonly Task[]): SimTask[] {
   const arrival = tasks.reduce((last, task) => Math.max(last, checkpointTask(task).arrival), 0);

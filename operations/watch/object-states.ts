@@ -13,7 +13,7 @@ import { aborted, after, type Disconnected, reconnect, request, type WatchContex
 
 export interface ObjectState<T> {
   type: 'state';
-  /** Undefined while the object does not exist. */
+  /** The watched object, or undefined while it does not exist. */
   object: T | undefined;
 }
 
@@ -42,8 +42,8 @@ export function firstMatch<T extends KubeObject>(
         map(({ object }) => object),
         filter(predicate),
       );
-      // Time out only after the first state has been received, so that a timeout of 0 still checks the object
-      // once.
+      // Let the timeout fire only after the object has been read at least once. A timeout of 0 then still
+      // checks the object.
       const deadline = forkJoin([states.pipe(take(1)), after(clock, timeoutMs)]);
       const failure = merge(deadline, aborted(signal)).pipe(
         map(() => {

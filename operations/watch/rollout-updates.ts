@@ -29,7 +29,10 @@ import { notRunningReasons, type Progress, progressOf } from './job-progress.ts'
 import { aborted, after, type WatchContext } from './streams.ts';
 
 const pollMs = 500;
-/** After this long without progress, the stream reports why tasks are not running. */
+/**
+ * If a rollout makes no progress for this long, its status updates start to include the reasons why tasks are
+ * not running.
+ */
 const stalledMs = 5000;
 const maximumReasons = 3;
 
@@ -97,8 +100,8 @@ export function rolloutUpdates(context: WatchContext, rollout: Rollout): Observa
       );
       const stalls = steps.pipe(
         switchMap(() => stalled),
-        // Report a stalled rollout only if at least one reason for the stall is known. The stream therefore
-        // starts with an empty list of reasons, and `distinctUntilChanged` drops updates until that list
+        // Report a stalled rollout only if at least one reason for the stall is known. To achieve this, start
+        // the stream with an empty list of reasons. `distinctUntilChanged` then drops updates until the list
         // changes.
         startWith<RolloutUpdate>({ summary: '', reasons: [] }),
         distinctUntilChanged((left, right) => left.reasons.join('\n') === right.reasons.join('\n')),
@@ -132,7 +135,10 @@ interface Poll {
   isFinal: boolean;
 }
 
-/** Polls one last time at the deadline or on abort, so that the error describes the latest state. */
+/**
+ * Polls the progress of a rollout. When the timeout expires or the wait is aborted, it polls one last time,
+ * so that the resulting error describes the rollout's latest state.
+ */
 function polls({ clock, signal }: WatchContext, { name, progress, timeoutMs }: Rollout): Observable<Poll> {
   return defer(() => {
     const deadlineMs = clock.monotonicMs() + timeoutMs;
@@ -155,8 +161,8 @@ async function blockingReasons(client: Client, selection: Rollout['tasks']): Pro
 }
 
 /**
- * Returns `fallback` if the API server is unreachable, because a rollout continues while the API server
- * restarts.
+ * Awaits an API response, and returns `fallback` if the API server is unreachable. This is not treated as an
+ * error, because a rollout continues while the API server restarts.
  */
 function orIfUnreachable<T>(response: Promise<T>, fallback: T): Promise<T> {
   return response.catch((error: unknown) => {

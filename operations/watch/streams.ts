@@ -83,7 +83,10 @@ export function reconnect<T>(
   );
 }
 
-/** Handles one value at a time. If the stream fails, the values emitted before the error are handled first. */
+/**
+ * Calls `handle` for each value of the stream, one value at a time. If the stream fails, all values emitted
+ * before the error are handled before the error is thrown.
+ */
 export async function forEachInOrder<T>(
   stream: Observable<T>,
   handle: (value: T) => Promise<void>,

@@ -95,7 +95,9 @@ export function hasStarted(source: LogSource): boolean {
   );
 }
 
-/** Returns whether the task terminated before this container started, so that it will never have a log. */
+/**
+ * Returns true if the task terminated before this container started. Such a container will never have a log.
+ */
 export function willNeverStart(source: LogSource): boolean {
   return statusOf(source)?.state.terminated?.reason === 'ContainerNotStarted';
 }

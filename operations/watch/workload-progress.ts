@@ -7,7 +7,10 @@ export type Workload = Deployment | StatefulSet | DaemonSet;
 
 interface Counts {
   wanted: number;
-  /** The number of pods to update. With a StatefulSet partition, this is less than `wanted`. */
+  /**
+   * The number of pods that the rollout must update. For a StatefulSet with a partition, this is less than
+   * the desired replica count (`wanted`).
+   */
   toUpdate: number;
   updated: number;
   available: number;

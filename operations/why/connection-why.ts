@@ -23,10 +23,13 @@ interface Port {
 type Scope = NamespaceScope & { discovery: Discovery };
 
 export interface ConnectionQuery {
-  /** A task, a job or an IP address. */
+  /** The source of the connection: a task, a job or an IP address. */
   from: string;
   to: string;
-  /** The port, such as `80`, `53/UDP` or `http`. Defaults to every port that `to` declares. */
+  /**
+   * The destination port, such as `80`, `53/UDP` or `http`. If unset, every port that the destination (`to`)
+   * declares is checked.
+   */
   port?: string | undefined;
 }
 
@@ -83,7 +86,9 @@ async function partyNamed(word: string, scope: Scope): Promise<ConnectionEndpoin
 }
 
 /**
- * Picks addresses of the same IP family for both ends. A dual-stack task uses the family of the other end.
+ * Picks addresses of the same IP family for the source and the destination of a connection. If one side is a
+ * dual-stack task, the function picks the task's address that is in the same family as the other side's
+ * address.
  */
 function inOneFamily(
   from: ConnectionEndpoint,

@@ -65,9 +65,9 @@ export type Explanation = (
 export interface ExplainRequest extends ExplainOptions {
   namespace: string;
   /**
-   * Receives each note as soon as it is found. A note is a partial finding, such as the autoscaler's
-   * decision. The caller therefore gets the notes even if `explain` later throws because the workload has no
-   * task.
+   * Receives partial findings, called notes, such as the autoscaler's decision. Each note is delivered as
+   * soon as it is found. The caller therefore gets the notes even if `explain` later throws because the
+   * workload has no task.
    */
   onNote?: ((note: Note) => void) | undefined;
 }
@@ -113,7 +113,10 @@ async function findJob(name: string, { client, namespace }: ExplainRequest): Pro
   return items[0];
 }
 
-/** Returns a job-level explanation, or undefined if one of the job's tasks should be explained instead. */
+/**
+ * Returns an explanation for the job as a whole. Returns undefined if the caller should explain one of the
+ * job's tasks instead.
+ */
 async function explainJob(
   job: Job,
   { client, clock, onNote, onWarning }: ExplainRequest,

@@ -8,7 +8,7 @@ export interface PoolExplanation {
   nodes: number;
   ready: number;
   wanted: number;
-  /** The reason for the last change of size. */
+  /** The reason why the node pool was last resized. */
   reason: string | undefined;
   /** The pool's conditions whose status is not True. */
   obstacles: { type: string; reason: string | undefined; message: string | undefined }[];

@@ -13,7 +13,10 @@ export interface QueueExplanation {
   /** The job's `namespace/name`. */
   job: string;
   message: string;
-  /** Changes that would admit more tasks. Absent if the user lacks permission to read the state of the queues. */
+  /**
+   * Suggested changes that would let the queue admit more of the job's tasks. Absent if the user lacks
+   * permission to read the state of the queues.
+   */
   ideas?: WhyWaiting['ideas'];
 }
 

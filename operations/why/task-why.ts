@@ -60,8 +60,8 @@ export interface PendingTaskExplanation {
   type: 'PendingTask';
   task: Task;
   /**
-   * Whether the task fits on a node. If it does not, this also lists the changes that would make it
-   * schedulable.
+   * The analysis of whether the task fits on a node. If the task does not fit, the analysis lists the changes
+   * that would make it schedulable.
    */
   answer: PendingAnalysis;
   /**
@@ -69,7 +69,7 @@ export interface PendingTaskExplanation {
    * a node that fits.
    */
   message: string | undefined;
-  /** The reason why the task cannot use a reservation. */
+  /** The reason why the task cannot use the capacity that a Reservation holds. */
   reservation: string | undefined;
   /** A message about whether a node pool will provision a machine for the task. */
   pools: string | undefined;
@@ -121,8 +121,8 @@ export async function explainTask(key: ObjectKey, options: ExplainOptions): Prom
 }
 
 /**
- * Describes what a pending task is waiting for. This function covers four cases: the task's queue, a
- * scheduling gate, a preemption and the scheduler itself.
+ * Describes what a pending task is waiting for. It may be waiting for capacity in its queue, for the removal
+ * of a scheduling gate, for a preemption, or for the scheduler itself.
  */
 async function nextStep(
   options: ExplainOptions,

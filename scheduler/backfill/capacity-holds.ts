@@ -12,11 +12,11 @@ import type { PlacedTask } from '../placed-task.ts';
 export interface CapacityHold {
   node: string;
   task: SchedulingTask;
-  /** The UIDs of the tasks that must terminate first. */
+  /** The UIDs of the tasks that must terminate before the pending task can use the held capacity. */
   awaited: readonly string[];
   /**
-   * When the held capacity becomes free at the latest, in milliseconds since the epoch. By then, enough of
-   * the node's tasks will have reached their deadlines and terminated.
+   * The latest time at which the held capacity becomes free, in milliseconds since the epoch. By then, enough
+   * of the node's tasks will have reached their deadlines and terminated.
    */
   endsByMs?: number;
 }
@@ -32,7 +32,8 @@ export class CapacityHolds {
   /** The current time in milliseconds since the epoch. Undefined if the caller supplies no time. */
   nowMs: number | undefined;
   /**
-   * The deadline of each job, at which its remaining tasks are terminated, in milliseconds since the epoch.
+   * Each job's deadline, in milliseconds since the epoch. When the deadline passes, the job's remaining tasks
+   * are terminated.
    */
   readonly jobDeadlines = new Map<string, number>();
   readonly #table: NodeTable;
@@ -73,8 +74,9 @@ export class CapacityHolds {
   }
 
   /**
-   * Returns the lower-priority holds on the same node that must be released for this task to fit, lowest
-   * priority first.
+   * Returns the capacity holds that must be released so that the pending task with this UID fits. A hold is
+   * capacity that is set aside for a pending task. Only lower-priority holds on the same node as this task's
+   * own hold are returned, lowest priority first.
    */
   lowerPriorityThan(uid: string): readonly Resident[] {
     const hold = this.#holds.get(uid);
@@ -141,16 +143,17 @@ export class CapacityHolds {
   }
 
   /**
-   * Records that the scheduler placed a task. `isOvertaken` uses this to detect pending tasks that a newer
-   * task has passed in the queue.
+   * Records that the scheduler placed a task. `isOvertaken` uses these records to detect that a task is still
+   * pending although a newer task has been placed.
    */
   notePlaced({ priority, created }: SchedulingTask): void {
     if (created > (this.#newestPlaced.get(priority) ?? '')) this.#newestPlaced.set(priority, created);
   }
 
   /**
-   * Reports whether the scheduler has placed a task that is newer than this pending task and has no higher
-   * priority. If so, the pending task could starve unless capacity is held for it.
+   * Reports whether another task has overtaken this pending task. That is the case if the scheduler has
+   * placed a newer task of equal or lower priority. The pending task could then starve unless capacity is
+   * held for it.
    */
   isOvertaken({ priority, created }: SchedulingTask): boolean {
     for (const [other, newest] of this.#newestPlaced) if (other <= priority && newest > created) return true;
@@ -158,8 +161,8 @@ export class CapacityHolds {
   }
 
   /**
-   * A hold sets capacity aside for a pending task. Returns only the holds whose capacity will become free
-   * when running tasks reach their deadlines.
+   * Returns the capacity holds that are waiting for running tasks to reach their deadlines and free the
+   * capacity. A capacity hold sets capacity aside for a pending task.
    */
   awaitingDeadlines(): readonly CapacityHold[] {
     if (this.#holds.size === 0) return [];

@@ -38,9 +38,11 @@ export interface Candidate {
 }
 
 /**
- * Picks a node on which to hold capacity for a pending task until running tasks reach their deadlines.
+ * Picks a node on which to hold capacity for a pending task. The capacity becomes free when the node's
+ * running tasks reach their deadlines.
+ *
  * Returns undefined if those deadlines would not free enough capacity. Also returns undefined if no newer
- * task has been placed ahead of this task, because the task is then not starving.
+ * task has been placed ahead of the pending task, because the pending task is then not starving.
  */
 export function holdUntilDeadlines(tools: SimulationContext, task: SchedulingTask): Preemption | undefined {
   const { holds, snapshot } = tools.state;

@@ -26,8 +26,8 @@ interface Offer {
 }
 
 /**
- * Finds preemptions for the required number of gang members, and reserves the capacity that they will free.
- * Returns undefined if preemption cannot free enough capacity.
+ * Finds tasks to preempt so that the required number of gang members can run. Reserves the capacity that the
+ * preempted tasks will free. Returns undefined if preemption cannot free enough capacity.
  */
 export function preemptForGang(tools: GangTools, gang: WaitingGang): GangPlaces<Preemption> | undefined {
   const [first] = gang.members;

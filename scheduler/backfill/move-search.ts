@@ -22,18 +22,19 @@ import { forbidsEviction } from '../rebalance/movable.ts';
 import { holdUntilDeadlines } from './deadline-holds.ts';
 
 /**
- * After a search for tasks to move has failed, how long to wait before searching again on behalf of an
- * equivalent pending task.
+ * The cooldown after a failed search for running tasks to move on behalf of a pending task. During the
+ * cooldown, the scheduler does not repeat the search for equivalent pending tasks.
  */
 const cooldownMs = 60_000;
 
 /**
- * Limits how often the scheduler searches for running tasks to move, because each search scans every node. It
- * searches only on behalf of tasks that have been pending for a long time. After a failed search, a cooldown
- * applies to all equivalent pending tasks.
+ * The scheduler can free capacity for a pending task by moving running tasks. This class limits how often the
+ * scheduler searches for tasks to move, because each search scans every node. A search runs only for a task
+ * that has been pending for a long time. After a search fails, no search runs for any equivalent pending task
+ * until a cooldown has passed.
  */
 export class MoveSearch {
-  /** The number of cluster-wide searches so far. */
+  /** The number of times that the scheduler has searched the cluster for tasks to move. */
   searches = 0;
   readonly #tools: SimulationContext;
   readonly #queue: Pick<SchedulingQueue, 'hasWaitedLong' | 'nowMs'>;
@@ -49,9 +50,10 @@ export class MoveSearch {
   }
 
   /**
-   * Runs `search` if the task has been pending long enough. After a search fails, further searches for
-   * equivalent tasks are skipped for a cooldown period. Returns undefined if the search is skipped or finds
-   * nothing.
+   * Runs `search`, which looks for running tasks that could be moved to free capacity for a pending task. The
+   * search runs only if the task has been pending long enough. After a search finds nothing, further searches
+   * for equivalent tasks are skipped for a cooldown period. Returns undefined if the search is skipped or
+   * finds nothing.
    */
   when<T>(queued: QueuedTask, key: string, search: (find: typeof this.find) => T | undefined): T | undefined {
     const { nowMs } = this.#queue;
@@ -73,7 +75,10 @@ export class MoveSearch {
 
 const maxClasses = 1000;
 
-/** The maximum number of nodes to simulate, starting with the nodes that need the fewest moves. */
+/**
+ * The maximum number of nodes on which to simulate moving tasks away to make a pending task fit. The nodes
+ * that need the fewest moves are tried first.
+ */
 const maxTries = 16;
 
 interface Candidate {

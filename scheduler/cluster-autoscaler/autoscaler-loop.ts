@@ -51,11 +51,14 @@ const reconcileIntervalMs = 10_000;
  */
 const maxTimeShare = 0.05;
 /**
- * The maximum number of task events per iteration, so that thousands of pending tasks do not flood the API
- * server.
+ * The maximum number of Events that the autoscaler records for tasks in one iteration. The limit prevents
+ * thousands of pending tasks from flooding the API server with Events.
  */
 const maxEventsPerIteration = 50;
-/** A short delay that lets tasks created together be evaluated in one iteration. */
+/**
+ * A short delay before the autoscaler's next iteration, so that a single iteration evaluates all tasks that
+ * were created together.
+ */
 const soonMs = 1000;
 
 interface Copy {
@@ -103,7 +106,7 @@ export class AutoscalerLoop {
     this.#dropCopy();
   }
 
-  /** Schedules an early iteration. Called when tasks are unschedulable. */
+  /** Schedules the next autoscaler iteration earlier than usual. Called when tasks are unschedulable. */
   runSoon(): void {
     if (this.#copy) this.#wakeSoon();
   }

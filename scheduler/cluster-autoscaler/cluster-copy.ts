@@ -24,7 +24,9 @@ export class ClusterCopy {
   readonly #tasks = new Map<string, Map<string, Task>>();
   readonly #nodeOf = new Map<string, string>();
 
-  /** Adds or updates an object from the API server. */
+  /**
+   * Adds an object that was received from the API server to this copy of the cluster, or updates the object.
+   */
   set(object: KubeObject): void {
     if (object.kind === Task.kind) this.#setTask(object as Task);
     else if (object.kind === Node.kind) this.#setNode(nodeFacts(object as Node));

@@ -13,7 +13,10 @@ import type { PlacementSimulation } from './placement-simulation.ts';
 /** The machines that a node pool can still provision. */
 export interface Supply {
   pool: string;
-  /** The template node for a machine of this pool. Its name is a placeholder. */
+  /**
+   * A template of the node that a new machine in this pool would become. The node name in the template is not
+   * a real name.
+   */
   machine: NodeFacts;
   /** The cost of one machine. Positive, and in the same unit for all pools. */
   cost: number;
@@ -69,9 +72,9 @@ export function machinesFor(
 }
 
 /**
- * Finds the node pools that can run each group of equivalent tasks, and returns their indexes in `supplies`.
- * A pool qualifies if its machines pass the scheduler's filters. Topology spread constraints are ignored
- * here, because a later simulation checks them.
+ * For each group of equivalent tasks, finds the node pools that can run those tasks. Each pool is returned as
+ * its index in the `supplies` array. A pool qualifies if its machines pass the scheduler's filters. Topology
+ * spread constraints are ignored here, because a later simulation checks them.
  */
 function feasibleSupplies(
   { state, profile }: PlacementSimulation,

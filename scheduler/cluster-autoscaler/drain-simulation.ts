@@ -104,7 +104,10 @@ export class DrainSimulation {
     return this.#budgets.spares({ job, identity });
   }
 
-  /** Restores the simulated cluster. Call this after the simulation has reverted all of its placements. */
+  /**
+   * Undoes the simulated drain by restoring the drained nodes and putting their tasks back. The caller must
+   * first revert all of the simulation's task placements.
+   */
   undo(): void {
     for (const task of this.#moved.splice(0)) this.#fork.state.setTask(task);
     for (const facts of this.#closed.values()) this.#fork.state.setNode(facts);
@@ -124,7 +127,10 @@ function asUnboundTask(task: Task): SchedulingTask {
   return known;
 }
 
-/** Reports whether the task simply terminates with its machine and needs no capacity elsewhere. */
+/**
+ * Reports whether the task can simply be terminated when its machine is removed. If so, the task needs no
+ * capacity on another node.
+ */
 function isLeftBehind(task: Task): boolean {
   if (task.metadata.deletionTimestamp !== undefined) return true;
   if (task.spec.reservation !== undefined) return false;

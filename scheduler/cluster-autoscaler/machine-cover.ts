@@ -17,14 +17,17 @@ export interface MachineKind {
 export interface Demand {
   requests: ResourceAmounts;
   count: number;
-  /** The maximum number of these tasks on one machine. */
+  /** The maximum number of tasks from this group of equivalent tasks that can run on one machine. */
   perMachine: number;
   /** The indexes of the machine types that can run these tasks. */
   kinds: readonly number[];
 }
 
 interface Sized extends Demand {
-  /** The requests as an array of pairs, which is faster to iterate over. */
+  /**
+   * The task's resource requests as an array of [resource, amount] pairs. An array is faster to iterate over
+   * than an object.
+   */
   amounts: readonly (readonly [resource: string, amount: number])[];
   /**
    * The cost of running one task on its cheapest machine type. It is the machine's cost multiplied by the
@@ -49,13 +52,14 @@ export interface Cover {
   /** The number of machines of each type. */
   machines: number[];
   cost: number;
-  /** The number of tasks that remain unplaced because the machine types have reached their limits. */
+  /** The number of tasks that remain unplaced because no more machines of a suitable type may be added. */
   left: number;
 }
 
 /**
- * Returns the cheapest set of machines that the search finds for `demands`. Each demand is a group of
- * equivalent pending tasks. Groups that fit on no machine type are ignored.
+ * Searches for a cheap set of machines that can run the pending tasks, and returns the cheapest set found.
+ * Each entry of `demands` is a group of equivalent pending tasks. Groups that fit on no machine type are
+ * ignored.
  */
 export function coverOf(kinds: readonly MachineKind[], demands: readonly Demand[]): Cover {
   const sized = demands
@@ -113,8 +117,9 @@ function cover(kinds: readonly MachineKind[], demands: readonly Sized[], choice:
   const fills = new Map<number, Fill>();
   const fillWith = (kind: number): Fill => {
     const known = fills.get(kind);
-    // `fills` caches, for each machine type, how many tasks of each group were packed onto one machine. Reuse
-    // that packing as long as enough tasks of those groups remain unplaced.
+    // Pending tasks are handled in groups of equivalent tasks. For each machine type, `fills` caches how many
+    // tasks of each group were packed onto one machine. Reuse that packing as long as those groups still have
+    // enough unplaced tasks.
     if (known?.counts.every(([at, count]) => left[at]! >= count)) return known;
     const fill = fillOf(kinds[kind]!, { kind, demands, left });
     fills.set(kind, fill);

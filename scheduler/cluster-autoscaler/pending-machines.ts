@@ -26,8 +26,9 @@ export class PendingMachines {
   readonly #pools = new Map<string, Expected>();
 
   /**
-   * Records the machines that have joined and gives up on overdue machines. `missing` is the number of
-   * desired machines that have not joined.
+   * Updates the list of machines that a node pool is waiting for. Removes the machines that have joined the
+   * cluster, and stops waiting for machines that are overdue. `missing` is the number of the pool's desired
+   * machines that have not joined yet.
    */
   update({ name, arrivesWithinMs, outage }: Pool, missing: number, nowMs: number): void {
     const expected = this.#of(name);
@@ -68,7 +69,10 @@ export class PendingMachines {
     return this.#of(pool).backoffUntilMs;
   }
 
-  /** Returns a human-readable description of the machines that the last `update` gave up on. */
+  /**
+   * Returns a human-readable description of the pool's machines that did not join in time. It covers the
+   * machines that the last call to `update` stopped waiting for.
+   */
   lateOf(pool: string): string | undefined {
     return this.#of(pool).late;
   }

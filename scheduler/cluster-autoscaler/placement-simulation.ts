@@ -1,8 +1,8 @@
 /**
- * Simulates scheduling on a copy of the cluster, including gang scheduling, and reverts the placements
- * afterwards. Real tasks are never affected.
+ * Simulates scheduling, including gang scheduling, on a copy of the cluster state. The simulated placements
+ * are reverted afterwards. Real tasks are never affected.
  *
- * Invariant: after `takeBack`, the copy is in the same state as before the first `place`.
+ * Invariant: after a call of `takeBack`, the copy is in the same state as before the first call of `place`.
  */
 import type { ClusterState } from '../cluster-state.ts';
 import type { Explanation } from '../core/explain.ts';
@@ -26,7 +26,7 @@ export class PlacementSimulation {
   readonly profile: Profile;
   readonly #queue: SchedulingQueue;
   readonly #decider: Decider;
-  /** The simulated node of each task, by task UID. */
+  /** Maps each task's UID to the node on which the simulation placed the task. */
   readonly #places = new Map<string, string>();
   /** The number of simulated placements on each node. */
   readonly #counts = new Map<string, number>();

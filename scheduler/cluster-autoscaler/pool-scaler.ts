@@ -187,7 +187,10 @@ export class PoolScaler {
 }
 
 interface DecisionContext {
-  /** The node pool of each machine that has not joined yet, by simulated node name. */
+  /**
+   * Each machine that has not joined the cluster yet is represented by a simulated node. This map goes from
+   * the name of that node to the machine's node pool.
+   */
   provisioning: ReadonlyMap<string, string>;
   emptying: DrainSimulation;
   growth: ScaleUpPlan;

@@ -8,7 +8,10 @@ import { type NodeFacts, nodeFacts } from '../core/snapshot/node-facts.ts';
 
 export interface Pool {
   name: string;
-  /** The template node for a machine of this pool. Its name is a placeholder. */
+  /**
+   * A template that describes the node that a new machine of this pool would become. The template's node name
+   * is a placeholder.
+   */
   machine: NodeFacts;
   /** The cost of one machine relative to the machines of other pools. Always positive. */
   cost: number;
@@ -25,7 +28,7 @@ export interface Pool {
    * label's value and removes nodes from the largest group first. If unset, the oldest node is removed first.
    */
   balancedBy?: string;
-  /** The desired number of machines from the last decision. */
+  /** The desired number of machines in the pool, as set by the autoscaler's last decision. */
   wanted: number;
   leaving: readonly string[];
   /**
@@ -50,7 +53,7 @@ export interface PoolDecision {
   wanted: number;
   /** The nodes to drain and deprovision. */
   leaving: readonly string[];
-  /** A human-readable reason for the change. Unset if nothing changed. */
+  /** A human-readable reason for changing the pool's size. Unset if this decision changes nothing. */
   reason?: string;
 }
 

@@ -12,7 +12,10 @@ export class RecentDemand {
   /** The recent peaks of each resource, oldest first. Each peak is lower than the previous peak. */
   readonly #peaks = new Map<string, { atMs: number; amount: number }[]>();
 
-  /** Records the current requests on these nodes and returns their peak over the last ten minutes. */
+  /**
+   * Records the total resource requests of the tasks on the given nodes. Returns the peak of that total over
+   * the last ten minutes.
+   */
   follow(fork: ClusterCopy, nodes: readonly string[], nowMs: number): ResourceAmounts {
     const used: ResourceAmounts = {};
     for (const node of nodes) addAmounts(used, fork.used(node));

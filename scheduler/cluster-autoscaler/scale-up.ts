@@ -16,7 +16,8 @@ export interface ScaleUpPlan {
 }
 
 /**
- * The maximum number of planning rounds. Remaining tasks are reconsidered once the new machines have joined.
+ * The maximum number of passes in which one scale-up plan adds machines and tries to place tasks on them.
+ * Tasks that are still unplaced after the last pass are reconsidered once the new machines have joined.
  */
 const maxRounds = 12;
 

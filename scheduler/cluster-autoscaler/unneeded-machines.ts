@@ -13,14 +13,17 @@ import { couldHold, RecentDemand } from './recent-demand.ts';
 interface ScaleDownContext {
   fork: ClusterCopy;
   emptying: DrainSimulation;
-  /** The simulation, with the pending tasks already placed where they are expected to run. */
+  /**
+   * A scheduling simulation of the cluster. The pending tasks are already placed in it, on the nodes where
+   * they are expected to run.
+   */
   trial: PlacementSimulation;
   nowMs: number;
 }
 
 export interface PoolScaleDown {
   leaving: string[];
-  /** The number of empty machines that remain in the pool. */
+  /** The number of empty machines that remain in the pool after the scale-down. */
   empty: number;
 }
 
@@ -121,7 +124,8 @@ export class UnneededMachines {
   }
 
   /**
-   * Sorts the scale-down candidates: machines that were already unneeded come first, then the least utilized.
+   * Sorts the machines that are candidates for scale-down. Machines that an earlier check already found to be
+   * unneeded come first. The other machines follow, least utilized first.
    */
   #likeliestFirst(nodes: readonly Candidate[], fork: ClusterCopy): Candidate[] {
     const sinceOf = ({ name }: Candidate): number => this.#sinceMs.get(name) ?? Number.MAX_SAFE_INTEGER;

@@ -47,7 +47,10 @@ export class Budgets {
   /** The UIDs of each job's available tasks. */
   readonly #available = new Map<string, Set<string>>();
 
-  /** Sets the job's budget, or removes it if undefined. Returns whether it changed. */
+  /**
+   * Sets the job's disruption budget, or removes it if `budget` is undefined. Returns whether the budget
+   * changed.
+   */
   set(job: string, budget: Budget | undefined): boolean {
     const before = this.#budgets.get(job);
     if (before?.wanted === budget?.wanted && before?.maxUnavailable === budget?.maxUnavailable) return false;
@@ -56,7 +59,10 @@ export class Budgets {
     return true;
   }
 
-  /** Sets the PodDisruptionBudget with this name, or removes it if undefined. */
+  /**
+   * Adds or replaces the PodDisruptionBudget with this name. If `budget` is undefined, removes the
+   * PodDisruptionBudget instead.
+   */
   select(name: string, budget: SelectingBudget | undefined): void {
     if (budget) this.#selecting.set(name, budget);
     else this.#selecting.delete(name);
@@ -102,7 +108,10 @@ export class BudgetUse {
     this.#budgets = budgets;
   }
 
-  /** Deducts the task from its budgets, and reports whether all of them allow the eviction. */
+  /**
+   * Counts the task's eviction against each disruption budget that covers the task. Reports whether all of
+   * those budgets allow the eviction.
+   */
   spares(resident: Pick<Resident, 'job' | 'identity'>): boolean {
     let isSpared = true;
     for (const { name, allowed } of this.#budgets.over(resident)) {

@@ -42,7 +42,8 @@ export class ClassIndex {
   schedule(task: SchedulingTask): Decision {
     if (isTied(task)) return scheduleTask(this.#profile, this.#snapshot, task);
     const found = this.#classOf(task);
-    // If no node fits, fall back to a full scan, which is the only way to get the reasons.
+    // If the index finds no node that fits, fall back to scanning all nodes. Only a full scan reports why
+    // each node was rejected.
     return found?.place(task) ?? scheduleTask(this.#profile, this.#snapshot, task, found?.filterStates);
   }
 

@@ -10,9 +10,11 @@ import type { Topology } from './snapshot/topology.ts';
 
 export class DomainCounts {
   readonly topology: Topology;
-  /** The sum of the task counts or weights in each topology domain, indexed by domain number. */
+  /**
+   * For each topology domain, the sum of the task counts or weights of its nodes. Indexed by domain number.
+   */
   readonly sums: Float64Array;
-  /** The sum over all domains. */
+  /** The sum of the task counts or weights over all topology domains. */
   total = 0;
   /** The number of domains that have at least one eligible node. */
   domains = 0;
@@ -53,7 +55,10 @@ export class DomainCounts {
     return domain < 0 ? undefined : this.sums[domain]!;
   }
 
-  /** Adds an amount to a node's count. Returns whether the sum for the node's topology domain changed. */
+  /**
+   * Adds `amount` to a node's count. The counts of nodes are summed per topology domain. Returns whether the
+   * sum for this node's domain changed.
+   */
   add(slot: number, amount: number): boolean {
     this.#amounts[slot]! += amount;
     if (amount === 0 || this.#counts[slot] === 0) return false;

@@ -69,7 +69,10 @@ export class DomainLedger {
     this.moved.length = 0;
   }
 
-  /** Applies one entry of the node table's change log. */
+  /**
+   * Updates the task counts per topology domain for one change to the scheduler's table of nodes. `number` is
+   * the change's sequence number in the table's change log.
+   */
   follow(number: number): void {
     const change = this.#snapshot.taskChange(number);
     if (change) this.add(this.#snapshot.changedSlot(number), change.identity, change);
@@ -84,9 +87,9 @@ export class DomainLedger {
   }
 
   /**
-   * Returns the key by which the scheduler groups nodes that are equivalent for the spread and affinity
-   * rules. Nodes in the same topology domains get the same key. So do nodes in different domains, if those
-   * domains have few nodes (`smallDomain`) and equal task counts.
+   * Returns a grouping key for the node. Nodes with the same key are equivalent for the topology spread and
+   * affinity rules. Nodes in the same topology domains get the same key. Nodes in different domains also get
+   * the same key, if those domains have equal task counts and at most `smallDomain` nodes each.
    */
   partOf(slot: number): string {
     let part = '';
@@ -100,8 +103,9 @@ export class DomainLedger {
   }
 
   /**
-   * Adds tasks to a node's counts, or removes them if the number is negative. The tasks share one identity:
-   * the same namespace, labels and affinity terms.
+   * Adds `count` tasks to the node's task counts for topology spread and affinity rules. A negative `count`
+   * removes tasks. All of the tasks have the same `identity`, which means the same namespace, labels and
+   * affinity terms.
    */
   add(slot: number, identity: TaskIdentity, { count, ending }: Presence): void {
     const amounts = this.#amountsOf(identity);
@@ -119,8 +123,8 @@ export class DomainLedger {
   }
 
   /**
-   * Returns how much one task adds to the count of each spread or affinity rule, or undefined if no rule
-   * counts the task.
+   * Returns one amount for each topology spread or affinity rule. The amount is what one task adds to that
+   * rule's task count. Returns undefined if no rule counts the task.
    */
   #amountsOf(identity: TaskIdentity): readonly number[] | undefined {
     const known = this.#amounts.get(identity);

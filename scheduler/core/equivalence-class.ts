@@ -37,8 +37,8 @@ interface ScoreRule {
   weight: number;
   state: unknown;
   /**
-   * The minimum and maximum raw scores from the most recent search for a node. They are used to normalize
-   * scores.
+   * The lowest and highest raw scores that this plugin gave in the most recent search for a node. They are
+   * used to normalize the plugin's scores.
    */
   bounds: ScoreBounds;
   insteadOf?: readonly string[];
@@ -56,13 +56,16 @@ export interface ClassRules extends SlotForms {
  */
 const usualScore = 100;
 /**
- * An empty array to pass as the filter results. Plugins that score one node at a time do not read the filter
- * results.
+ * A placeholder for the filter results that are passed to score plugins. It can be empty, because plugins
+ * that score one node at a time never read those results.
  */
 const noVerdicts = new Uint8Array(0);
 
 export class EquivalenceClass {
-  /** The `preFilter` state of each filter, in profile order. */
+  /**
+   * The state that each filter plugin's `preFilter` method returned, in the order of the plugins in the
+   * scheduler profile.
+   */
   readonly filterStates: readonly unknown[];
   readonly #snapshot: Snapshot;
   /**
@@ -72,11 +75,12 @@ export class EquivalenceClass {
   readonly #scorers: readonly ScoreRule[];
   readonly #ranking: Ranking;
   /**
-   * The result of some plugins, such as topology spread, depends on more than one node. If one of these
-   * plugins applies, nodes are ranked in groups, and `#parts` is the same object as `#ranking`. Otherwise
-   * `#parts` is undefined.
+   * For some plugins, such as topology spread, a node's result also depends on other nodes. If one of these
+   * plugins applies, the nodes are ranked in groups. `#parts` holds that grouped ranking, and is then the
+   * same object as `#ranking`. Otherwise `#parts` is undefined.
    *
-   * `#ledgers` holds the task counts per topology domain. These counts determine the groups.
+   * `#ledgers` holds the task counts per topology domain. These counts determine which group each node
+   * belongs to.
    */
   readonly #parts: GroupRanking | undefined;
   readonly #ledgers: readonly DomainLedger[];
@@ -181,7 +185,10 @@ export class EquivalenceClass {
     return { node: names[slot] ?? '', slot, score, scores };
   }
 
-  /** Returns the scorers that apply to this particular task. */
+  /**
+   * Returns the score plugins that apply to this task. They may differ between the tasks of one equivalence
+   * class.
+   */
   #rulesFor(task: SchedulingTask): ScoreRule[] {
     const rules: ScoreRule[] = [];
     for (const rule of this.#scorers) {
@@ -259,8 +266,9 @@ export class EquivalenceClass {
   }
 
   /**
-   * Regroups nodes after the task counts of their topology domains have changed. Equivalent nodes are scored
-   * as one group, and the group depends on those counts.
+   * Equivalent nodes are scored together as one group. A node's group depends on the task counts of the
+   * node's topology domains. After those counts have changed, this method moves the affected nodes to their
+   * new groups.
    */
   #moveSlots(): void {
     const { rank } = this.#snapshot;

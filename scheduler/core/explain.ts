@@ -11,9 +11,11 @@ import type { Snapshot } from './snapshot/snapshot.ts';
 
 export interface Explanation {
   /**
-   * Why the task is pending. Preempting: capacity is being freed on a node. WaitingForGang: too few members
-   * of its gang exist. BindFailed: a node was chosen, but the API server could not store the binding.
-   * SchedulingGated: a scheduling gate blocks the task.
+   * Why the task is pending. Some of the values need explaining:
+   * - Preempting: capacity is being freed on a node.
+   * - WaitingForGang: too few members of the task's gang exist.
+   * - BindFailed: a node was chosen, but the API server could not store the binding.
+   * - SchedulingGated: a scheduling gate blocks the task.
    */
   reason: 'Unschedulable' | 'SchedulingGated' | 'NoNodes' | 'Preempting' | 'WaitingForGang' | 'BindFailed';
   message: string;

@@ -1,6 +1,7 @@
 /**
  * Finds the racks and zones that could hold a whole gang, based on resources, taints and node affinity. The
- * result is an upper bound, and the filters decide whether the tasks really fit. Pure functions.
+ * result may include racks and zones in which the gang does not really fit. The scheduler's filter plugins
+ * make the final decision. Pure functions.
  */
 
 import { hostnameLabel } from '../../api/kinds/names.ts';
@@ -14,15 +15,15 @@ import type { Snapshot } from './snapshot/snapshot.ts';
 import { selectsItself } from './snapshot/task-identity.ts';
 import { rackLabel } from './snapshot/topology.ts';
 
-/** A topology domain: the nodes that have this value for the label. */
+/** A topology domain: the set of nodes whose label `key` has the value `value`. */
 export interface Domain {
   key: string;
   value: string;
 }
 
 /**
- * Returns the amount of a resource that is available on a node. Depending on the implementation, this may
- * include capacity that could be freed.
+ * A function that returns the amount of a resource that is available on a node. Some implementations count
+ * only free capacity. Others also count capacity that could be freed.
  */
 type AvailableAmount = (resource: string, slot: number) => number;
 
@@ -79,7 +80,7 @@ export function clearableDomains(
     .sort((left, right) => freeOf(right.value) - freeOf(left.value) || (left.value < right.value ? -1 : 1));
 }
 
-/** Returns a copy of the task with a node selector that restricts it to the domain. */
+/** Returns a copy of the task with a node selector that restricts the task to the given topology domain. */
 export function withinDomain(task: SchedulingTask, domain: Domain | undefined): SchedulingTask {
   if (!domain) return task;
   const { key, value } = domain;

@@ -21,7 +21,7 @@ export class Gangs {
    */
   readonly #succeeded = new Map<string, number>();
 
-  /** Records a member's state and returns whether the member is new. */
+  /** Records the state of one task of a gang. Returns true if the task was not recorded before. */
   set(job: string, uid: string, memberState: MemberState): boolean {
     const members = this.#memberStates.get(job) ?? new Map<string, MemberState>();
     const isNew = !members.has(uid);
@@ -39,7 +39,7 @@ export class Gangs {
     if (members?.size === 0) this.#memberStates.delete(job);
   }
 
-  /** Records the job's number of succeeded tasks and returns whether it changed. */
+  /** Records how many of the job's tasks have succeeded. Returns whether that number changed. */
   setSucceeded(job: string, count: number): boolean {
     const before = this.#succeeded.get(job) ?? 0;
     if (count > 0) this.#succeeded.set(job, count);

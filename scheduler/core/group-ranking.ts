@@ -18,10 +18,10 @@ export interface GroupRules {
    */
   keyOf(slot: number): string | number;
   /**
-   * Filters and scores the node groups, given one representative node per group. The `raises` array has one
-   * entry per group. This method adds each group's score to the group's entry. If a group is infeasible, it
-   * sets the entry to the special value `closed` instead. A group whose entry is already `closed` has no
-   * representative node, and must be skipped.
+   * Filters and scores groups of nodes, given one representative node per group. The `raises` array has one
+   * number per group, and this method adds the group's score to that number. If the group is infeasible, the
+   * method sets the number to the special value `closed` instead. A group that is already marked `closed` has
+   * no representative node, and must be skipped.
    */
   evaluate(slots: readonly number[], raises: number[]): void;
 }
@@ -35,8 +35,9 @@ export const closed = Number.NEGATIVE_INFINITY;
 
 const unset = -1;
 /**
- * The maximum number of nodes per group. Larger groups make it more expensive to find a new best node, and
- * smaller groups mean more groups to evaluate.
+ * The maximum number of equivalent nodes in one group. Each group tracks its best node, and finding a new
+ * best node costs more in a larger group. Smaller groups mean that each scheduling decision has more groups
+ * to evaluate.
  */
 const groupSize = 32;
 
@@ -53,9 +54,10 @@ export class GroupRanking implements Ranking {
   readonly #groups: Group[] = [];
   readonly #empty: number[] = [];
   /**
-   * Three arrays, indexed by node group. `#firsts` holds the node table row of the group's best node, or -1
-   * if there is none. `#tops` holds that node's score. `#raises` holds the amount that is added to the
-   * group's scores in the current decision.
+   * Nodes are ranked in groups, and these three arrays have one entry per group:
+   * - `#firsts`: the group's best node, as a row of the node table, or -1 if there is none.
+   * - `#tops`: the score of that node.
+   * - `#raises`: the amount that is added to all of the group's scores for the task that is being scheduled.
    */
   readonly #firsts: number[] = [];
   readonly #tops: number[] = [];
@@ -68,8 +70,9 @@ export class GroupRanking implements Ranking {
   }
 
   set(slot: number, value: number, rank: Int32Array): void {
-    // Return early only if this row of the node table was infeasible and still is. Do not return early for an
-    // unchanged score, because the row may now hold a different node with a different tie-breaking rank.
+    // Return early only if the node in this row of the node table was infeasible and still is. An unchanged
+    // score is not enough to skip the update, because the row may now hold a different node, which has a
+    // different tie-breaking rank.
     if (value === infeasible && this.values[slot] === infeasible) return;
     this.values[slot] = value;
     const group = this.#groupOf[slot]!;
@@ -84,8 +87,8 @@ export class GroupRanking implements Ranking {
   }
 
   /**
-   * Nodes are ranked in groups, and all nodes in a group have the same key. If this node's key has changed,
-   * moves the node to the group for its new key.
+   * Nodes are ranked in groups. Each node has a grouping key, which is the same for all nodes in a group. If
+   * this node's key has changed, this method moves the node to a group that has the new key.
    */
   move(slot: number, rank: Int32Array): void {
     const group = this.#groupOf[slot]!;
@@ -122,8 +125,9 @@ export class GroupRanking implements Ranking {
   }
 
   /**
-   * Returns the node group whose best node has the highest score, including the group's topology spread and
-   * affinity score. Searching this group first allows most other groups to be skipped.
+   * Returns the most promising group of nodes. Each group is rated by the score of its best node, plus the
+   * group's topology spread and affinity score. If the search for the best node starts with this group, it
+   * can skip most other groups.
    */
   #mostPromising(): number {
     const tops = this.#tops;

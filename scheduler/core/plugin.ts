@@ -15,9 +15,11 @@ import type { Snapshot } from './snapshot/snapshot.ts';
 import type { TaskIdentity } from './snapshot/task-identity.ts';
 import type { Topology } from './snapshot/topology.ts';
 
-/** The filter result of a node that no filter has rejected so far. */
+/**
+ * The filter result that marks a node as feasible, which means that no filter has rejected the node so far.
+ */
 export const feasible = 0;
-/** The filter result for an unused row of the node table. */
+/** The value in the array of filter results for a row of the scheduler's node table that holds no node. */
 export const absent = 255;
 
 /**
@@ -31,8 +33,9 @@ export interface FilterResults {
    */
   readonly column: Uint8Array;
   /**
-   * The number that identifies the current filter. To reject a node, the filter writes this number to the
-   * node's entry in `column`. The filter may only overwrite entries whose value is `feasible`.
+   * The number that identifies the filter plugin that is currently running. To reject a node, the filter
+   * writes this number to the node's entry in the `column` array. The filter may only overwrite entries whose
+   * value is `feasible`.
    */
   readonly mark: number;
 }
@@ -41,7 +44,7 @@ export interface FilterResults {
 export interface Rejection {
   /** A phrase that follows a node count in messages, such as "insufficient cpu" or "cordoned". */
   reason: string;
-  /** The missing amount, if the reason is an insufficient resource. */
+  /** Describes the shortage if the node was rejected because it has too little of a resource. */
   shortage?: Shortage;
 }
 
@@ -55,7 +58,7 @@ export interface Shortage {
 
 /** A constraint that could be removed from a task to make it schedulable. */
 export interface Relaxation {
-  /** A one-word name for the affected field, such as `nodeSelector`. */
+  /** A one-word name for the task field that would be changed, such as `nodeSelector`. */
   kind: string;
   /**
    * Describes the change to users as an "if" clause, such as `if the required node affinity were removed`.
@@ -85,8 +88,8 @@ export type SlotEvent =
   | { type: 'NodeChanged'; slot: number; changes: ReadonlySet<NodeChange> }
   | { type: 'NodeRemoved'; slot: number }
   /**
-   * Resources were freed on the node. `identity` and `priority` are unset if the task that held them is
-   * unknown.
+   * A task's resources were freed on a node. `identity` and `priority` describe that task, and are unset if
+   * the task is unknown.
    */
   | { type: 'TaskReleased'; slot: number; identity?: TaskIdentity; priority?: number }
   | { type: 'TaskPlaced'; slot: number; identity: TaskIdentity };
@@ -99,7 +102,8 @@ export type SlotEvent =
 export interface Plugin<FilterState = unknown, ScoreState = unknown> {
   readonly name: string;
   /**
-   * Whether `admits` and `scoreSlot` depend only on the node's own attributes, and not on the tasks on it.
+   * Whether the plugin's filter (`admits`) and score (`scoreSlot`) for a node depend only on the node's own
+   * attributes, and not on the tasks that run on the node.
    */
   readonly readsNodeFactsOnly?: boolean;
   /**
@@ -131,9 +135,10 @@ export interface Plugin<FilterState = unknown, ScoreState = unknown> {
   /** The single-node form of `filter`. Returns true if the node passes. */
   admits?(state: FilterState, snapshot: Snapshot, slot: number): boolean;
   /**
-   * Adapts the filter's state for preemption. A filter implements this if it depends on the tasks on a node.
-   * The returned state is used to check whether a node would pass after its tasks are preempted. Returning
-   * undefined means that every node would pass. Preemption checks resource totals separately.
+   * Adapts the filter's state for preemption. A filter plugin implements this method if its result depends on
+   * which tasks are on a node. The scheduler uses the returned state to check whether a node would pass the
+   * filter after the node's tasks are preempted. A result of undefined means that every node would pass. The
+   * scheduler checks resource totals separately.
    */
   cleared?(state: FilterState): FilterState | undefined;
   /**
@@ -153,7 +158,10 @@ export interface Plugin<FilterState = unknown, ScoreState = unknown> {
    */
   hint?(event: SlotEvent, task: SchedulingTask, snapshot: Snapshot): boolean;
 
-  /** Computes the state that `score` needs. `verdicts` shows which nodes passed the filters. */
+  /**
+   * Computes the state that the plugin's `score` method needs. The `verdicts` argument holds each node's
+   * filter result, and shows which nodes passed the filters.
+   */
   preScore?(task: SchedulingTask, snapshot: Snapshot, verdicts: Uint8Array): ScoreState | undefined;
   /**
    * Writes a score from 0 (worst) to 100 (best) for each node that passed the filters. Scores written for
@@ -166,7 +174,8 @@ export interface Plugin<FilterState = unknown, ScoreState = unknown> {
    */
   explainScore?(state: ScoreState, snapshot: Snapshot, slot: number): string;
   /**
-   * Computes the score of a single node. The result must be exactly the score that `score` gives that node.
+   * Computes the score of a single node. The plugin's `score` method scores many nodes at once, and both
+   * methods must give a node exactly the same score.
    */
   scoreSlot?(state: ScoreState, snapshot: Snapshot, slot: number): number;
   /**
@@ -184,9 +193,10 @@ export interface Plugin<FilterState = unknown, ScoreState = unknown> {
    */
   ledgerOf?(state: FilterState | ScoreState): DomainLedger;
   /**
-   * Returns the nodes that may score below 100, as a map keyed by their rows in the node table. All other
-   * nodes score exactly 100. A score plugin implements this if its state depends on the task's job, because
-   * such state cannot be cached for all equivalent tasks.
+   * Returns the nodes that this plugin may score below 100, as a map keyed by each node's row in the
+   * scheduler's node table. All other nodes score exactly 100. A score plugin implements this method if its
+   * state depends on the task's job. The scheduler shares cached scores among tasks with identical
+   * requirements, but cannot share scores that depend on the job.
    */
   exceptions?(state: ScoreState): ReadonlyMap<number, unknown>;
   /**

@@ -30,8 +30,9 @@ export interface Preemption {
   /** Whether evicting the victims violates a disruption budget. */
   overridesBudgets: boolean;
   /**
-   * Whether some of the victims are moved to other nodes rather than preempted. Victims are moved when the
-   * pending task is not allowed to preempt them. The scheduler has verified that they fit on other nodes.
+   * Whether some of the victim tasks are moved to other nodes rather than preempted. A victim is moved if the
+   * pending task is not allowed to preempt it. The scheduler has verified that the moved tasks fit on other
+   * nodes.
    */
   byMoves?: boolean;
   /**
@@ -45,7 +46,7 @@ interface PreemptorClass {
   layout: number;
   budgetChanges: number;
   cursor: number;
-  /** The filters whose result for a node stays the same, whichever tasks are evicted. */
+  /** The filter plugins whose result for a node does not depend on which tasks are evicted. */
   unresolvableFilters: { plugin: SlotFilter; state: unknown }[];
   /** The topology filters whose results may change if tasks on the node are evicted. */
   domainFilters: readonly DomainFilter[];
@@ -63,7 +64,10 @@ const groupSize = 64;
 const maxClasses = 32;
 
 export class PreemptionIndex {
-  /** The number of full scans so far. These dominate the cost in large clusters. */
+  /**
+   * The number of times that preemption candidates had to be searched for from scratch, without cached
+   * results. These full scans dominate the cost of preemption in large clusters.
+   */
   searches = 0;
   readonly #profile: Profile;
   readonly #state: PreemptionState;
@@ -76,8 +80,9 @@ export class PreemptionIndex {
   }
 
   /**
-   * Returns the cheapest preemption. Returns undefined if preemption cannot help, or if a plugin in the
-   * profile cannot evaluate single nodes.
+   * Returns the cheapest preemption for the task. Returns undefined if preemption cannot help. Also returns
+   * undefined if a plugin in the scheduling profile can only evaluate all nodes together, and not one node at
+   * a time.
    */
   find(task: SchedulingTask): Preemption | undefined {
     if (!this.#profile.slotForms) return undefined;
@@ -101,7 +106,7 @@ export class PreemptionIndex {
     return { node: names[best] ?? '', slot: best, victims, overridesBudgets: violations > 0 };
   }
 
-  /** Reports whether evictions could still make the task fit on the node. */
+  /** Reports whether the task could fit on the node if other tasks were evicted from it. */
   canFitByEviction(task: SchedulingTask, node: string): boolean {
     const { snapshot } = this.#state;
     return isOpen(this.#unresolvableFiltersFor(task), snapshot, snapshot.names.indexOf(node));
@@ -181,8 +186,8 @@ function readsOtherNodes({ unresolvableFilters, domainFilters }: PreemptorClass)
 }
 
 /**
- * Returns the node table row of the node on which preemption is cheaper. Ties go to the node that comes first
- * in the scheduler's node order.
+ * Compares two nodes, which are given as row numbers in the node table. Returns the row of the node on which
+ * preemption is cheaper. Ties go to the node that comes first in the scheduler's node order.
  */
 function better(
   { candidates, rank }: { candidates: PreemptorClass['candidates']; rank: Int32Array },

@@ -63,8 +63,8 @@ const lowestPriority = -(2 ** 31);
 /** The parts of the cluster state that victim selection reads. */
 export interface PreemptionState {
   /**
-   * Invalidates cached preemption results after changes to a job's gang or disruption budget. This applies to
-   * every node that runs a task of such a job.
+   * Invalidates the cached preemption results for each job whose gang or disruption budget has changed. The
+   * results are invalidated on every node that runs one of the job's tasks.
    */
   settleJobs?(): void;
   snapshot: Snapshot;
@@ -157,7 +157,7 @@ function byProtection(
 /**
  * Completes the list of preemption victims, and computes the cost of evicting them. If the evictions would
  * take a gang below its minimum size, the gang's remaining members become victims too. The cost of evicting a
- * whole gang is the same for every node that runs one of its members, so that result is cached.
+ * whole gang is cached, because it is the same whichever member's node is being considered.
  */
 function withGangs(
   task: SchedulingTask,
@@ -207,9 +207,15 @@ class PreemptorFit {
   readonly #slot: number;
   readonly #snapshot: Snapshot;
   readonly #gpuMilli: number;
-  /** The GPU capacity used by the tasks that the simulation has currently removed from the node. */
+  /**
+   * The preemption simulation removes tasks from the node. This set holds the GPU capacity that the currently
+   * removed tasks were using.
+   */
   readonly #returned = new Set<DeviceShares>();
-  /** The topology filters that currently reject the node. Filters that already pass are ignored. */
+  /**
+   * The topology filters, such as topology spread, that reject the node before any task is preempted. Filters
+   * that already accept the node are left out.
+   */
   readonly #refusing: readonly DomainFilter[];
   readonly #removedResidents = new Set<Resident>();
 
@@ -257,8 +263,8 @@ class PreemptorFit {
   }
 
   /**
-   * Undoes the changes that this simulation made to the shared task counts of the topology domains. This
-   * object must not be used afterwards.
+   * Simulating a preemption changes the number of tasks counted in each topology domain. Other code shares
+   * those counts, so this method restores them. This object must not be used afterwards.
    */
   restore(): void {
     for (const resident of this.#removedResidents) this.#putBack(resident);
@@ -326,17 +332,18 @@ function lostWork({ startedMs, requests }: Resident, nowMs: number): number {
 }
 
 /**
- * Returns a task's creation time in hours since 1970, rounded up. The scheduler uses this value in place of
- * the current time when it computes preemption costs, so that cached costs stay valid as time passes.
+ * Returns a task's creation time in hours since 1970, rounded up. The cost of a preemption depends on how
+ * long the victims have been running. To compute that cost, the scheduler uses the preempting task's creation
+ * hour in place of the current time. Cached costs therefore stay valid as time passes.
  */
 export function hourOf(created: string): number {
   return Math.ceil((Date.parse(created) || 0) / 3_600_000);
 }
 
 /**
- * Rounds the runtime that preemption victims would lose down to whole hours. Two sets of victims whose lost
- * runtime differs by a few minutes then count as tied. The tie is broken by a measure that favors fewer
- * victims.
+ * Rounds a duration down to whole hours. It is applied to the running time that preemption victims would
+ * lose, so that two sets of victims tie if their losses differ by only a few minutes. The next criterion,
+ * which favors fewer victims, then breaks the tie.
  */
 function wholeHours(seconds: number): number {
   return Math.floor(seconds / 3600);

@@ -44,11 +44,15 @@ export interface PluginEntry {
   /** The weight of the plugin's score relative to other plugins. Defaults to 1. */
   weight?: number;
   /**
-   * Whether the plugin's unrounded score breaks ties between nodes with the same total. The first such plugin
-   * that applies to the task is used, with BestFit as the fallback.
+   * Whether this plugin's unrounded score breaks ties between nodes with the same total score. If several
+   * plugins set this flag, the scheduler uses the first one that applies to the task. If none applies, the
+   * scheduler uses the BestFit plugin.
    */
   breaksTies?: boolean;
-  /** The names of scorers that are skipped whenever this plugin applies to a task. */
+  /**
+   * The names of the score plugins that this plugin replaces. They are skipped whenever this plugin applies
+   * to a task.
+   */
   insteadOf?: readonly string[];
 }
 
@@ -133,8 +137,8 @@ export const pluginSets: ReadonlyMap<string, readonly PluginEntry[]> = new Map([
 ]);
 
 /**
- * The maximum number of filter plugins. The filter that rejected a node is recorded as a number in one byte,
- * and 255 is reserved for unused rows of the node table (`absent`).
+ * The maximum number of filter plugins. For each node, the scheduler uses one byte to record which filter
+ * rejected the node. The value 255 (`absent`) is reserved for rows of the node table that hold no node.
  */
 const maxFilters = 254;
 
@@ -156,8 +160,8 @@ export class Profile {
    */
   readonly tieBreakers: readonly string[];
   /**
-   * The filter and score plugins, in the form that score caching uses. Caching requires that every plugin can
-   * evaluate a single node. This field is undefined if some plugin cannot.
+   * The variants of the filter and score plugins that evaluate one node at a time. The scheduler needs these
+   * variants to cache scores. This field is undefined if any plugin cannot evaluate a single node.
    */
   readonly slotForms: SlotForms | undefined;
   /**

@@ -48,8 +48,8 @@ export const worthOfTotal = 1024;
 const fitGrain = 2 ** 20;
 
 /**
- * Combines a node's total score and its tie-breaking score into one comparable number, in which the total
- * dominates.
+ * Combines a node's total score and its tie-breaking score into one number for comparing nodes. The
+ * tie-breaking score affects the order only if the total scores are equal.
  */
 export function nodeValue(total: number, fit: number): number {
   return total * worthOfTotal + Math.round(Math.min(fit, worthOfTotal - 1) * fitGrain) / fitGrain;
@@ -85,8 +85,8 @@ export interface RankedNode {
   /** The node's weighted total score. */
   score: number;
   /**
-   * Each plugin's rounded score and weight. `why` explains the score, and is empty if the plugin gives no
-   * explanation.
+   * The rounded score and the weight of each score plugin. `why` is the plugin's explanation of its score,
+   * and is empty if the plugin gives none.
    */
   scores: { plugin: string; score: number; weight: number; why: string }[];
 }
@@ -114,7 +114,10 @@ export function rankNodes(profile: Profile, snapshot: Snapshot, task: Scheduling
     }));
 }
 
-/** Returns the node table rows of all nodes that pass the filters, in no particular order. */
+/**
+ * Returns all nodes that pass the filters, in no particular order. Each node is identified by its row number
+ * in the scheduler's node table.
+ */
 export function feasibleSlots(profile: Profile, snapshot: Snapshot, task: SchedulingTask): number[] {
   profile.prepare(snapshot.size);
   const states = profile.filters.map((filter) => filter.preFilter(task, snapshot));
@@ -134,8 +137,8 @@ function filterNodes({ filters, verdicts }: Profile, snapshot: Snapshot, states:
 }
 
 /**
- * Writes each node's total score to `profile.totals`, and returns the scorers that applied, with their
- * states.
+ * Writes each node's total score to `profile.totals`. Returns the score plugins that applied to the task,
+ * each with the state that its `preScore` method computed.
  */
 function scoreNodes(
   profile: Profile,

@@ -16,16 +16,16 @@ const noSlot = -1;
 const groupBits = 4;
 
 /**
- * Returns an amount to add to a node's score during one search for the best node. The amount is 0 for most
- * nodes and is never positive.
+ * Returns a penalty that is added to a node's score during one search for the best node. The penalty is 0 for
+ * most nodes, and negative for the others.
  */
 export type ScorePenalty = (slot: number) => number;
 
 /** A data structure that finds the node with the highest score. */
 export interface Ranking {
   /**
-   * Each node's score, indexed by its row in the node table. Write to this array directly only before
-   * `build`. After that, use `set`.
+   * Each node's score, indexed by the node's row in the node table. Callers may write to this array until
+   * they call `build`. After that, they must change scores through `set`.
    */
   readonly values: Float64Array;
   set(slot: number, value: number, rank: Int32Array): void;
@@ -72,7 +72,7 @@ export class ScoreTree implements Ranking {
     }
   }
 
-  /** Builds the whole tree from `values`. */
+  /** Builds the whole tree from the node scores in `values`. */
   build(rank: Int32Array): void {
     const winners = this.#winners;
     for (let group = 0; group < this.#groups; group++)
@@ -107,9 +107,9 @@ export class ScoreTree implements Ranking {
       if (handicap(winner) === 0) {
         consider(winner);
       } else if (at < groups) {
-        // The best cluster node in this subtree has a score penalty in this search, so another node may beat
-        // it. First search the child subtree that does not contain the penalized node. A good score found
-        // there may allow the search to skip parts of the other child subtree.
+        // The best cluster node in this subtree is penalized in this search, so another node may beat it.
+        // Both child subtrees must therefore be searched. Start with the child that does not contain the
+        // penalized node. A good score found there may let the search skip parts of the other child.
         const side = winners[2 * at] === winner ? 1 : 0;
         search(2 * at + side);
         search(2 * at + 1 - side);

@@ -12,7 +12,10 @@ export interface Assignment<Task extends TaskRequest = TaskRequest> {
   tasks: Assigned<Task>[];
 }
 
-/** The caller's task, with `ports` replaced by the assigned port numbers. */
+/**
+ * A task that the library's caller submitted, after it has been assigned to a node. `ports` holds the
+ * assigned port numbers instead of the requested number of ports.
+ */
 export type Assigned<Task extends TaskRequest = TaskRequest> = Omit<Task, 'ports'> & { ports: number[] };
 
 export function assignmentsOf<Task extends TaskRequest>(
@@ -32,8 +35,8 @@ function* portsOf(offers: readonly Offer[]): Generator<number, void> {
 }
 
 /**
- * Assigns the next `count` free ports. There are always enough, because the scheduler treats the number of
- * ports as a resource and has already checked it.
+ * Assigns the next `count` free ports to a task. There are always enough, because the scheduler treats the
+ * number of ports as a resource, and has already checked that the task fits.
  */
 function taken(free: Iterator<number, void>, count: number): number[] {
   return Array.from({ length: count }, () => free.next().value ?? 0);

@@ -45,7 +45,10 @@ export interface ScalingDecision {
   group: string;
   /** The number of nodes to add. */
   add: number;
-  /** The names of the nodes to remove. No tasks are placed on them until the cooldown expires. */
+  /**
+   * The names of the nodes to remove. No tasks are placed on these nodes until the node group's scaling
+   * cooldown expires.
+   */
   remove: readonly string[];
 }
 
@@ -64,7 +67,7 @@ export interface GroupState {
   /** The number of nodes in the group, excluding nodes already chosen for removal. */
   size: number;
   idle: readonly NamedNode[];
-  /** The number of additional nodes that unschedulable tasks need. */
+  /** The number of nodes that must be added to the group so that the unschedulable tasks can run. */
   shortfall: number;
   isCoolingDown: boolean;
 }

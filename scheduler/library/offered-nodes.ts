@@ -16,8 +16,8 @@ import type { NodeFacts } from '../core/snapshot/node-facts.ts';
 import type { SchedulingTask } from '../core/snapshot/scheduling-task.ts';
 
 /**
- * The name of a synthetic resource that represents a number of ports: either those that a node offers, or
- * those that a task needs.
+ * The name of a synthetic resource that counts ports. For a node, the amount is the number of ports that the
+ * node offers. For a task, it is the number of ports that the task needs.
  */
 export const portCount = 'ports';
 
@@ -37,7 +37,7 @@ export interface OfferedNode {
   readonly running: Map<string, SchedulingTask>;
   /** The time of the node's last offer. Undefined if it was never offered or the offer was withdrawn. */
   offeredMs: number | undefined;
-  /** When the node is chosen for removal, no task is placed on it until this time. */
+  /** If the node has been chosen for removal in a scale-down, no task is placed on it until this time. */
   leavingMs: number;
   /** The node's attributes, as they were last written to the scheduler's cluster state. */
   shown?: NodeFacts;
@@ -45,7 +45,7 @@ export interface OfferedNode {
 
 export class OfferedNodes {
   readonly #state: ClusterState;
-  /** How long a node with no offers and no tasks is retained. */
+  /** How long the scheduler remembers a node that has no offers and no tasks. */
   readonly #rememberMs: number;
   readonly #nodes = new Map<string, OfferedNode>();
   readonly #nodeOfOffer = new Map<string, string>();
@@ -95,7 +95,7 @@ export class OfferedNodes {
     return held.offer;
   }
 
-  /** Removes and returns all outstanding offers of the node. */
+  /** Removes all outstanding resource offers for the node, and returns them. */
   takeOffers({ offers }: OfferedNode): Offer[] {
     return [...offers.keys()].flatMap((id) => this.withdraw(id) ?? []);
   }
@@ -118,8 +118,8 @@ export class OfferedNodes {
   }
 
   /**
-   * Marks a node for removal. No tasks are placed on the node until the time `leavingMs`. Returns the node's
-   * outstanding offers.
+   * Marks a node for removal. The mark expires at the time `leavingMs`, and until then no tasks are placed on
+   * the node. Returns the node's outstanding offers.
    */
   markForRemoval(name: string, nowMs: number, leavingMs: number): Offer[] {
     const node = this.get(name);
@@ -128,14 +128,15 @@ export class OfferedNodes {
     return this.takeOffers(node);
   }
 
-  /** Writes all changed nodes to the cluster state. */
+  /** Updates the scheduler's cluster state with every node that has changed. */
   settle(nowMs: number): void {
     for (const node of this.#changed) {
       const isEmpty = node.offers.size + node.running.size === 0;
       const isOld = nowMs - (node.offeredMs ?? Number.NEGATIVE_INFINITY) >= this.#rememberMs;
-      // The nodes in the `#changed` set are checked again on the next call. A node that is marked for removal
-      // stays in the set until the mark expires. A node with no offers and no tasks stays in the set until
-      // `#rememberMs` has passed since its last offer.
+      // Nodes that stay in the `#changed` set are checked again the next time this method runs. Two kinds of
+      // node stay:
+      // - A node that is marked for removal stays until the mark expires.
+      // - A node with no offers and no tasks stays until `#rememberMs` has passed since its last offer.
       if (node.leavingMs <= nowMs && (!isEmpty || isOld)) this.#changed.delete(node);
       if (!isEmpty || !isOld) {
         this.#show(node, nowMs);

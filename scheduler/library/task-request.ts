@@ -14,7 +14,10 @@ export interface TaskRequest {
   /** An ID that is unique among pending and running tasks. */
   id: string;
   requests: Quantities;
-  /** The number of host ports that the task needs. The assignment contains the port numbers. */
+  /**
+   * The number of host ports that the task needs. The scheduler chooses the port numbers, and returns them
+   * with the task's assignment to a node.
+   */
   ports?: number;
   /**
    * The task's labels, which plugins can read. They also act as the selector for the task's `uniqueBy` and
@@ -22,8 +25,8 @@ export interface TaskRequest {
    */
   labels?: Readonly<Record<string, string>>;
   /**
-   * Tasks with a higher priority are scheduled first, and ties are scheduled in the order given. Defaults to
-   * 0.
+   * The task's priority, which defaults to 0. Tasks with a higher priority are scheduled first. Tasks with
+   * equal priority are scheduled in the order in which the caller listed them.
    */
   priority?: number;
   /** Hard constraints. The task is never placed on a node that violates any of them. */
@@ -35,7 +38,10 @@ export interface TaskRequest {
 export type Constraint =
   /** Requires a node on which the label `label` has one of the given `values`. */
   | { label: string; values: readonly string[] }
-  /** Allows at most one matching task for each value of this node label. */
+  /**
+   * Allows at most one matching task for each value of the node label named in `uniqueBy`. A task matches if
+   * it has all the labels of the task that is being placed.
+   */
   | { uniqueBy: string }
   /** Spreads matching tasks evenly over the values of this node label, with a maximum skew of 1. */
   | { balancedBy: string }
@@ -81,7 +87,10 @@ function taskOf(request: TaskRequest): Task {
   };
 }
 
-/** The weight of every soft constraint. */
+/**
+ * The weight of the affinity term that a soft constraint is converted to. All soft constraints have the same
+ * weight.
+ */
 const weight = 100;
 
 function affinityOf(request: TaskRequest): Affinity {

@@ -49,8 +49,8 @@ export interface TaskScheduler {
     offers?: readonly Offer[],
   ): SchedulingResult<Task>;
   /**
-   * Reports a running task that this scheduler did not assign, such as a task launched before this program
-   * started.
+   * Tells this scheduler about a running task that it did not assign, such as a task that was launched before
+   * this program started.
    */
   started(task: TaskRequest, node: string): void;
   /** Reports that a task has terminated or was never launched. Unknown IDs are ignored. */
@@ -60,10 +60,10 @@ export interface TaskScheduler {
 }
 
 export interface SchedulingResult<Task extends TaskRequest = TaskRequest> {
-  /** One assignment for each node that received tasks. */
+  /** The tasks that were placed, grouped by node. There is one entry for each node that received tasks. */
   assignments: Assignment<Task>[];
   unplaced: Unplaced<Task>[];
-  /** The offers that the caller should decline. */
+  /** The resource offers that were not used for any task. The caller should decline them. */
   unused: Offer[];
   scaling: ScalingDecision[];
 }

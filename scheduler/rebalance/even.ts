@@ -6,11 +6,15 @@ import type { MoveSimulation, Relocation } from './move-simulation.ts';
 import type { Objective } from './objective.ts';
 import { moveApart } from './spread.ts';
 
-/** The number of nodes to consider, starting with the fullest. */
+/**
+ * The maximum number of nodes from which the rebalancer tries to move a task. It tries the fullest nodes
+ * first.
+ */
 const maxNodes = 5;
 /**
- * A task is moved only if the move reduces utilization by at least this much. This threshold also keeps tasks
- * from moving back and forth between equally full nodes.
+ * A task is moved only if the move lowers the peak utilization by at least this much. The peak is the
+ * utilization of the source node or the destination node, whichever is higher. This threshold also keeps
+ * tasks from moving back and forth between equally full nodes.
  */
 const leastGain = 0.05;
 

@@ -23,8 +23,8 @@ const maxNodes = 100;
 const maxSingles = 500;
 
 /**
- * Creates the rebalancing objective that frees capacity for the pending tasks in `waiting`. As soon as one of
- * them fits, it is placed in the simulation, and no further tasks are moved for it.
+ * Creates a rebalancing objective that moves running tasks in order to free capacity for the pending tasks in
+ * `waiting`. As soon as a pending task fits, the simulation places it, and no further tasks are moved for it.
  */
 export function freeCapacityFor(waiting: readonly Task[]): Objective {
   const left = new Set(waiting);
@@ -69,8 +69,9 @@ function byNode(cluster: MoveSimulation): Movable[][] {
 }
 
 /**
- * Returns the sets of tasks to try moving. `nodes` lists the movable tasks of each node. Normally each node
- * yields one set of up to `most` tasks. If `most` is 1, each task forms its own set instead.
+ * Returns candidate sets of tasks to move to other nodes. The `nodes` parameter lists the movable tasks of
+ * each node. Normally there is one set per node, with up to `most` tasks. If `most` is 1, there is one set
+ * per task instead.
  */
 function groupsOf(nodes: readonly Movable[][], most: number): Movable[][] {
   return most === 1

@@ -34,7 +34,7 @@ export class MoveSimulation {
   /** The movable tasks of each job, by the job's `namespace/name`. */
   readonly jobs = new Map<string, Movable[]>();
 
-  /** `staying` lists the tasks that must not be moved. */
+  /** Creates the simulation. The parameter `staying` lists the tasks that must not be moved. */
   constructor(cluster: WhatIfCluster, movables: readonly Movable[], staying: Iterable<Task>) {
     this.#cluster = cluster;
     this.#moved = new Set(staying);

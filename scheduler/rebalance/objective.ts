@@ -5,7 +5,7 @@
 import type { MoveSimulation, Relocation } from './move-simulation.ts';
 
 export interface RebalanceStep {
-  /** The moves, in the order in which they have already been applied to the simulation. */
+  /** The task moves of this step. They have already been applied to the simulation, in this order. */
   relocations: Relocation[];
   /** A human-readable description of what the moves achieve. */
   gain: string;

@@ -26,7 +26,7 @@ interface Line {
 
 interface Panel {
   top: number;
-  /** The value at the top of the panel. */
+  /** The maximum of the panel's vertical axis. */
   most: number;
   /** Formats a value as an axis label. */
   unit: (value: number) => string;

@@ -38,8 +38,8 @@ interface Counts {
 }
 
 /**
- * The number of distinct resource requests that are used to measure fragmentation. The most frequent requests
- * are used.
+ * The number of distinct resource requests against which fragmentation is measured. The meter picks the
+ * requests that occur most often among the workload's tasks.
  */
 const frequentRequests = 20;
 
@@ -62,7 +62,10 @@ export class ClusterMeter {
     this.#interval = interval;
   }
 
-  /** Records the requests of a newly arrived task, for the fragmentation measure. */
+  /**
+   * Records the resource requests of a newly arrived task. The recorded requests are used to measure the
+   * cluster's fragmentation.
+   */
   expect({ requests }: SchedulingTask): void {
     const key = JSON.stringify(requests);
     const shape = this.#shapes.get(key);
@@ -89,7 +92,9 @@ export class ClusterMeter {
     for (const resource in requests) this.#total(resource).used -= requests[resource] ?? 0;
   }
 
-  /** Advances the time to `at`, assuming that usage was constant since the last call. */
+  /**
+   * Advances the simulated time to `at`. Assumes that resource usage has been constant since the last call.
+   */
   pass(at: number, counts: Counts): void {
     if (at >= this.#nextSample && at > this.#startsAt) {
       this.sample(this.#at, counts);

@@ -39,8 +39,9 @@ export function compactCluster(
 }
 
 /**
- * Runs the compaction trials for any node type. `holds` reports whether the workload fits on a subset of the
- * nodes.
+ * Computes the smallest number of nodes on which a workload fits ("compaction"). Each trial removes nodes in
+ * a different random order. The nodes can be represented by any type. `holds` reports whether the workload
+ * fits on a subset of the nodes.
  */
 export function compact<T>(
   nodes: readonly T[],
@@ -54,8 +55,9 @@ export function compact<T>(
 }
 
 /**
- * Binary-searches for the fewest nodes that fit. Packing is not strictly monotonic in the number of nodes,
- * but the resulting error is negligible.
+ * Uses binary search to find the smallest number of nodes on which all tasks fit. The search assumes that
+ * adding nodes never makes the tasks stop fitting. That is not strictly true for bin packing, but the
+ * resulting error is negligible.
  */
 function fewest<T>(order: readonly T[], holds: (some: readonly T[]) => boolean): number {
   let [low, high] = [0, order.length];

@@ -18,8 +18,8 @@ export class Fragmentation {
   }
 
   /**
-   * Returns the node's expected fragmentation after placing the task. `device` is the GPU that a single-GPU
-   * task uses.
+   * Returns the expected GPU fragmentation of the node if a task with the requests `shape` were placed on it.
+   * For a task that uses a single GPU, `device` identifies that GPU.
    */
   afterPlacing(
     cluster: GpuCluster,

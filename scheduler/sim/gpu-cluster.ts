@@ -82,7 +82,10 @@ export class GpuCluster {
     return this.devicesWith(node, gpuMilli) >= gpus;
   }
 
-  /** Returns the number of the node's GPUs that have at least `gpuMilli` thousandths free. */
+  /**
+   * Returns how many of the node's GPUs have a free share of at least `gpuMilli`, measured in thousandths of
+   * a GPU.
+   */
   devicesWith(node: number, gpuMilli: number): number {
     const first = node * maxGpus;
     const end = first + this.gpuCount[node]!;

@@ -14,7 +14,10 @@ export interface GpuPolicy {
    * task's resource requests, because it is cached until the node changes.
    */
   score(cluster: GpuCluster, node: number, shape: GpuShape): number;
-  /** Picks the GPU for a fractional request. Called only after the node is chosen. */
+  /**
+   * Picks which of the node's GPUs to use for a task that requests a fraction of a GPU. Called only after the
+   * task's node has been chosen.
+   */
   device(cluster: GpuCluster, node: number, shape: GpuShape): number;
   /** Picks one of the feasible nodes directly. If implemented, it is used instead of `score`. */
   pick?(feasible: readonly number[]): number;
@@ -32,7 +35,10 @@ const largest = { cpuMilli: 128_000, gpuMilli: maxGpus * wholeGpu };
 export const policyNames = ['Random', 'DotProd', 'GpuClustering', 'GpuPacking', 'BestFit', 'FGD'] as const;
 export type PolicyName = (typeof policyNames)[number];
 
-/** Creates a policy by name. `workload` is the task mix that the FGD policy expects. */
+/**
+ * Creates a GPU placement policy by name. `workload` is the expected mix of tasks. Only the FGD
+ * (fragmentation gradient descent) policy uses it.
+ */
 export function makePolicy(name: PolicyName, workload: readonly GpuShape[], random: Random): GpuPolicy {
   switch (name) {
     case 'Random':

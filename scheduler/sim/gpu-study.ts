@@ -54,7 +54,10 @@ export function runGpuStudy(
   return study(new PolicyScheduler(nodes, policy), arrivals);
 }
 
-/** Runs the study on one scheduler. Stops early once more than `mayRefuse` tasks have been rejected. */
+/**
+ * Simulates placing the arriving GPU tasks with one scheduler. Stops early once the scheduler has rejected
+ * more than `mayRefuse` tasks.
+ */
 export function study(
   scheduler: GpuScheduler,
   arrivals: readonly GpuShape[],

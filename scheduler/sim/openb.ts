@@ -1,6 +1,7 @@
 /**
- * Parses the openb CSV traces (Alibaba clusterdata, cluster-trace-gpu-v2023) into nodes and tasks for the GPU
- * study. Tasks with equal requests share one shape object.
+ * Parses Alibaba's "openb" GPU cluster traces (clusterdata, cluster-trace-gpu-v2023), which are CSV files.
+ * The resulting nodes and tasks are the input of the GPU scheduling simulation in gpu-study.ts. Tasks with
+ * equal resource requests share one object that describes those requests (their shape).
  */
 import { countOf, parseCsv } from './csv.ts';
 import type { GpuNode, GpuShape } from './gpu-cluster.ts';

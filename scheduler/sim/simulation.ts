@@ -16,7 +16,7 @@ export interface SimResult {
    * average over time, and `peak` is the maximum.
    */
   utilisation: Record<string, { mean: number; peak: number }>;
-  /** The trace time at which the cluster was fullest. */
+  /** The simulated time at which the cluster's resource utilization was highest. */
   peakAt: number;
   decisionHash: string;
 }

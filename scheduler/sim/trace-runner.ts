@@ -164,8 +164,8 @@ export class TraceRunner {
   }
 
   /**
-   * Returns the task as bound and running. It needs a start time, because runtime affects the choice of
-   * preemption victims.
+   * Returns a copy of the task that is bound to a node and running. The copy gets a start time, because the
+   * choice of preemption victims depends on how long each task has run.
    */
   #started({ spec, ...task }: Task, place: Pick<Task['spec'], 'nodeName' | 'lent'>): Task {
     const startTime = timestamp(this.#clock.now());

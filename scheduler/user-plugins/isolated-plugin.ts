@@ -20,8 +20,8 @@ export interface IsolatedPluginOptions {
   sandbox: Pick<PluginSandbox, 'call'>;
   description: PluginDescription;
   /**
-   * Called when the plugin fails and is disabled. If unset, the error aborts the current decision and the
-   * plugin stays enabled.
+   * Called when the plugin fails, which also disables the plugin. If this callback is unset, a failure
+   * instead aborts the current scheduling decision, and the plugin stays enabled.
    */
   onFailure?: (failure: PluginFailure) => void;
 }

@@ -76,8 +76,8 @@ export class PluginSandbox {
   }
 
   /**
-   * Calls a plugin and returns one unvalidated result per node, with null for undefined. Throws the plugin's
-   * error or a timeout error.
+   * Calls a plugin and returns one result per node. The results are not validated. If the plugin returned
+   * undefined for a node, that node's result is null. Throws the plugin's error or a timeout error.
    */
   call(call: PluginCall): unknown[] {
     this.#context['call'] = JSON.stringify(call);

@@ -19,8 +19,8 @@ export interface Idea {
 
 export interface Counterfactual {
   /**
-   * The categories of the hypothetical changes. If there are several changes, the task can be scheduled only
-   * when all of them are made.
+   * The category of each hypothetical change that would let a pending task be scheduled. If there are several
+   * changes, all of them are needed together.
    */
   kinds: readonly IdeaKind[];
   text: string;

@@ -11,7 +11,10 @@ import { demandIdeas } from './task-ideas.ts';
 import { WhatIfCluster } from './what-if-cluster.ts';
 import type { PendingAnalysis } from './why.ts';
 
-/** The maximum number of changes to simulate. Each requires scheduling the whole gang. */
+/**
+ * The maximum number of hypothetical changes to simulate when explaining why a gang is pending. Each
+ * simulation has to schedule the whole gang.
+ */
 const maxTries = 100;
 const maxFound = 6;
 
@@ -28,8 +31,9 @@ export function whyGangPending(cluster: PlanInput, task: Task, members: readonly
   ].slice(0, maxTries);
   const counterfactuals: Counterfactual[] = [];
   /**
-   * The kinds of change already suggested. Only the smallest change of each kind is reported. The exception
-   * is waiting for a job to finish, which is suggested once per job.
+   * The kinds of change that have already been suggested to make the gang schedulable. Only the smallest
+   * change of each kind is suggested. The exception is waiting for a job to finish, which is suggested once
+   * per job.
    */
   const suggestedKinds = new Set<string>();
   for (const { kind, text, assumption } of ideas) {

@@ -63,8 +63,8 @@ function added(node: Node): Idea {
 }
 
 /**
- * Returns a new, healthy node with the same capacity and labels. `number` makes its name unique among several
- * copies.
+ * Returns a new, healthy Node with the same capacity and labels as `node`. `number` goes into the new Node's
+ * name, so that several copies have distinct names.
  */
 export function oneMoreLike(node: Node, number = 1): Node {
   const name = `${node.metadata.name}-more${number === 1 ? '' : `-${number}`}`;

@@ -37,7 +37,10 @@ const borrowing: Idea = {
   assumption: { lent: true, task: (task) => ({ ...task, spec: { ...task.spec, lentRoom: 'Allowed' } }) },
 };
 
-/** Returns the total requests, by node, of the tasks whose unused resources can be reclaimed. */
+/**
+ * Returns the total resource requests of the tasks on each node. Counts only tasks whose unused resources can
+ * be reclaimed for other tasks.
+ */
 function reservedByOwners({ tasks }: WhatIfCluster): Map<string, ResourceAmounts> {
   const reserved = new Map<string, ResourceAmounts>();
   for (const { spec } of tasks) {

@@ -35,20 +35,23 @@ const roundMs = 20_000;
  */
 export function planTasks(cluster: PlanInput, tasks: readonly Task[]): PlannedTask[] {
   const rehearsal = new PlanSimulation(cluster, tasks);
-  // The loop terminates because each round except the last makes progress. A round places a task, preempts a
-  // task, or defers some tasks to the next round.
+  // Each iteration simulates one scheduling round. The loop terminates because every round except the last
+  // makes progress: it places a task, preempts a task, or defers some tasks to the next round.
   for (let round = 0; rehearsal.playRound() && round < 2 * (tasks.length + cluster.tasks.length); round++);
   return rehearsal.outcome();
 }
 
 class PlanSimulation {
   readonly #tasks: ReadonlyMap<string, Task>;
-  /** All placed tasks, which are the possible preemption victims, by UID. */
+  /** All placed tasks, keyed by UID. These are the tasks that the simulation may preempt. */
   readonly #placed = new Map<string, Task>();
   readonly #core: SchedulerCore;
   readonly #nodes = new Map<string, string>();
   readonly #explanations = new Map<string, Explanation>();
-  /** The `namespace/name` of each preemptor's victims, by the preemptor's UID. */
+  /**
+   * Maps the UID of each preempting task to the tasks that it preempts. Each preempted task is listed as
+   * `namespace/name`.
+   */
   readonly #displaced = new Map<string, string[]>();
   #nowMs = 0;
 

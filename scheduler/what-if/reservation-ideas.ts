@@ -1,7 +1,7 @@
 /**
- * Suggests how Reservations could help a pending task. The task could use the capacity of a Reservation other
- * than its own, or wait until that Reservation is released. If the task already names a Reservation, this
- * module also explains why that Reservation does not help.
+ * Suggests how other Reservations could help a pending task. The task could use the capacity of a Reservation
+ * that it does not currently name, or wait until that Reservation is released. If the task already names a
+ * Reservation, this module also explains why the named Reservation does not help.
  */
 import { reservationLabel } from '../../api/kinds/jobs/job-labels.ts';
 import {
@@ -32,9 +32,9 @@ export function reservationIdeas({ tasks }: WhatIfCluster, task: Task): Idea[] {
 }
 
 /**
- * Suggests adding the label that lets the task use the Reservation. Suggests nothing if the task is in
- * another namespace than the Reservation. Also suggests nothing for a placeholder task, which only holds
- * capacity for a Reservation.
+ * Suggests adding the label that lets the task use the Reservation. Suggests nothing if the task and the
+ * Reservation are in different namespaces. Also suggests nothing if the task is a placeholder, which only
+ * holds capacity for a Reservation.
  */
 function usesOf(reservation: string, { metadata, spec }: Task): Idea[] {
   const [namespace, name = ''] = reservation.split('/');

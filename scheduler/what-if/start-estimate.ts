@@ -31,9 +31,9 @@ export interface StartEstimateTimes {
   /** How long a task must be pending before other tasks may be moved for it. */
   movesAfterMs: number;
   /**
-   * Other tasks can be placed ahead of the pending task until the scheduler holds capacity for it. This field
-   * is the longest `activeDeadlineSeconds` of those other tasks, converted to milliseconds. Unset if no such
-   * task is expected. See longestCompetingDeadlineMs.
+   * Until the scheduler holds capacity for the pending task, other tasks can be placed ahead of it. This
+   * field is the longest `activeDeadlineSeconds` among those other tasks, converted to milliseconds. Unset if
+   * no competing task with a deadline is expected. See longestCompetingDeadlineMs.
    */
   futureTaskDurationMs?: number | undefined;
 }
@@ -85,7 +85,9 @@ export function estimateStart(
   return prospect && combinedEstimate([prospect]);
 }
 
-/** Combines the estimates for several tasks into the time at which all of them can start. */
+/**
+ * Combines the start time estimates of several tasks into one estimate of when all of the tasks can start.
+ */
 function combinedEstimate(prospects: readonly NodeEstimate[]): StartEstimate {
   const tasksLeavingBy = (how: NodeEstimate['how']): readonly PlacedTask[] =>
     prospects.filter((one) => one.how === how).flatMap(({ leaving }) => leaving);
@@ -133,7 +135,8 @@ export function estimateGangStart(
 const maxDomains = 16;
 
 /**
- * Returns the number of additional members that the gang needs, after counting running and succeeded members.
+ * Returns how many more members the gang needs in order to reach its minimum size. Members that are running
+ * or have succeeded count toward the minimum.
  */
 function neededOf({ tasks, finished }: WhatIfCluster, asked: SchedulingTask | undefined): number {
   const there = [...tasks, ...finished.filter(({ status }) => status.phase === 'Succeeded')];

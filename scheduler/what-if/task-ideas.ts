@@ -9,7 +9,10 @@ import type { Assumption, WhatIfCluster } from './what-if-cluster.ts';
 
 type Spec = Task['spec'];
 
-/** Returns one suggestion for each constraint that a plugin proposes to remove. */
+/**
+ * Asks the scheduler plugins which of the task's scheduling constraints could be removed, and returns one
+ * suggestion for each such constraint.
+ */
 export function demandIdeas(cluster: WhatIfCluster, task: Task): Idea[] {
   return cluster
     .relaxationsOf(task)

@@ -21,13 +21,17 @@ import { unbound } from '../placed-task.ts';
 
 /** Hypothetical changes for one what-if query. Anything unset stays as it is. */
 export interface Assumption {
-  /** Returns a modified version of the task being scheduled. */
+  /** A function that modifies the task before the what-if query schedules it. */
   task?: (task: Task) => Task;
   /** Nodes to add, or to substitute for existing nodes with the same name. */
   nodes?: readonly Node[];
-  /** Running tasks to treat as terminated. */
+  /** The running tasks that the simulation treats as if they had terminated. */
   ended?: readonly Task[];
-  /** Whether to schedule the task on reclaimed resources instead of regular capacity, if it is eligible. */
+  /**
+   * Whether to schedule the task on reclaimed resources instead of regular capacity. Reclaimed resources are
+   * those that other tasks have requested but are not using. Applies only if the task is eligible to use
+   * them.
+   */
   lent?: true;
 }
 
@@ -125,7 +129,9 @@ export class WhatIfCluster {
     this.#state.assume(schedulingTask(task), node);
   }
 
-  /** Moves a placed task to another node, for all later queries. */
+  /**
+   * Moves a task to another node in the simulated cluster. All later queries see the task on the new node.
+   */
   relocate(task: Task, node: string): void {
     this.#state.removeTask(task.metadata.uid ?? '');
     this.#state.assume(schedulingTask(unbound(task)), node);

@@ -19,13 +19,13 @@ export type PendingAnalysis =
   { fits: true; node: string } | { fits: false; explanation: Explanation; counterfactuals: Counterfactual[] };
 
 /**
- * The maximum number of suggestions to report for each kind of change. Only suggestions that would make the
- * task schedulable are reported.
+ * The maximum number of suggested changes to report in each category. A change is reported only if it would
+ * make the pending task schedulable.
  */
 const maxPerKind = 3;
 /**
- * The maximum number of suggestions to simulate for each kind of change. More would take too long in a large
- * cluster.
+ * A suggestion is a hypothetical change that might make a pending task schedulable. This is the maximum
+ * number of suggestions of each kind to simulate. Simulating more would take too long in a large cluster.
  */
 const maxTries = 200;
 
@@ -47,8 +47,9 @@ export function whyPending(cluster: WhatIfCluster, task: Task): PendingAnalysis 
 }
 
 /**
- * Yields pairs of suggested changes to try together. It first pairs each change with a reduction of the
- * task's resource requests. It then pairs the changes with each other.
+ * Yields pairs of hypothetical changes that together might make the task schedulable. It first pairs each
+ * change in `ideas` with a reduction of the task's resource requests. It then pairs the changes with each
+ * other.
  */
 function* pairs(cluster: WhatIfCluster, task: Task, ideas: readonly Idea[]): Iterable<Idea[]> {
   const few = ideas.slice(0, maxTries / 4);

@@ -13,8 +13,8 @@ export const bootstrapSecretType = 'bootstrap.kubernetes.io/token';
  */
 export const bootstrapGroup = 'system:bootstrappers';
 /**
- * The group of bootstrap tokens that let a machine join as a control plane server. Each such server gets its
- * own intermediate CA.
+ * The user group of those bootstrap tokens that let a machine join as a control plane server. Each server
+ * that joins in this way gets its own intermediate CA.
  */
 export const serversGroup = 'system:bootstrappers:servers';
 
@@ -62,7 +62,7 @@ export function bootstrapSecretOf(
 export interface StoredToken extends BootstrapToken {
   /** The groups that the token authenticates as. If empty, the token cannot authenticate. */
   groups: readonly string[];
-  /** If unset, the token never expires. */
+  /** The time at which the bootstrap token expires. If unset, the token never expires. */
   expiresMs?: number;
   description?: string;
 }

@@ -1,11 +1,11 @@
 /**
- * The cluster-info ConfigMap, as in kubeadm: a kubeconfig without a user that gives unauthenticated clients
- * the cluster's address and CA.
+ * The cluster-info ConfigMap gives unauthenticated clients the cluster's address and CA, as in kubeadm. It
+ * holds a kubeconfig that has no user entry.
  */
 
 /** The namespace for objects that may be publicly readable. */
 export const publicNamespace = 'kube-public';
-/** The name of the ConfigMap in kube-public. */
+/** The name of the cluster-info ConfigMap, which is in the kube-public namespace. */
 export const clusterInfo = 'cluster-info';
 
 /** Builds the data of the cluster-info ConfigMap. `authority` is the CA certificate in PEM format. */

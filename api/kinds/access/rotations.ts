@@ -14,9 +14,10 @@ export interface Rotation<Phase extends string> {
 }
 
 /**
- * The names under which a credential rotation is recorded. They are the ConfigMap key for the rotation's
- * state, the key prefix for the servers' progress reports, and the Node annotation for a node's progress
- * report.
+ * The names under which a credential rotation is recorded:
+ * - `key` is the ConfigMap key that holds the rotation's state.
+ * - `reportPrefix` is the prefix of the ConfigMap keys that hold the servers' progress reports.
+ * - `nodeAnnotation` is the Node annotation that holds a node's progress report.
  */
 export interface RotationNames {
   key: string;
@@ -25,7 +26,10 @@ export interface RotationNames {
 }
 
 export interface ServerReport {
-  /** The last rotation step that the server has completed, as `<rotation ID>/<phase>`. */
+  /**
+   * The last step of a credential rotation that this control plane server has completed, as `<rotation
+   * ID>/<phase>`.
+   */
   step: string;
   /**
    * The PEM signing request for the server's next intermediate CA. Set in the Prepare phase of a CA rotation.
@@ -35,7 +39,10 @@ export interface ServerReport {
 
 export const stepOf = ({ id, phase }: Rotation<string>): string => `${id}/${phase}`;
 
-/** Returns the key of a server's report. Colons are replaced because ConfigMap keys cannot contain them. */
+/**
+ * Returns the ConfigMap key under which a server reports its progress in a rotation. Colons in the server's
+ * address are replaced, because ConfigMap keys cannot contain them.
+ */
 export const reportKey = ({ reportPrefix }: RotationNames, address: string): string =>
   reportPrefix + address.replaceAll(':', '-');
 
@@ -81,7 +88,8 @@ export const tokenKeyRotation: RotationNames = {
  *   Reissue   node agents replace the tokens of their tasks
  *   Retire    the previous keys are rejected
  *
- * The entry stays in the ConfigMap afterwards, for servers that were down during the rotation.
+ * The state of the rotation is stored in a ConfigMap. It stays there after the last phase, so that servers
+ * that were down during the rotation can still read it.
  */
 export interface TokenKeyRotation extends Rotation<'Sign' | 'Reissue' | 'Retire'> {
   /**

@@ -122,7 +122,7 @@ function resourceCauses(resources: readonly string[], path: string): Cause[] {
   ];
 }
 
-/** The variables available to match conditions, and the required result type. */
+/** The CEL variables that match conditions may use, and the type that a match condition must return. */
 export const conditionTerms: CelCompileOptions = {
   variables: { object: 'dyn', oldObject: 'dyn', request: 'dyn', authorizer: 'Authorizer' },
   result: 'bool',

@@ -9,8 +9,8 @@ import type { Notification, NotifyRule } from './notify.ts';
 export type Receiver = Pick<NotifyRule, 'webhook' | 'email' | 'alertmanager'>;
 
 /**
- * A receiver and its key. The key is a hash of the receiver's configuration, so it is the same in every
- * object that uses the receiver.
+ * An alert receiver and a key that identifies it. The key is a hash of the receiver's configuration. All
+ * objects that send alerts to the same receiver therefore use the same key.
  */
 export interface NamedReceiver {
   key: string;

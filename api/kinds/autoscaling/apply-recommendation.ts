@@ -72,8 +72,8 @@ export function requestBounds(
 }
 
 /**
- * Returns the task spec with the job's current recommendations applied, or the same object if nothing
- * changes.
+ * Applies the vertical autoscaler's current recommendations for the job to a task spec, and returns the
+ * result. Returns the original spec object if nothing changes.
  */
 export function sizedSpec<S extends ContainerLists>(job: Sized, spec: S): S {
   if (!job.status.recommendation || !isAutoSized(job)) return spec;

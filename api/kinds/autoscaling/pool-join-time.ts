@@ -34,7 +34,7 @@ export function overdueAfterSeconds(arrivalSeconds: number | undefined): number 
 }
 
 interface PendingMachines {
-  /** The desired number of nodes minus the current number. */
+  /** The node pool's desired number of nodes minus its current number of nodes. */
   missing: number;
   /**
    * For each requested machine that has not joined yet, the number of seconds that the pool has waited for

@@ -71,7 +71,7 @@ function boundsCauses(given: Bounds, effective: Bounds, path: string): Cause[] {
   return [...each, ...crossed];
 }
 
-/** No container can start with less memory than this. */
+/** The minimum amount of memory that any container needs in order to start. */
 const minMemoryBytes = 1024 ** 2;
 
 /**

@@ -46,7 +46,10 @@ export const defaultForecastSafety: ForecastSafety = { quantile: 0.98, margin: 0
 /** The ratio between the upper bounds of consecutive histogram buckets. */
 const bucketGrowth = 1.05;
 const leastWeight = 1e-6;
-/** An observation is weighted by the seconds since the previous one, clamped to this range. */
+/**
+ * The weight of a usage observation is the number of seconds since the previous observation. These are the
+ * minimum and maximum for that weight.
+ */
 const [leastSeconds, mostSeconds] = [1, 60];
 
 /**
@@ -59,7 +62,10 @@ export function initialForecast(peak: number, atMs: number): UsageForecast {
 
 /** The usage observed since the last update, from one task or from several similar tasks. */
 export interface UsageSamples {
-  /** Each observed amount, and for how many seconds it was used. */
+  /**
+   * The observed usage levels. Each entry has an amount of the resource, and the number of seconds for which
+   * that amount was in use.
+   */
   times: readonly { amount: number; seconds: number }[];
   /** The current peak usage. */
   peak: number;

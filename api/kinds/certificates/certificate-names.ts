@@ -19,9 +19,10 @@ export const automatic = 'auto';
 export const certificateStatusAnnotation = 'gantry.dev/certificate-status';
 
 /**
- * Annotation that holds the thumbprint of the ACME account key (RFC 8555, 8.1) while a certificate is being
- * requested. Ingress proxies need the thumbprint to respond to ACME challenges. The annotation needs no
- * protection: a user who can write the object already controls the routing of its hosts.
+ * The annotation that holds the thumbprint of the ACME account key (RFC 8555, 8.1). It is set on the object
+ * that requests a certificate, such as an Ingress, while the request is in progress. Ingress proxies need the
+ * thumbprint to respond to ACME challenges. Writes to the annotation need not be restricted, because a user
+ * who can write the object already controls the routing of its hosts.
  */
 export const challengeAnnotation = 'gantry.dev/acme-thumbprint';
 

@@ -137,7 +137,8 @@ function clientUsages(usages: readonly string[]): SigningError {
 }
 
 /**
- * Requires exactly the usages for `purpose`. "key encipherment" is optional because only RSA keys support it.
+ * Checks that the requested key usages are exactly "digital signature" and `purpose`. "key encipherment" is
+ * also allowed. It is optional because only RSA keys support it.
  */
 function exactUsages(usages: readonly string[], purpose: string): SigningError {
   const needed = ['digital signature', purpose];

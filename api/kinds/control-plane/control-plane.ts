@@ -19,7 +19,10 @@ export function serversInRecord(
     .map(([key, address]) => ({ name: key.slice(memberKeyPrefix.length), address }));
 }
 
-/** `GET` returns a ControlPlaneReport. `DELETE /control-plane/servers/NAME` removes a dead server's etcd member. */
+/**
+ * The API path for control plane health. A `GET` request returns a ControlPlaneReport. `DELETE
+ * /control-plane/servers/NAME` removes the etcd member of a dead server.
+ */
 export const controlPlanePath = '/control-plane';
 export const serverPath = (name: string): string => `${controlPlanePath}/servers/${name}`;
 
@@ -44,7 +47,7 @@ export interface MemberReport {
   isLearner: boolean;
   isLeader: boolean;
   sizeBytes?: number;
-  /** Why the member is unhealthy. Unset if it responds and has a leader. */
+  /** Why the etcd member is unhealthy. Unset if the member responds and has a leader. */
   problem?: string;
 }
 

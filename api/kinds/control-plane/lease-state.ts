@@ -1,4 +1,7 @@
-/** Reads the state of a Lease without loading its schema. */
+/**
+ * Reads the state of a Lease. This module does not import the Lease schema, so callers do not have to load
+ * it.
+ */
 import type { Lease } from './lease.ts';
 
 /** Whether the lease has a holder and has not expired. */

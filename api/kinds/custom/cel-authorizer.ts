@@ -45,7 +45,10 @@ export class Authorizer {
   readonly decide: Decide;
   readonly requestResource: RightsCheck;
 
-  /** `requested` is the resource that the admission request targets. */
+  /**
+   * Creates the `authorizer` variable for CEL expressions. The parameter `requested` is the resource that the
+   * admission request targets.
+   */
   constructor(decide: Decide, requested: Omit<AccessAttributes, 'verb'>) {
     this.decide = decide;
     this.requestResource = new RightsCheck(decide, requested);

@@ -22,7 +22,7 @@ export interface CelProgram {
 export interface CelCompileOptions {
   /** The variables available to the expression, with their types. */
   variables: Readonly<Record<string, 'dyn' | 'optional<dyn>' | 'Authorizer'>>;
-  /** The schemas of the variables whose fields are known. */
+  /** The schemas of the CEL variables, by variable name. Only variables with known fields have a schema. */
   schemas?: Readonly<Record<string, CustomSchema>>;
   /** The required result type. If unset, any type is accepted. */
   result?: 'bool' | 'string';
@@ -129,7 +129,7 @@ interface Shape {
   nodes: number;
   /** The maximum nesting depth of loop macros such as `all` and `map`. */
   depth: number;
-  /** The length of the longest list or map literal. */
+  /** The length of the longest list literal or map literal in the CEL expression. */
   literal: number;
   /**
    * The number of `+` operators in the expression. They affect its cost, because each concatenation can

@@ -41,8 +41,8 @@ export const customResourceDefinitionKind = defineKind<CustomResourceDefinition>
 });
 
 /**
- * Adds the CRD's storage version to `status.storedVersions`. Both change in the same write, so the list
- * always includes every version in which a custom resource is stored.
+ * Adds the CRD's storage version to `status.storedVersions`. This happens in the same write that changes the
+ * storage version. The list therefore always includes every version in which a custom resource is stored.
  */
 function recordStorageVersion(definition: CustomResourceDefinition): void {
   const { spec, status } = definition;

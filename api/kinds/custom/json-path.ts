@@ -14,7 +14,10 @@ type Step =
 export interface JsonPath {
   /** Returns all values that the path matches in the object. */
   valuesIn(object: unknown): unknown[];
-  /** The field names, if the path consists only of fields; otherwise undefined. */
+  /**
+   * If the JSONPath consists only of field names, such as `.spec.replicas`, this is the list of those names.
+   * Otherwise it is undefined.
+   */
   readonly plainNames: readonly string[] | undefined;
 }
 

@@ -109,8 +109,9 @@ function visitSchemas(schema: CustomSchema, path: string, visit: Visit): void {
 }
 
 /**
- * Compiles a schema's validation rules into a function. The function validates a value, and also receives the
- * value's previous version. Returns undefined if the schema has no rules.
+ * Compiles a schema's CEL validation rules into one function. That function takes a value and its previous
+ * version, and returns the validation errors. If the schema has no rules, returns undefined instead of a
+ * function.
  */
 export function ruleChecker(root: CustomSchema): ((value: unknown, old: unknown) => Cause[]) | undefined {
   const compiled = new Map<CustomSchema, CompiledRule[]>();

@@ -6,8 +6,8 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Job } from '../jobs/job.ts';
 
 /**
- * Annotation on a task that replaces a task being moved off a node. The value is the name of that node, which
- * the new task must avoid.
+ * When a task is moved off a node, the new task that replaces it gets this annotation. The value is the name
+ * of the old node, which the new task must avoid.
  */
 export const awayFromAnnotation = 'gantry.dev/away-from';
 
@@ -23,8 +23,8 @@ const notOn = (node: string) => ({
 export function withNodeExclusion<Spec extends Placeable>(node: string, spec: Spec): Spec {
   const terms = requiredTerms(spec);
   if (!terms) return withRequiredTerms(spec, [{ matchFields: [notOn(node)] }]);
-  // An empty term matches no nodes. Leave it empty, because adding the exclusion would make it match every
-  // other node.
+  // An empty node selector term matches no nodes, so leave such a term empty. Adding the requirement that
+  // excludes `node` would make the term match every other node.
   const narrowed = terms.map((term) =>
     (term.matchExpressions ?? []).length + (term.matchFields ?? []).length === 0
       ? term

@@ -23,7 +23,7 @@ export interface PodBudgetCounts {
 export interface TaskController {
   /** Uniquely identifies the controller within the namespace. */
   key: string;
-  /** The controller's desired number of tasks. */
+  /** The number of tasks that the controller wants to run. */
   wanted: number;
 }
 

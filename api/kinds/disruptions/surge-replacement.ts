@@ -15,9 +15,9 @@ import type { Task } from '../tasks/task.ts';
 import { leavingCondition } from '../tasks/task-phase.ts';
 
 /**
- * Annotation that requests surge eviction when set to `first`: the evicted task keeps running until a new
- * task is ready to replace it. On an Eviction, the annotation applies to that eviction only. On a task, it
- * applies to every eviction of the task.
+ * Annotation that requests a surge eviction when its value is `first`. In a surge eviction, the evicted task
+ * keeps running until a new task is ready to replace it. If the annotation is on an Eviction, it applies to
+ * that eviction only. If it is on a task, it applies to every eviction of that task.
  */
 export const surgeAnnotation = 'gantry.dev/stand-in';
 export const replacementFirst = 'first';

@@ -68,7 +68,7 @@ export const eventKind = defineKind<Event>({
     'involvedObject.fieldPath': ({ involvedObject }) => involvedObject.fieldPath,
     reason: ({ reason }) => reason,
     type: ({ type }) => type,
-    // Events created through events.k8s.io have no `source`.
+    // Fall back to `reportingComponent`, because Events created through events.k8s.io have no `source`.
     source: ({ source, reportingComponent }) => source?.component || reportingComponent,
     reportingComponent: ({ reportingComponent }) => reportingComponent,
   },

@@ -4,7 +4,7 @@ export interface JournalEntry {
   time: string;
   /** The kind of the affected object. */
   kind: string;
-  /** Unset for cluster-scoped objects. */
+  /** The namespace of the affected object. Unset for cluster-scoped objects. */
   namespace?: string;
   name: string;
   uid?: string;
@@ -20,7 +20,7 @@ export interface JournalEntry {
   /** The user who made the change, and the client program used. */
   user?: string;
   program?: string;
-  /** For a task: its node, its job and its start time. */
+  /** If the entry is about a task, these fields hold the task's node, job and start time. */
   node?: string;
   job?: string;
   startTime?: string;

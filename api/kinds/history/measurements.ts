@@ -3,7 +3,7 @@
  * retains. `gantry top --from` and the dashboard display them.
  */
 
-/** The scopes for which metrics are recorded. */
+/** The levels at which resource metrics are recorded, from the whole cluster down to a single task. */
 export const measurementScopes = ['cluster', 'node', 'queue', 'namespace', 'job', 'task'] as const;
 export type MeasurementScope = (typeof measurementScopes)[number];
 
@@ -24,7 +24,10 @@ export interface MeasuredSeries {
   /** The namespace of the measured object. Set only for jobs and tasks. */
   namespace?: string;
   name: string;
-  /** One value for each entry of `times`; null where there is no sample. */
+  /**
+   * The values of each metric. Each array has one value for each timestamp in `Measurements.times`, or null
+   * where there is no sample.
+   */
   values: Partial<Record<Measure, (number | null)[]>>;
 }
 

@@ -21,8 +21,8 @@ export const keptVersionAnnotation = 'gantry.dev/kept-version';
 export const indexFailureCountAnnotation = 'gantry.dev/index-failure-count';
 
 /**
- * Annotation on a job that records the promotion of a canary rollout. The value is the hash of the promoted
- * template. That template may then be rolled out beyond the canary tasks.
+ * Annotation on a job. It records that a canary rollout has been promoted, which allows the new template to
+ * be rolled out beyond the canary tasks. The value is the hash of the promoted template.
  */
 export const promotedTemplateAnnotation = 'gantry.dev/promoted-template';
 

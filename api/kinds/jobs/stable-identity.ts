@@ -76,8 +76,8 @@ export const identityShape = closedObject(
 export type Identity = Static<typeof identityShape>;
 
 /**
- * The maximum length of the name from which task hostnames are built. It leaves space in a 63-character
- * hostname for a hyphen and a five-digit task index.
+ * A task's hostname consists of a base name, a hyphen and the task's index. This is the maximum length of the
+ * base name. It lets a five-digit index fit in a 63-character hostname.
  */
 const maxNameLength = 57;
 

@@ -1,8 +1,8 @@
 /**
- * Framework represents a Mesos-style scheduler that makes its own placement decisions. The scheduler receives
- * resource offers from Gantry, and launches tasks on the offered resources. Gantry's component that sends the
- * offers records the scheduler's connection state in this object. The Framework owns the launched tasks, so
- * deleting it terminates them.
+ * A Framework represents a Mesos-style scheduler that makes its own placement decisions. The scheduler
+ * receives resource offers from Gantry's Mesos master, and launches tasks on the offered resources. The
+ * master records the scheduler's connection state in the Framework object. The Framework owns the launched
+ * tasks, so deleting the Framework terminates them.
  */
 import type { Static } from 'typebox';
 import Type from 'typebox';

@@ -26,8 +26,8 @@ export const shareWildcardAnnotation = 'gantry.dev/share-wildcard-with';
  */
 export const anyHostClaim = '*';
 /**
- * An Ingress claims each host name that it uses. This is the key of the claim for a default backend that
- * applies to all hosts.
+ * An Ingress claims each host name that it uses, and each claim has a key. A default backend that applies to
+ * all hosts has no host name, so its claim uses this special key.
  */
 export const defaultBackendClaim = 'defaultBackend';
 /**
@@ -79,7 +79,8 @@ export function routeClaims(route: ClaimingRoute): string[] {
 }
 
 /**
- * Returns the recorded time of each host claim, in Unix milliseconds. Skips entries that cannot be parsed.
+ * Returns the time since which an Ingress or route has claimed each of its host names, in Unix milliseconds.
+ * The times are read from an annotation on the object. Skips entries that cannot be parsed.
  */
 export function recordedClaims({ metadata }: KubeObject): Map<string, number> {
   const text = metadata.annotations?.[hostClaimsAnnotation];

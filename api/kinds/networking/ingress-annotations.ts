@@ -20,8 +20,8 @@ const controllerDomain =
   /(?:^|\.)(?:ingress\.kubernetes\.io|nginx\.(?:org|com)|appprotect\.f5\.com|haproxy\.(?:org|com)|haproxy-ingress\.github\.io|konghq\.com|projectcontour\.io|apisix\.apache\.org|ingress\.pomerium\.io|higress\.io|ingress\.citrix\.com|zalando\.org|ingress\.appscode\.com|k8s\.ngrok\.com|ingress\.cilium\.io)$/;
 
 /**
- * The names of annotations that restrict access, without their prefix. The prefix is ignored because
- * different ingress controllers use similar names.
+ * Patterns for the names of Ingress annotations that restrict access. The patterns ignore an annotation's
+ * prefix, because different ingress controllers use similar names under their own prefixes.
  */
 const accessNames: readonly RegExp[] = [
   /(?:^|[-_.])(?:white|black|allow|deny|block)[-_]?list/,
@@ -36,8 +36,8 @@ const accessNames: readonly RegExp[] = [
 ];
 
 /**
- * Annotations that restrict access only if they have certain values. Each entry holds one pattern for the
- * name and one for the value.
+ * Ingress annotations that restrict client access only if they have certain values. Each entry holds two
+ * patterns: one matches the annotation's name, and the other matches its value.
  */
 const accessValues: readonly (readonly [name: RegExp, value: RegExp])[] = [
   [

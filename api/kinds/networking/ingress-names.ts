@@ -16,5 +16,8 @@ export const builtInIngressClass = 'gantry';
 /** The name of the ingress proxy job and of its service account. */
 export const ingressProxy = { namespace: systemNamespace, name: 'ingress' } as const;
 
-/** The Secret whose `token` key grants access to the metrics of all proxies, including those of Gateways. */
+/**
+ * The Secret that grants access to the metrics of all Ingress and Gateway proxies. The access token is stored
+ * under the key `token`.
+ */
 export const proxyMetricsSecret = { namespace: systemNamespace, name: 'ingress-metrics' } as const;

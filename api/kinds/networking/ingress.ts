@@ -1,6 +1,6 @@
 /**
- * Ingress and IngressClass (networking.k8s.io/v1): rules that route external requests to Services, and the
- * controller that implements them.
+ * Ingress and IngressClass (networking.k8s.io/v1). An Ingress holds rules that route external requests to
+ * Services. An IngressClass names the controller that implements those rules.
  */
 import { isIP } from 'node:net';
 import type { Cause } from '../../meta/api-error.ts';

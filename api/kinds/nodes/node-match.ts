@@ -8,7 +8,7 @@ import type { Taint } from './node.ts';
 /** A node selector term, as in a task's `affinity`. */
 interface NodeTerm {
   matchExpressions?: Requirement[];
-  /** Requirements on `metadata.name`, the only supported field. */
+  /** Requirements on the node's fields. The only supported field is `metadata.name`. */
   matchFields?: { operator: 'In' | 'NotIn'; values: string[] }[];
 }
 

@@ -26,7 +26,7 @@ export interface NodeRange {
   node: string;
   /** The CIDR of the node's tasks, such as `10.64.0.0/24`. */
   range: string;
-  /** The node's address in the same IP family. */
+  /** The node's own address, in the same IP family as the task CIDR in `range`. */
   address: string;
 }
 

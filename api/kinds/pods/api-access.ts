@@ -8,7 +8,10 @@ import { apiAccessPath, rootCertificates } from '../names.ts';
 
 type Json = Record<string, unknown>;
 
-/** Kubernetes names this volume `kube-api-access-` followed by five random characters. */
+/**
+ * The name of the service account volume. In Kubernetes, the name is `kube-api-access-` followed by five
+ * random characters. Gantry uses a fixed suffix.
+ */
 const name = 'kube-api-access-gantry';
 const mount = { name, readOnly: true, mountPath: apiAccessPath };
 const volume = {

@@ -11,8 +11,8 @@ const containerFields = ['initContainers', 'containers', 'ephemeralContainers'];
 
 function defaultsOf({ image }: Json): Json {
   const name = typeof image === 'string' ? parseReference(image) : undefined;
-  // Do not show a default imagePullPolicy for the `latest` tag. For that tag, the default policy depends on
-  // whether the node pulled the image or loaded it from an archive.
+  // Do not show a default imagePullPolicy if the image has the `latest` tag. For that tag, the default policy
+  // depends on how the node obtained the image: by pulling it, or by loading it from an archive.
   const isFixed = name !== undefined && name.tag !== 'latest';
   return {
     terminationMessagePath: '/dev/termination-log',

@@ -47,7 +47,10 @@ export function applyDifference(base: unknown, patch: unknown): unknown {
   return result;
 }
 
-/** Returns the names of the list's items, or undefined unless every item has a unique name. */
+/**
+ * Returns the `name` field of each item in the list. Returns undefined if an item has no name, or if two
+ * items have the same name.
+ */
 function namesOf(list: readonly unknown[]): string[] | undefined {
   const names = list.flatMap((item) =>
     isJsonObject(item) && typeof item['name'] === 'string' ? [item['name']] : [],

@@ -99,8 +99,8 @@ function podStatusCell(pod: Pod): string {
  * have finished.
  */
 function initialReason({ spec, status }: Pod): string | undefined {
-  // Ignore init containers once the pod is initialized. A sidecar exits after the main containers, and may
-  // exit with an error.
+  // Ignore init containers once the pod is initialized. Sidecars are init containers too. A sidecar exits
+  // after the main containers, possibly with an error, and that must not be shown as a failed initialization.
   if (isConditionTrue(status.conditions, 'Initialized')) return undefined;
   const all = spec.initContainers ?? [];
   for (const [index, { name, restartPolicy }] of all.entries()) {

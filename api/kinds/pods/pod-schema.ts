@@ -46,13 +46,13 @@ const flag = (description: string): Schema => ({ type: 'boolean', description })
 const count = (description: string): Schema => ({ type: 'integer', minimum: 0, description });
 const texts = (description: string): Schema => ({ type: 'array', items: { type: 'string' }, description });
 /**
- * Marks a Pod field so that leaving it unset means the same as empty or false, as in Kubernetes. The marker
- * applies even if the Task schema treats the unset field differently.
+ * Marks a Pod field so that an unset value means empty or false, as in Kubernetes. This holds even if the
+ * Task schema gives the unset field a different meaning.
  */
 const emptyWhenAbsent = (schema: Schema): Schema => ({ ...schema, [absentMeans]: 'empty' });
 /**
- * The schema of an object with arbitrary properties. The individual properties are not validated. The object
- * is either stored or rejected as a whole.
+ * Returns the schema of a JSON object that may have any properties. The individual properties are not
+ * validated, so the API server can only store or reject the object as a whole.
  */
 const open = (description: string): Schema => ({ type: 'object', additionalProperties: true, description });
 const closed = (description: string, properties: Record<string, Schema>): Schema => ({

@@ -102,8 +102,8 @@ export function taskStatus(status: Json, before: Json = {}): Json {
 }
 
 /**
- * Returns the value without empty strings, objects and lists. Clients omit empty fields, which must not count
- * as a change.
+ * Returns the value with all empty strings, objects and lists removed. Clients omit empty fields, and such an
+ * omission must not count as a change.
  */
 function withoutEmptyValues(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(withoutEmptyValues);

@@ -86,7 +86,10 @@ function canonicalJson(value: unknown): string {
   );
 }
 
-/** Converts a Task spec to a Pod spec, without the Pod-only fields that are stored in the annotation. */
+/**
+ * Converts a Task spec to a Pod spec. Pod fields that have no Task equivalent are stored in an annotation on
+ * the task, and are not included in the result.
+ */
 function asPodSpec(spec: Json): Json {
   const shown = Object.entries(spec).filter(([field]) => !taskOnlyFields.some((own) => own === field));
   const { serviceAccountName: serviceAccount, volumes } = spec;

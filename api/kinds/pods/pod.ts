@@ -67,8 +67,8 @@ function fixedPodSpec(spec: Pod['spec']): unknown {
 }
 
 /**
- * Converts a Pod spec to a Task spec, in which `hostNetwork` defaults to false. The Pod thus gets its own
- * network, if the nodes support that.
+ * Converts a Pod spec to a Task spec. If the Pod does not set `hostNetwork`, the Task spec gets `hostNetwork:
+ * false`. The Pod therefore gets its own network namespace, if the nodes support that.
  */
 function asNetworkedSpec(spec: Pod['spec']): TaskSpec {
   return { hostNetwork: false, ...asTaskSpec(spec) } as TaskSpec;

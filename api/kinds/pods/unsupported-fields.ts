@@ -22,7 +22,10 @@ interface Rule {
    * a scheduling gate keeps the pod pending.
    */
   pod?: 'runs' | 'refused';
-  /** Returns true for values that are harmless. If unset, only `false` and empty values are harmless. */
+  /**
+   * Returns true for the values of this unsupported field that are harmless. If no function is given, only
+   * `false` and empty values count as harmless.
+   */
   unless?: (value: unknown) => boolean;
 }
 

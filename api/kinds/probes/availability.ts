@@ -31,7 +31,7 @@ export function recordCheckResult(history: History, isGood: boolean, nowMs: numb
   return Object.fromEntries(
     series.map(({ name, sizeMs, count }) => {
       const from = timestamp(Math.floor(nowMs / sizeMs) * sizeMs);
-      // Drop buckets in the future, which were written while the clock was wrong.
+      // Drop time buckets that start in the future. They were written while the clock was wrong.
       const known = (history[name] ?? []).filter((bucket) => bucket.from <= from);
       const current = known.find((bucket) => bucket.from === from) ?? { from, good: 0, bad: 0 };
       const next = { from, good: current.good + (isGood ? 1 : 0), bad: current.bad + (isGood ? 0 : 1) };
@@ -110,8 +110,8 @@ const burnAlerts = [
   { longMs: 3 * dayMs, shortMs: 6 * hourMs, rate: 1 },
 ];
 /**
- * The minimum number of checks in a window before it can trigger an alert. One failure among only a few
- * checks is not significant.
+ * The minimum number of checks that a time window must contain before its failure rate can trigger an alert.
+ * One failure among only a few checks is not significant.
  */
 const minChecks = 10;
 

@@ -36,7 +36,7 @@ export const kindMessages = [
 
 const table = readMessages(kindMessages);
 
-/** The schemas of messages that are shared with other kinds. */
+/** Predefined schemas for the protobuf messages that several kinds share, such as ObjectMeta. */
 const knownShapes: Readonly<Record<string, TSchema>> = {
   ObjectMeta: objectMetaShape,
   LabelSelector: labelSelectorShape,

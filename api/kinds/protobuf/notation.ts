@@ -29,7 +29,7 @@ export type ScalarType = (typeof scalarTypes)[number];
 
 export interface FieldRule {
   name: string;
-  /** A ScalarType or the name of a message. */
+  /** The field's type: either a ScalarType or the name of a protobuf message. */
   type: string;
   /**
    * The field's cardinality. `inlined` fields are merged into the parent message, and `ignored` fields are
@@ -42,7 +42,7 @@ export interface FieldRule {
    */
   isZeroUnset: boolean;
   isRequired: boolean;
-  /** The default value. */
+  /** The default value of the protobuf field. */
   given?: string;
   /** The allowed values of an enum. */
   words?: string[];

@@ -1,7 +1,7 @@
 /**
  * LimitRange (core/v1): resource constraints for the containers, pods and PersistentVolumeClaims of a
- * namespace, and defaults for containers. It applies only to objects created after it
- * (api/server/admission/limit-ranges.ts).
+ * namespace, and defaults for containers. A LimitRange does not affect objects that existed before it was
+ * created (api/server/admission/limit-ranges.ts).
  */
 import type { Cause } from '../../meta/api-error.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
@@ -52,7 +52,10 @@ function fillContainerItem(item: LimitRangeItem): void {
   if (Object.keys(request).length > 0) item.defaultRequest = request;
 }
 
-/** The fields of a LimitRange item in ascending order: no value may exceed a later one. */
+/**
+ * The fields of a LimitRange item, from the lowest value to the highest. The value of a field must not exceed
+ * the value of any field that comes later in this list.
+ */
 const inOrder = [
   ['min', 'min value'],
   ['defaultRequest', 'default request value'],

@@ -21,7 +21,10 @@ type Kind = Pick<KindNames, 'group' | 'plural'>;
 const is = (kind: Kind, other: Kind): boolean => kind.group === other.group && kind.plural === other.plural;
 export const isTaskKind = (kind: Kind): boolean => is(kind, names.Task);
 
-/** Returns the resource behind a quota name: both `requests.cpu` and `cpu` give `cpu`. */
+/**
+ * Returns the resource that a key in a ResourceQuota refers to. For example, both `requests.cpu` and `cpu`
+ * give `cpu`.
+ */
 const resourceOf = (name: string): string => name.replace(/^(?:requests|limits)\./, '');
 
 export function hardAmounts({ spec }: ResourceQuota): ResourceAmounts {
@@ -71,7 +74,10 @@ const proxyTask = {
   },
 } as unknown as AnyObject;
 
-/** Returns how much of the given quota an object uses. The object may be in any namespace. */
+/**
+ * Returns how much of the given quota an object uses. The object does not have to be in the quota's
+ * namespace.
+ */
 export function usageIn(quota: ResourceQuota, kind: Kind, object: AnyObject): ResourceAmounts {
   const { namespace } = quota.metadata;
   const isCharged = chargedNamespaceOf(kind, object) === namespace;

@@ -1,6 +1,7 @@
 /**
  * Identifies tasks that cannot be created with `spec.nodeName` already set. Examples are tasks that use
- * volumes, devices or ports, because those are assigned only when a task is bound to a node. Pure functions.
+ * volumes, devices or ports. These resources are assigned only in the separate step that binds a task to a
+ * node. Pure functions.
  */
 
 import { gpuMilli } from '../tasks/devices.ts';

@@ -23,8 +23,8 @@ export const nonPreemptingAnnotation = 'gantry.dev/patient';
 export const partlyReservedAnnotation = 'gantry.dev/partly-reserved';
 
 /**
- * Condition on a Reservation. It reports whether the capacity is already reserved or will be reserved by the
- * Reservation's start time.
+ * The type of a Reservation's status condition. The condition reports whether the requested capacity is
+ * already reserved, or will be reserved by the Reservation's start time.
  */
 export const acceptedCondition = 'Accepted';
 
@@ -90,9 +90,9 @@ export function unitIn(
 }
 
 /**
- * Returns the requests that a Reservation does not cover. They count against the node even if the task runs
- * in reserved capacity. The only such request is `pods`, which counts toward the node's limit on the number
- * of pods.
+ * Returns the part of a task's requests that a Reservation cannot cover. This part counts against the node
+ * even if the task runs in reserved capacity. It consists only of the `pods` resource, which counts toward
+ * the node's limit on the number of pods.
  */
 export function requestsOutsideUnit({ pods = 0 }: ResourceAmounts): ResourceAmounts {
   return pods === 0 ? {} : { pods };
@@ -108,8 +108,8 @@ export function freeInUnit({ size, inside }: UnitCapacity, resource: string): nu
 
 /**
  * Returns the amount by which the tasks in a unit exceed the unit's size. A unit is the capacity that a
- * Reservation holds on one node. The tasks fit in the unit when they were bound, but they may have been
- * resized since.
+ * Reservation holds on one node. Each task had to fit in the unit when it was bound, but a later resize can
+ * cause an excess.
  */
 export function unitOverflow(unit: UnitCapacity): ResourceAmounts {
   const beyond: ResourceAmounts = {};

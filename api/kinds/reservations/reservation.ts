@@ -1,7 +1,8 @@
 /**
- * Reservation holds capacity for tasks, now or at a future time, like alloc sets in Borg and reservations in
- * YARN. It consists of units. Each unit is a placeholder task (`spec.reservation`) that runs nothing and is
- * scheduled like any other task. Tasks that have the reservation label are bound into these units.
+ * A Reservation holds capacity for tasks, now or at a future time, like alloc sets in Borg and reservations
+ * in YARN. It consists of units. Each unit is a placeholder task (`spec.reservation`) that runs nothing and
+ * is scheduled like any other task. A task that has the reservation label is bound to a unit's node, and uses
+ * the capacity that the unit holds.
  */
 import type { Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
@@ -27,8 +28,8 @@ import { acceptedCondition } from './reservation-units.ts';
 import { windowCauses } from './reservation-window.ts';
 
 /**
- * The maximum number of placeholder tasks in a Reservation. It is limited because they are all bound in a
- * single store transaction.
+ * The maximum number of placeholder tasks, which hold a Reservation's capacity. The number is limited because
+ * all placeholder tasks of a Reservation are bound in a single store transaction.
  */
 const maxUnits = 500;
 

@@ -14,7 +14,11 @@ import type { Task } from '../tasks/task.ts';
 import { taskRequests } from '../tasks/task-request.ts';
 import { bandOf } from './priority-bands.ts';
 
-/** The resources that can be reclaimed, and the names under which the reclaimed amounts are counted. */
+/**
+ * Maps each resource that can be reclaimed to the separate resource name under which its reclaimed amount is
+ * counted. A resource is reclaimed when one task has requested it but does not use it, so that other tasks
+ * may use it.
+ */
 export const reclaimedResourceNames = { cpu: 'lent cpu', memory: 'lent memory' } as const;
 const reclaimableNames = Object.keys(reclaimedResourceNames) as (keyof typeof reclaimedResourceNames)[];
 

@@ -1,6 +1,7 @@
 /**
  * EndpointSlice (discovery.k8s.io/v1): a subset of a Service's endpoints that share the same ports. The
- * endpoints controller maintains them from tasks; users manage them for Services without a selector.
+ * endpoints controller builds the slices from the tasks that the Service selects. For a Service without a
+ * selector, users manage the slices.
  */
 import Type, { type Static } from 'typebox';
 import { isIpAddress } from '../../../lib/ip-address.ts';

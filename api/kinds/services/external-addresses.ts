@@ -1,13 +1,13 @@
 /**
  * The external IPs of a Service (`spec.externalIPs`). The network outside the cluster routes these IPs to
  * nodes, and the nodes forward the traffic on the Service's ports. The Service also captures traffic that
- * nodes and tasks send to these IPs. Permission to write Services is therefore not enough to use an external
- * IP.
+ * nodes and tasks send to these IPs. Because an external IP can intercept traffic in this way, permission to
+ * write Services is not enough to use one.
  *
  * Invariant: external IPs take effect only if the Service has the condition
  * `gantry.dev/ExternalAddressesAdmitted`. The API server sets the condition if the user who wrote the Service
- * may use all of the IPs (api/server/admission/external-ips.ts). Earlier Gantry versions stored external IPs
- * without this check, because they ignored the field.
+ * is allowed to use all of the IPs (api/server/admission/external-ips.ts). Earlier Gantry versions ignored
+ * `spec.externalIPs`, so they stored external IPs without this check.
  */
 
 import { canonicalAddress, familyOf, isInRange, parseRange } from '../../../lib/ip-address.ts';
@@ -18,7 +18,10 @@ import type { Service } from './service-schema.ts';
 
 export const externalAddressesCondition = 'gantry.dev/ExternalAddressesAdmitted';
 
-/** Returns the external IPs that are in effect for the Service. */
+/**
+ * Returns the Service's `spec.externalIPs` if they are in effect, which requires that the API server has
+ * admitted them. Otherwise returns an empty list.
+ */
 export function externalAddresses({ spec, status }: Partial<Pick<Service, 'spec' | 'status'>>): string[] {
   const isAdmitted = isConditionTrue(status?.conditions, externalAddressesCondition);
   return isAdmitted && spec?.type !== 'ExternalName'

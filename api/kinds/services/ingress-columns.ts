@@ -5,8 +5,8 @@
 import type { KubeObject } from '../../meta/object-meta.ts';
 
 /**
- * The annotation that shows how many of the backend Service ports have a ready task. For example, `1/2` means
- * one of two ports.
+ * The annotation on an Ingress or Gateway that shows how many of its backends have a ready task. A backend is
+ * one port of a Service. For example, `1/2` means one of two backends.
  */
 export const readyBackendsAnnotation = 'gantry.dev/ready-backends';
 /** The date on which the first TLS certificate expires, such as `2027-03-24`. */

@@ -22,8 +22,8 @@ export function withFamiliesBefore(spec: Spec, before: Spec): Spec {
   const isSame = clusterIP === undefined || clusterIP === before.clusterIP;
   const clusterIPs = spec.clusterIPs ?? (isSame ? before.clusterIPs : undefined);
   const ipFamilies = spec.ipFamilies ?? before.ipFamilies;
-  // With the SingleStack policy, drop the secondary entry of `clusterIPs` or `ipFamilies`, unless the update
-  // itself changed that list.
+  // If the IP family policy is SingleStack, keep only the first entry of `clusterIPs` and of `ipFamilies`.
+  // The exception is a list that this update changed: such a list is left as the user wrote it.
   const kept = <T>(now: T[] | undefined, then: T[] | undefined): T[] | undefined =>
     ipFamilyPolicy === 'SingleStack' && isDeepStrictEqual(now, then) ? now?.slice(0, 1) : now;
   const families = {
@@ -110,7 +110,8 @@ export function resolveIpFamilies(
   const { clusterIP, clusterIPs = [], selector = {} } = spec;
   const isFree = clusterIP === 'None' && Object.keys(selector).length === 0;
   const ipFamilyPolicy = spec.ipFamilyPolicy ?? (isFree ? 'RequireDualStack' : 'SingleStack');
-  // An unchanged Service keeps its families even if the cluster's families have changed.
+  // If this update leaves the Service's IP family settings unchanged, the Service keeps its IP families. This
+  // holds even if the cluster's IP families have changed in the meantime.
   if (spec.ipFamilies?.length && before && isDeepStrictEqual(factsOf(spec), factsOf(before)))
     return { ipFamilies: spec.ipFamilies, ipFamilyPolicy };
   const given = clusterIPs.flatMap((address) => nameOf(address) ?? []);
@@ -152,8 +153,8 @@ export function slicesOfFirstFamily<Slice extends Pick<EndpointSlice, 'addressTy
   { ipFamilies = [], selector = {} }: Partial<Spec>,
   slices: readonly Slice[],
 ): readonly Slice[] {
-  // A Service without a selector has manually managed endpoints, which may exist in only one IP family. Keep
-  // all slices of such a Service.
+  // A Service without a selector has manually managed endpoints, which may exist in only one IP family.
+  // Return all of the Service's EndpointSlices in that case, whatever their family.
   if (ipFamilies.length < 2 || Object.keys(selector).length === 0) return slices;
   return slices.filter(({ addressType }) => addressType === ipFamilies[0]);
 }

@@ -17,7 +17,10 @@ import type { Service } from './service-schema.ts';
 /** The ConfigMap whose `addresses` key defines the cluster's pool of load balancer addresses. */
 export const poolRecord = { namespace: systemNamespace, name: 'gantry-load-balancer' } as const;
 
-/** Condition of a service whose address in `status.loadBalancer` is from the cluster's own pool. */
+/**
+ * The type of the status condition that marks a Service whose address in `status.loadBalancer` comes from the
+ * cluster's own address pool.
+ */
 export const addressAllocatedCondition = 'gantry.dev/AddressAllotted';
 
 /**
@@ -51,8 +54,9 @@ export const announcerTimeoutSeconds = 5;
 type Balanced = Pick<Service, 'status'>;
 
 /**
- * Returns the addresses allocated from the cluster's pool, at most one per IP family. Empty if another load
- * balancer assigned them.
+ * Returns the Service's load balancer addresses that were allocated from the cluster's own address pool, at
+ * most one per IP family. Returns an empty list if another load balancer implementation assigned the
+ * Service's addresses.
  */
 export function allocatedAddresses({ status }: Balanced): string[] {
   const isOwn = status.conditions?.some(({ type }) => type === addressAllocatedCondition);
@@ -131,7 +135,10 @@ export function withLoadBalancerAddresses(
   };
 }
 
-/** Returns the Service without the addresses allocated from the cluster's pool. */
+/**
+ * Returns a copy of the Service without its load balancer addresses, which were allocated from the cluster's
+ * address pool.
+ */
 export function withoutLoadBalancerAddresses(service: Service): Service {
   const { conditions = [], ...status } = service.status;
   const others = conditions.filter(({ type }) => type !== addressAllocatedCondition);

@@ -47,8 +47,8 @@ export function nodePortClaims({ ports = [], healthCheckNodePort }: Spec): Claim
 }
 
 /**
- * Validates node ports. Values left over from the Service's previous type are not errors, because the API
- * server clears them.
+ * Validates a Service's node ports. If an update changes the Service's type, node ports that are left over
+ * from the previous type are not errors, because the API server clears them.
  */
 export function validateNodePorts(spec: Spec, old: Spec | undefined): Cause[] {
   const { ports = [], externalTrafficPolicy } = spec;

@@ -200,8 +200,8 @@ function validateAlias({ externalName = '', clusterIP }: Service['spec']): Cause
 }
 
 /**
- * Checks that the cluster IP is consistent and unchanged. The API server checks separately that it is in the
- * Service CIDR.
+ * Checks that `clusterIP` agrees with `clusterIPs` and with the Service's type, and that an update does not
+ * change it. The API server checks separately that the IP is in the Service CIDR.
  */
 function validateAddress(spec: Service['spec'], old?: Service): Cause[] {
   const { clusterIP, clusterIPs } = spec;

@@ -1,4 +1,7 @@
-/** Secret (core/v1): confidential data as key-value pairs. `stringData` is a write-only convenience. */
+/**
+ * Secret (core/v1): confidential data as key-value pairs. For convenience, clients may write values as plain
+ * text in `stringData`. That field is never returned.
+ */
 import type { Static } from 'typebox';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
 import { names } from '../names.ts';

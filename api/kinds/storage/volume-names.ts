@@ -12,7 +12,7 @@ export const localProvisioner = 'gantry.dev/local';
 export const localClassName = 'local';
 /** Set to "true" on the StorageClass that applies to claims without a class. */
 export const defaultClassAnnotation = 'storageclass.kubernetes.io/is-default-class';
-/** The volume annotation that names its provisioner. */
+/** The annotation on a PersistentVolume that names the volume's provisioner. */
 export const provisionedByAnnotation = 'pv.kubernetes.io/provisioned-by';
 
 /**
@@ -29,8 +29,8 @@ interface VolumeAffinity {
 }
 
 /**
- * Annotation on a local volume, set to "true" once the node has created the volume's directory. Until then,
- * the node may create the directory when a task mounts the volume.
+ * Annotation on a local volume, set to "true" once the node has created the volume's directory. Only while
+ * the annotation is unset may the node create the directory for a task that mounts the volume.
  */
 export const hasDataAnnotation = 'gantry.dev/has-data';
 
@@ -46,7 +46,10 @@ export function affinityTo(node: string): VolumeAffinity {
   return { required: { nodeSelectorTerms: [{ matchExpressions: [requirement] }] } };
 }
 
-/** Returns the node of a volume, or undefined if its affinity does not name exactly one node. */
+/**
+ * Returns the name of the node that a PersistentVolume is tied to. Returns undefined if the volume's node
+ * affinity does not name exactly one node.
+ */
 export function nodeOfVolume({ spec }: { spec: { nodeAffinity?: VolumeAffinity } }): string | undefined {
   const terms = spec.nodeAffinity?.required?.nodeSelectorTerms ?? [];
   const [{ matchExpressions = [], matchFields = [] } = {}] = terms;

@@ -16,7 +16,7 @@ import { kindShape } from '../protobuf/message-schema.ts';
 
 interface MessageKind<T extends KubeObject> extends Strategy<T> {
   description: string;
-  /** The table columns between Name and Age. */
+  /** The columns that `gantry get` shows for this kind, between the Name and Age columns. */
   columns?: readonly (readonly [name: string, description: string, cell: Column<T>['cell']])[];
   selectableFields?: KindDefinition<T>['selectableFields'];
 }

@@ -25,8 +25,8 @@ const signalNames =
     ' ',
   );
 /**
- * The range of real-time signals, which have only numbers. It starts at 34 because glibc reserves the first
- * two.
+ * The range of real-time signals, which have numbers but no names of their own. The range starts at 34,
+ * because glibc reserves signals 32 and 33.
  */
 const [firstRealTime, lastRealTime] = [34, 64];
 

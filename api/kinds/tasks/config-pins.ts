@@ -14,9 +14,12 @@ import type { TemplateSpec } from './task-spec.ts';
 export const settingsAnnotation = 'gantry.dev/settings';
 
 export interface Pin {
-  /** The store revision at which the object's content is read. */
+  /**
+   * The store revision that identifies the pinned version of the ConfigMap or Secret. The object's content is
+   * read at this revision.
+   */
   revision: string;
-  /** The time at which the object was changed to this version. */
+  /** The time at which the ConfigMap or Secret was changed to the pinned version. */
   time: string;
 }
 

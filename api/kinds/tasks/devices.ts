@@ -46,7 +46,9 @@ export function chooseDevices(free: readonly number[], milli: number): number[] 
   return whole.length * wholeDevice === milli ? whole : undefined;
 }
 
-/** Returns the milli-GPUs that the request takes on each chosen device. */
+/**
+ * Returns how many milli-GPUs a task's GPU request uses on each of the devices that were chosen for the task.
+ */
 export function chosenDeviceShares(
   names: readonly string[],
   chosen: readonly number[],

@@ -16,7 +16,7 @@ export interface ImageName {
   registry: string;
   /** The repository path within the registry, such as `team/app`. */
   repository: string;
-  /** Unset if the reference has a digest. */
+  /** The image tag. Unset if the reference has a digest. */
   tag?: string;
   digest?: string;
 }

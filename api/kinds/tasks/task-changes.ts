@@ -13,8 +13,8 @@ type Changeable = Pick<
 >;
 
 /**
- * Returns the immutable part of a task spec. The value of a container's `image` may change, but the field may
- * not be added or removed.
+ * Returns the immutable part of a task spec. A container's `image` field may be set to a different value, but
+ * it may not be added or removed.
  */
 export function immutableSpec(spec: Changeable): unknown {
   const { containers, initContainers, ...others } = spec;

@@ -245,8 +245,8 @@ function portCauses({ ports = [] }: Container, path: string): Cause[] {
 }
 
 function validateResources({ resources: { requests = {}, limits = {} } }: Container, path: string): Cause[] {
-  // Skip requests that equal their limit, because they may be defaults copied from the limit. An invalid
-  // value is then reported only once, as a limit.
+  // Do not validate a request that equals its limit, because the request may be a default that was copied
+  // from the limit. An invalid value is then reported only once, for the limit.
   const ownRequests = Object.entries(requests).filter(([name, amount]) => limits[name] !== amount);
   return [
     ...amountCauses(ownRequests, 'requests', path),

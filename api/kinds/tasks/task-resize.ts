@@ -88,8 +88,8 @@ function forbidden(field: string, message: string): Cause {
 }
 
 /**
- * Returns whether the resources in the task's spec have been allocated. While a resize is pending, the task
- * keeps its previous resources.
+ * Returns whether the resources in the task's spec have been allocated on its node. This is false while a
+ * resize is pending, because the task then still has its previous resources.
  */
 export function isAdmitted({ status }: Pick<Task, 'status'>): boolean {
   return !isConditionTrue(status.conditions, resizePending);

@@ -5,7 +5,7 @@ import type { BatchJob } from './batch-job.ts';
 
 const scheduledAtAnnotation = 'batch.kubernetes.io/cronjob-scheduled-timestamp';
 
-/** Builds the Job for the run scheduled at `scheduledMs`. */
+/** Builds the Job that a CronJob creates for the scheduled time `scheduledMs`. */
 export function batchJobDraft(cronJob: BatchCronJob, scheduledMs: number) {
   const { jobTemplate, timeZone = 'UTC' } = cronJob.spec;
   const { labels = {}, annotations = {} } = jobTemplate.metadata;

@@ -93,7 +93,10 @@ interface Templated {
   spec: { template: PodTemplate };
 }
 
-/** Returns a copy of the spec without the values that could fail Gantry-specific validation. */
+/**
+ * Returns a copy of the pod spec in which the values that could fail Gantry-specific validation are removed
+ * or replaced.
+ */
 function withoutGantryOnlyChecks(spec: Pod['spec']): Pod['spec'] {
   const lenient = ({
     workingDir: _,

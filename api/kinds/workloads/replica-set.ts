@@ -1,7 +1,8 @@
 /**
- * ReplicaSet (apps/v1): usually one revision of a Deployment. It is retained for rollback, and it counts the
- * pods of that revision. A ReplicaSet without an owner is an independent workload. controllers/deployment
- * runs its pods through a Gantry Job of type Service.
+ * ReplicaSet (apps/v1). A ReplicaSet usually represents one revision of a Deployment. It counts the pods of
+ * that revision, and is retained so that the Deployment can be rolled back. A ReplicaSet without an owner is
+ * an independent workload. The code in controllers/deployment runs the pods of such a ReplicaSet through a
+ * Gantry Job of type Service.
  */
 import { formatLabelSelector, type LabelSelector } from '../../meta/label-selector.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';

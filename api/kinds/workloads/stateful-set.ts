@@ -203,7 +203,10 @@ function ownCauses({ spec: { updateStrategy, serviceName, template } }: Stateful
   return causes;
 }
 
-/** Validates the run policy annotation, which is immutable like a Job's runPolicy. */
+/**
+ * Validates the annotation that sets a StatefulSet's run policy. Like a Job's `runPolicy` field, the
+ * annotation is immutable.
+ */
 function runPolicyCauses({ metadata }: StatefulSet, old: StatefulSet | undefined): Cause[] {
   const policyOf = (annotations: Record<string, string> = {}) =>
     annotations[runPolicyAnnotation] ?? defaultRunPolicy;

@@ -83,9 +83,9 @@ export function describeExpiry({ untilMs }: Validity, nowMs: number): string {
 
 export interface FollowedFiles<T> {
   name: string;
-  /** Reads the current contents of the files. */
+  /** A callback that reads the current contents of the certificate files that are being watched. */
   read: () => Promise<T>;
-  /** The contents that the caller has already loaded. */
+  /** The initial contents of the files, which the caller has already read. */
   known: T;
   /**
    * Called with the new contents when the files change. If the callback throws, it is called again later. For

@@ -86,8 +86,8 @@ export function keyHashOf(certificatePem: string): string {
 }
 
 /**
- * Returns the certificates in `bundle` whose key matches the token's hash, or undefined if none does. Only
- * these may be trusted.
+ * Returns the certificates in `bundle` whose public key matches the hash in the join token, or undefined if
+ * none does. The caller must not trust any other certificate in the bundle.
  */
 export function certificatesPinnedBy({ hash }: Pick<JoinToken, 'hash'>, bundle: string): string | undefined {
   const known = certificatesIn(bundle).filter((pem) => keyHashOf(pem) === hash);

@@ -20,7 +20,10 @@ export const channel = {
   /** Carries the command's exit status as a JSON Status, in the last frame of the stream. */
   status: 3,
   resize: 4,
-  /** Closes the sending side of the channel whose number is the payload. */
+  /**
+   * A frame on this channel announces that the sender will write no more data to another channel. The frame's
+   * payload is the number of that other channel.
+   */
   close: 255,
 } as const;
 

@@ -41,7 +41,7 @@ export function attachRequestOf(query: URLSearchParams): AttachRequest {
     tty,
     stdin: flagOf(query, 'stdin'),
     stdout: flagOf(query, 'stdout', true),
-    // A terminal merges stderr into stdout.
+    // With a TTY, there is no separate stderr stream, because the terminal merges stderr into stdout.
     stderr: flagOf(query, 'stderr', true) && !tty,
   };
 }

@@ -117,8 +117,8 @@ export function fileAuditLog(file: string, { maxBytes, backups, onError }: Audit
     try {
       rotateFiles(file, backups);
       const next = open();
-      // The old stream flushes its buffered records to the rotated file: its descriptor is unaffected by the
-      // rename.
+      // The old stream flushes its buffered records to the rotated file, because renaming a file does not
+      // affect an open file descriptor.
       stream.end();
       stream = next;
     } catch (error) {

@@ -91,7 +91,8 @@ function tokenUser(authorization: string, tokens: TokenTable = { entries: [] }):
   if (token === undefined) return undefined;
   const digest = createHash('sha256').update(token).digest();
   let found: User | undefined;
-  // Compare against every entry, so that timing does not reveal which entry matched.
+  // Compare the token with every entry of the static token file, so that timing does not reveal which entry
+  // matched.
   for (const { sha256, user } of tokens.entries) if (timingSafeEqual(sha256, digest)) found = user;
   return found;
 }

@@ -179,22 +179,23 @@ const ingressRules: readonly Rule[] = [
       names.ReferenceGrant,
     ].map(({ plural }) => plural),
   },
-  // Gateway listeners use namespace labels to select the namespaces from which routes may attach.
+  // Lets the ingress proxies read Namespaces. Gateway listeners use namespace labels to select the namespaces
+  // from which routes may attach.
   { verbs: read, group: '', resources: ['namespaces'] },
   { verbs: read, group: 'networking.k8s.io', resources: ['ingresses', 'ingressclasses'] },
   { verbs: read, group: '', resources: ['services'] },
   { verbs: read, group: 'discovery.k8s.io', resources: ['endpointslices'] },
   { verbs: ['get'], group: '', resources: ['secrets'] },
-  // Lets the proxies report that a job is receiving traffic. These reports keep the job from being scaled to
-  // zero (see verbs/scale.ts).
+  // Lets the ingress proxies report that a job is receiving traffic. These reports keep the job from being
+  // scaled to zero (see verbs/scale.ts).
   { verbs: ['create'], group: 'gantry.dev', resources: ['jobs/demand'] },
 ];
 
 function nodeRules(name: string): readonly Rule[] {
   return [
     { verbs: [...read, 'patch', 'delete'], group: 'gantry.dev', resources: ['tasks'] },
-    // The node agent calls tasks/resize to retry a task resize that was deferred. The agent may not change
-    // the task's resource requests.
+    // The node agent needs the tasks/resize subresource to retry a resize that was deferred. The agent may
+    // not use it to change the task's resource requests.
     {
       verbs: ['get', 'update', 'patch'],
       group: 'gantry.dev',

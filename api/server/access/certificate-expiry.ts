@@ -33,7 +33,10 @@ export class CertificateExpiryTracker {
     this.#own = own;
   }
 
-  /** Records that a client presented a certificate signed by the cluster CA. */
+  /**
+   * Records the validity period of a certificate that a client presented. The certificate is one that the
+   * cluster CA signed.
+   */
   note(user: string, validity: Validity): void {
     this.#clients.delete(user);
     this.#clients.set(user, validity);

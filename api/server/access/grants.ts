@@ -43,8 +43,8 @@ export class Grants {
   }
 
   /**
-   * Returns the rules that the binding grants, or undefined if its role does not exist. A namespaced binding
-   * does not grant non-resource URLs.
+   * Returns the RBAC rules that the binding grants, or undefined if its role does not exist. Rules for
+   * non-resource URLs are omitted if the binding is namespaced.
    */
   rulesOf({ role, namespace }: Binding): readonly PolicyRule[] | undefined {
     if (role.kind === 'ClusterRole') {

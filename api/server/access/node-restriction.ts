@@ -184,8 +184,9 @@ function nodeObjectDenialReason(
 }
 
 /**
- * Returns the reason to deny a label change. When it creates its Node, an agent may set any labels
- * (`--labels`) except those with a restricted prefix. Later it may change only `ownLabels`.
+ * Returns the reason to deny a node agent's change to its Node's labels, or undefined if the change is
+ * allowed. When the agent creates the Node, it may set any label (`--labels`) that has no restricted prefix.
+ * Afterwards it may change only the labels listed in `ownLabels`.
  */
 function labelDenialReason(object: AnyObject, old?: AnyObject): string | undefined {
   const [next, previous] = [object.metadata.labels ?? {}, old?.metadata.labels ?? {}];

@@ -81,9 +81,9 @@ export class RequestLimits {
 function specialLane(user: User, path: RequestPath): Lane | undefined {
   const { resource = '', namespace } = path.type === 'resource' ? path : {};
   if (nodeNameOf(user) !== undefined)
-    // Events get their own concurrency limit, because tenant workloads can make all nodes send Events at
-    // once. A transaction (a request with several writes) from a node counts toward the same limit, because
-    // node agents use transactions only to batch Events.
+    // Requests for Events get their own concurrency limit, because tenant workloads can make all nodes send
+    // Events at once. A node's transactions, which are requests with several writes, count toward that same
+    // limit. The reason is that node agents use transactions only to batch Events.
     return resource === names.Event.plural || resource === 'transactions' ? 'event' : 'system';
   const isClusterLease =
     resource === names.Lease.plural && (namespace === systemNamespace || namespace === nodeLeaseNamespace);

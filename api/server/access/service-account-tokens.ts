@@ -64,7 +64,10 @@ export interface IssuedToken {
 export interface TokenKeys {
   /** The private key that signs new tokens. */
   signing: string;
-  /** The concatenated public keys of previous signing keys, whose tokens are still accepted. */
+  /**
+   * The public keys of the previous signing keys, concatenated. Tokens that were signed with those keys are
+   * still accepted.
+   */
   former?: string;
   /**
    * The ID of the key rotation that generated `signing`. Unset or 0 if the key did not come from a rotation.
@@ -101,7 +104,7 @@ export function publicKeyOf({ signing }: TokenKeys): string {
   return createPublicKey(signing).export({ type: 'spki', format: 'pem' }).toString();
 }
 
-/** Returns the previous public keys, one PEM string each. */
+/** Returns the public keys of the previous token signing keys, as one PEM string per key. */
 export function formerKeysOf({ former }: TokenKeys): string[] {
   return former?.match(pemBlock) ?? [];
 }
@@ -119,8 +122,8 @@ export class ServiceAccountTokens {
   lastEndMs = 0;
 
   /**
-   * If no keys are given, generates a temporary key, so tokens become invalid when this server exits. Throws
-   * a TypeError or a crypto error if a key is invalid.
+   * If no signing keys are given, generates a temporary key. Tokens signed with that key become invalid when
+   * this server exits. Throws a TypeError or a crypto error if a given key is invalid.
    */
   constructor({ cache, clock, keys }: { cache: WatchCache; clock: Clock; keys?: TokenKeys | undefined }) {
     this.#cache = cache;
@@ -132,7 +135,7 @@ export class ServiceAccountTokens {
     return this.#own.keys;
   }
 
-  /** Replaces this server's own keys. */
+  /** Replaces the keys with which this API server signs and verifies its own tokens. */
   use(keys: TokenKeys): void {
     this.#own = ownKeys(keys);
   }
@@ -186,9 +189,10 @@ export class ServiceAccountTokens {
   }
 
   /**
-   * Returns a function that reports whether the token has since been revoked, without verifying the signature
-   * again. A token is revoked when its key is retired or its ServiceAccount, task or Secret is deleted.
-   * Returns undefined if no accepted key signed the token.
+   * Returns a function that reports whether an already verified token has been revoked. That function does
+   * not verify the signature again. A token is revoked when its signing key is retired, or when its
+   * ServiceAccount, task or Secret is deleted. Returns undefined if the token was not signed by an accepted
+   * key.
    */
   revocationCheck(token: string): (() => boolean) | undefined {
     const claims = this.#claimsOf(token);

@@ -14,8 +14,8 @@ import type { Call } from '../call.ts';
 import { kindId } from '../objects/keys.ts';
 
 /**
- * Throws ApiError Forbidden if a user who is not a cluster administrator creates, updates or deletes a
- * credentials ConfigMap. Other objects are ignored.
+ * Guards the ConfigMaps that determine which credentials the cluster accepts. Throws ApiError Forbidden if
+ * anyone but a cluster administrator creates, updates or deletes one of them. Other objects are ignored.
  */
 export function guardCredentialRecord({ user, served, backend }: Call, { metadata }: AnyObject): void {
   const { namespace, name } = metadata;

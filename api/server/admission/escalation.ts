@@ -18,8 +18,9 @@ const roles: readonly string[] = [names.Role.kind, names.ClusterRole.kind];
 const bindings: readonly string[] = [names.RoleBinding.kind, names.ClusterRoleBinding.kind];
 const all: PolicyRule = { verbs: ['*'], apiGroups: ['*'], resources: ['*'] };
 /**
- * The maximum number of individual permissions (verb, resource and name combinations) in a role. Each one
- * needs a separate authorization check of the user.
+ * The maximum number of individual permissions in a role. A permission is one combination of verb, resource
+ * and name. The limit exists because the server must check separately for each permission that the user who
+ * writes the role holds it.
  */
 const maxPermissions = 10_000;
 
@@ -44,7 +45,8 @@ function withoutGcMetadata({ metadata, ...fields }: AnyObject): unknown {
 function admitRole(call: Call, role: ClusterRole, old: ClusterRole | undefined): void {
   const { rules, aggregationRule = old?.aggregationRule } = role;
   if (mayUse(call, 'escalate', call.served.kind.plural, role.metadata.name)) return;
-  // An aggregated role can later gain any rule, so the user must hold all permissions.
+  // A role with an aggregationRule can later gain any rule. The user who writes such a role must therefore
+  // already hold all permissions.
   requireAll(call, role, aggregationRule ? [...rules, all] : rules);
 }
 

@@ -15,8 +15,9 @@ import { authorize } from '../access/authorize.ts';
 import type { Call } from '../call.ts';
 
 /**
- * Throws ApiError Forbidden if the user adds an external IP without permission. Sets a status condition that
- * records whether the external IPs are authorized, and therefore routed to the Service.
+ * Throws ApiError Forbidden if the user adds an external IP to a Service without permission. Also sets a
+ * status condition that records whether the Service's external IPs are authorized. Only authorized IPs are
+ * routed to the Service.
  */
 export function admitExternalAddresses(call: Call, object: AnyObject, old?: AnyObject): void {
   const { spec, status } = object as Service;

@@ -83,8 +83,9 @@ function routeTimes({ backend: { clock } }: Call, object: AnyObject, old: AnyObj
 type Times = Map<string, number>;
 
 /**
- * Compares the hosts that an Ingress or route lists before and after a write. `added` has the new hosts.
- * `times` covers the hosts that stay, and holds the recorded time at which each was first listed.
+ * Compares the hosts that an Ingress or route lists before and after a write. In the result, `added` lists
+ * the new hosts. `times` maps each host that is in both lists to the recorded time at which the object first
+ * listed it.
  */
 function compare(claims: string[], before: string[], old?: AnyObject): { times: Times; added: string[] } {
   const [wanted, had] = [new Set(claims), new Set(before)];

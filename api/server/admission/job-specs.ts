@@ -41,8 +41,8 @@ export interface TaskSpecLocation {
 }
 
 /**
- * Returns the spec of a Task, or the task templates of a Job, CronJob or Workflow. `kind` is a value returned
- * by `kindId`.
+ * Returns the spec of a Task, or the task templates of a Job, CronJob or Workflow. `kind` identifies the
+ * object's kind, in the format that the `kindId` function returns.
  */
 export function taskSpecsOf(kind: string, object: AnyObject): TaskSpecLocation[] {
   if (kind === kindId(names.Task)) return [{ spec: object.spec as TaskSpec, path: 'spec' }];

@@ -47,9 +47,12 @@ const labelValues = new Map<string, readonly string[]>([
 const protectedLabels = [levelLabel('enforce'), hostNetworkLabel, imagelessLabel, queueLabel];
 
 export interface Rule {
-  /** The name of the rule in messages, such as `security level baseline`. */
+  /** The rule's name as it appears in messages to users, such as `security level baseline`. */
   name: string;
-  /** Advice for the error message on how an administrator can allow the task. */
+  /**
+   * Text that explains how an administrator can allow a task that violates this rule. It is included in the
+   * error message.
+   */
   advice: string;
   violations: (place: TaskSpecLocation) => Cause[];
 }

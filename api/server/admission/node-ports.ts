@@ -18,7 +18,10 @@ import type { Call } from '../call.ts';
 type Backend = Call['backend'];
 type Spec = Service['spec'];
 
-/** Returns whether the Service spec leaves any node port for the server to allocate. */
+/**
+ * Returns whether the API server must allocate a node port for the Service, because the spec needs one but
+ * does not specify its number.
+ */
 export function needsNodePortAllocation(spec: Partial<Spec>): boolean {
   const { type = 'ClusterIP', ports = [], healthCheckNodePort } = spec;
   return (
@@ -78,8 +81,8 @@ function withPortsBefore(ports: readonly ServicePort[], before: readonly Service
 }
 
 /**
- * Returns the node port that a Service port had before the update. Ports are matched by name, or else by port
- * number and protocol.
+ * Returns the node port that was assigned to a Service port before the Service was updated. The old port is
+ * found by name or, failing that, by port number and protocol.
  */
 function portBefore(
   { name, port, protocol }: ServicePort,

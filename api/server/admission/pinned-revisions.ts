@@ -42,14 +42,18 @@ export function admitPinnedRevisions(
   }
 }
 
-/** Returns the ConfigMap and Secret revisions that the object pins, in the form `secret/db@1234`. */
+/**
+ * Returns the ConfigMap and Secret revisions that the object pins, in the form `secret/db@1234`. A task with
+ * a pinned revision uses that revision instead of the latest one.
+ */
 function pinned(kind: string, object: AnyObject): Set<string> {
   const templates = jobSpecsOf(kind, object).flatMap(({ spec }) => templatesOf(spec));
   const annotated = kind === kindId(names.Task) ? [object] : templates.map(({ template }) => template);
   const pins = annotated.flatMap(({ metadata }) => [...parseConfigPins(metadata)]);
-  // A job's annotation lists the ConfigMap and Secret revisions that the job used most recently. If one of
-  // those objects is deleted, the job keeps using the listed revision. These revisions therefore need the
-  // same permission check as revisions that a user pins explicitly.
+  // A job can follow a ConfigMap or Secret, and an annotation on the job lists the revision that the job used
+  // most recently. If the ConfigMap or Secret is deleted, the job keeps using the listed revision. The
+  // revisions in the annotation therefore need the same permission check as revisions that a user pins
+  // explicitly.
   if (kind === kindId(names.Job)) pins.push(...parseConfigPins(object.metadata, followedAnnotation));
   return new Set(pins.map(([name, { revision }]) => `${name}@${revision}`));
 }

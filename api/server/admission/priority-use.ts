@@ -23,15 +23,16 @@ interface ClassUse {
   /** The field path of the spec that contains `priorityClassName`. */
   path: string;
   /**
-   * The spec that contains `priorityClassName`, without its replica count. Admission compares the old and new
-   * values to detect whether an update changes the spec.
+   * The spec that contains `priorityClassName`, with the replica count removed. Admission compares this field
+   * before and after an update to detect whether anything other than the replica count changed.
    */
   content: unknown;
 }
 
 /**
- * Throws ApiError Forbidden if the user may not use a PriorityClass that the object references. An update is
- * checked only for the templates that it adds or changes, so scaling needs no permission.
+ * Throws ApiError Forbidden if the object references a PriorityClass that the user may not use. For an
+ * update, only the task templates that were added or changed are checked. Scaling an object therefore needs
+ * no permission for its PriorityClass.
  */
 export function admitPriority(call: Call, object: AnyObject, old?: AnyObject): void {
   const { user, served, backend, path } = call;

@@ -84,8 +84,8 @@ function admitTask(call: Call, object: AnyObject, old?: AnyObject): void {
   refuseLabel(call, object);
   const queue = namespaceQueue(call, object);
   if (queue === undefined) return;
-  // Only standalone tasks are queued here. A job's tasks use the job's queue, and a Mesos framework's tasks
-  // use the queue of the framework's role.
+  // Add the task to its namespace's queue only if it is a standalone task. A job's tasks use the job's queue,
+  // and a Mesos framework's tasks use the queue of the framework's role.
   if (
     isController ? task.spec.reservation === undefined : isOfFramework(object) && mayUpdateQueueStatus(call)
   )
@@ -118,8 +118,8 @@ function isOfFramework(object: AnyObject): boolean {
 
 /**
  * Returns whether the user may update the status of Queues. The component that launches tasks for Mesos
- * frameworks has this permission. It needs the permission to create a task and update the queue's usage in
- * one transaction.
+ * frameworks has this permission, because that component creates a task and updates the queue's usage in a
+ * single transaction.
  */
 function mayUpdateQueueStatus({ user, backend }: Call): boolean {
   const { group, plural: resource } = names.Queue;

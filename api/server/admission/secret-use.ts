@@ -33,8 +33,9 @@ interface SecretUse {
 }
 
 /**
- * Checks the Secret references that a write adds, and those whose destination URL it changes. Throws ApiError
- * Forbidden if the user may not read one of these Secrets.
+ * Checks that the user may read the Secrets that an object references. A reference is checked if the write
+ * adds it, or if the write changes the URL to which the Secret's contents are sent. Throws ApiError Forbidden
+ * if the user may not read one of these Secrets.
  */
 export function admitSecretUse({ user, served, backend }: Call, object: AnyObject, old?: AnyObject): void {
   const kind = kindId(served.kind);

@@ -90,8 +90,8 @@ export function admitService(call: Call, object: AnyObject, old?: AnyObject): vo
 }
 
 /**
- * The maximum number of addresses of a range that are considered for allocation. IPv6 ranges can be larger,
- * but no cluster has this many Services.
+ * The allocator considers at most this many addresses in a Service CIDR. An IPv6 CIDR can be larger, but no
+ * cluster has this many Services.
  */
 const maxAddresses = 2 ** 32;
 

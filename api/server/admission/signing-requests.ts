@@ -75,8 +75,8 @@ export function admitRequestChange(call: Call, object: AnyObject, old: AnyObject
 }
 
 /**
- * Throws ApiError Forbidden unless the user has the `approve` or `sign` permission (`verb`) on the request's
- * signer.
+ * Throws ApiError Forbidden unless the user has permission for `verb` on the signer that the
+ * CertificateSigningRequest names. `verb` is `approve` or `sign`.
  */
 function requireSigner(call: Call, object: AnyObject, verb: 'approve' | 'sign'): void {
   const { signerName } = (object as SigningRequest).spec;

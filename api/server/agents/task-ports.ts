@@ -30,7 +30,10 @@ export interface TaskPort {
   port: number;
 }
 
-/** A node agent endpoint for a task, or for one of its containers. */
+/**
+ * Identifies an HTTP endpoint of the node agent, such as logs or exec, for a task or for one of its
+ * containers.
+ */
 export interface TaskRoute {
   route: 'logs' | 'exec' | 'attach' | 'portforward' | 'messages';
   container?: string;

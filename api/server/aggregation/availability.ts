@@ -21,7 +21,7 @@ const self = { name: componentNames.apiServer, groups: [groupNames.masters, grou
 
 export interface AvailabilityResult {
   condition: NewCondition;
-  /** The resources that the server serves. Unset if the availability check failed. */
+  /** The resources that the aggregated API server serves. Unset if the availability check failed. */
   resources?: ResourceList;
 }
 

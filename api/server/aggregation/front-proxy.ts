@@ -39,8 +39,8 @@ export async function frontProxyOf(backend: Backend): Promise<FrontProxy> {
         Object.entries(data).map(([name, pem]) => [name, Buffer.from(pem).toString('base64')]),
       ),
     });
-    // Wait for the cache to catch up, and then use the stored Secret. Another API server may have created the
-    // Secret first, with a different certificate.
+    // Wait for the watch cache to catch up, and then read the Secret with the front proxy's certificate from
+    // the cache. Another API server may have created that Secret first, with a different certificate.
     await backend.cache.waitUntilCurrent();
   }
   return secrets.get(key)!.fact(readFrontProxy);
@@ -69,7 +69,8 @@ export async function publishFrontProxy(backend: Backend, clientCa: string): Pro
       'requestheader-username-headers': '["X-Remote-User"]',
     },
   });
-  // Update an existing ConfigMap too, because either CA may have been rotated since it was created.
+  // If the ConfigMap already existed, update the two CA certificates in it. Either CA may have been rotated
+  // since the ConfigMap was created.
   const { group, version, plural } = names.ConfigMap;
   const updated = (old: AnyObject): AnyObject => ({
     ...old,

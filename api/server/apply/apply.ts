@@ -28,7 +28,7 @@ import { merge, withoutFields } from './merge.ts';
 import { type TrackedView, wholeView } from './tracked-view.ts';
 
 export interface Application {
-  /** The live object with the configuration merged into it. */
+  /** The live object, after the applied configuration has been merged into it. */
   merged: AnyObject;
   /** The set of fields that the applied configuration specifies. */
   fields: FieldSet;
@@ -42,8 +42,8 @@ export interface Application {
 export interface Applied {
   object: AnyObject;
   /**
-   * The field managers and their fields after the apply. The last entry is the manager that made the apply;
-   * its timestamp has not been updated yet.
+   * The field managers after the apply, each with the fields that it owns. The last entry is for the manager
+   * that sent the apply request. That entry's timestamp has not been updated yet.
    */
   owners: Ownership[];
 }

@@ -1,7 +1,10 @@
 /**
- * Computes field sets for server-side apply: the fields that a configuration specifies, the fields that a
- * write changed, and the fields of a set that still exist. The schema determines what counts as a single
- * field. Pure functions.
+ * Computes three kinds of field sets for server-side apply:
+ * - The fields that an applied configuration specifies.
+ * - The fields that a write changed.
+ * - The fields from a given set that still exist in the object.
+ *
+ * The schema determines what counts as a single field. Pure functions.
  */
 import { JsonMemo } from '../../../lib/memo.ts';
 import { sameJson } from '../objects/object-bytes.ts';
@@ -39,8 +42,9 @@ export function changedFields(schema: JsonSchema, old: unknown, next: unknown): 
 }
 
 /**
- * Returns all fields of a new object, sorted. The root object and `metadata` are not owned themselves; only
- * the fields inside them are.
+ * Returns the fields that a field manager owns when it creates an object, in sorted order. These are all of
+ * the object's fields. The manager does not own the root object or `metadata` as a whole, only the fields
+ * inside them.
  */
 export function fieldsOfNew(schema: JsonSchema, object: TrackedView): FieldSet {
   const fields: Record<string, FieldSet> = {};
@@ -54,7 +58,10 @@ export function fieldsOfNew(schema: JsonSchema, object: TrackedView): FieldSet {
   return fields;
 }
 
-/** Memoizes the field set of a spec, because a client often creates many objects with the same spec. */
+/**
+ * Memoizes the set of fields that a spec contains, as recorded in managedFields. A client often creates many
+ * objects with the same spec.
+ */
 const specNodes = oncePerSchema(() => new JsonMemo<FieldSet>(100));
 
 function specNode(schema: JsonSchema, spec: unknown): FieldSet {
@@ -110,8 +117,9 @@ function collect(
 }
 
 /**
- * Returns the fields of `set` that still exist in `value`. If the schema now declares an object or list
- * atomic, the fields inside it are replaced by one entry for the whole object or list.
+ * `set` is a set of managed fields. Returns those of its fields that still exist in `value`. The schema may
+ * have changed to declare an object or list atomic. The fields inside that object or list are then replaced
+ * by one entry for the whole.
  */
 export function fieldsWithin(schema: JsonSchema, set: FieldSet, value: unknown): FieldSet {
   const children = childrenOf(schema, value);

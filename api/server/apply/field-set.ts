@@ -39,15 +39,19 @@ export function hasSelf(node: FieldSet | undefined): boolean {
 }
 
 /**
- * Builds the field set entry for one field below the root. `own` is whether the field itself is in the set.
- * Returns undefined if neither the field nor any nested field is in the set.
+ * A field set is a tree with one node per field. Builds the node for one field other than the root. `own` is
+ * whether the field itself is in the set. Returns undefined if neither the field nor any nested field is in
+ * the set.
  */
 export function fieldNode(own: boolean, inside: FieldSet): FieldSet | undefined {
   if (isEmptySet(inside)) return own ? leaf : undefined;
   return own ? { [self]: leaf, ...inside } : inside;
 }
 
-/** Returns the keys of a node's direct children, excluding the `.` marker. */
+/**
+ * Returns the keys of the direct children of a node in the field set. Skips the key `.`, which marks the
+ * node's own field as a member of the set.
+ */
 export function elementsIn(node: FieldSet): string[] {
   return Object.keys(node).filter((element) => element !== self);
 }

@@ -106,8 +106,8 @@ function withoutAncient(ownerships: readonly Ownership[]): readonly Ownership[] 
 }
 
 /**
- * Returns whether the entries are `[{}]`, which clears managedFields. An empty list does not clear them,
- * because clients that are unaware of the field may send one.
+ * Returns whether a request sets managedFields to `[{}]`, which clears the field. An empty list does not
+ * clear the field, because clients that are unaware of managedFields may send an empty list.
  */
 export function isReset(entries: readonly ManagedFieldsEntry[] | undefined): boolean {
   return entries?.length === 1 && Object.keys(entries[0] ?? {}).length === 0;

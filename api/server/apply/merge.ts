@@ -30,8 +30,9 @@ function mergeObjects(
 }
 
 /**
- * Merges two lists. Items follow the applied order, and an item that exists only in the live list stays after
- * the item that preceded it. The merge is idempotent.
+ * Merges a list from the applied configuration into the live object's list. Items are ordered as in the
+ * applied list. An item that exists only in the live list stays after the item that preceded it there. The
+ * merge is idempotent.
  */
 function mergeLists(schema: JsonSchema, live: readonly unknown[], applied: readonly unknown[]): unknown[] {
   const elementOf = elementNamer(schema);
@@ -60,8 +61,9 @@ function mergeLists(schema: JsonSchema, live: readonly unknown[], applied: reado
 }
 
 /**
- * The field sets that determine what an apply removes: the fields that the manager owned before, and the
- * fields that any manager owns now.
+ * The two field sets that determine which fields a server-side apply removes. `before` holds the fields that
+ * the applying field manager owned before the apply. `owned` holds the fields that any field manager owns
+ * now.
  */
 export interface Removal {
   before: FieldSet;
@@ -95,8 +97,8 @@ function remainingItems(schema: JsonSchema, list: readonly unknown[], removal: R
 }
 
 /**
- * Removes the nested fields that no field manager owns any more, and returns the rest of the field's value.
- * Returns undefined if the whole field is removed.
+ * Returns a field's value without the nested fields that no field manager owns any more. Returns undefined if
+ * the whole field is removed.
  */
 function remaining({ schema, value, item }: Child, element: string, { before, owned }: Removal): unknown {
   const was = before[element];

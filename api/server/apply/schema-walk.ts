@@ -23,7 +23,7 @@ export function shapeOf(schema: JsonSchema, value: unknown): Shape {
   return isJsonObject(value) && schema['x-kubernetes-map-type'] !== 'atomic' ? 'object' : 'leaf';
 }
 
-/** A field nested directly inside another value. */
+/** A direct child of a JSON value: a property, a map entry or a list item. */
 export interface Child {
   schema: JsonSchema;
   value: unknown;
@@ -62,8 +62,8 @@ function membersOf(schema: JsonSchema, object: Record<string, unknown>): Map<str
 }
 
 /**
- * Returns the items of a keyed list or set. Different items with the same key are combined into a single
- * atomic field.
+ * Returns the items of a keyed list or a set, by key. If several different items have the same key, they are
+ * combined and treated as a single atomic field.
  */
 function itemsOf(schema: JsonSchema, list: readonly unknown[]): Map<string, Child> {
   const children = new Map<string, Child>();
@@ -79,8 +79,8 @@ function itemsOf(schema: JsonSchema, list: readonly unknown[]): Map<string, Chil
 }
 
 /**
- * Returns a function that computes the FieldsV1 key of an item in a keyed list or a set. A missing key field
- * takes its default value.
+ * Returns a function that computes the FieldsV1 key of an item in a keyed list or a set. If an item lacks one
+ * of the list's key fields, that field's default value from the schema is used.
  */
 export function elementNamer(schema: JsonSchema): (item: unknown) => string {
   if (schema['x-kubernetes-list-type'] === 'set') return (item) => `v:${JSON.stringify(item)}`;

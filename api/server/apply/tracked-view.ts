@@ -34,8 +34,8 @@ export function trackedView(
 }
 
 /**
- * Returns the part of an applied configuration that its manager takes ownership of. Empty metadata is left
- * out.
+ * Returns the fields of a server-side apply request that the request's field manager will own. `metadata` is
+ * left out if it is empty.
  */
 export function appliedView(
   kind: Pick<AnyKind, 'statusSubresource'>,

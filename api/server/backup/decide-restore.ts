@@ -25,8 +25,8 @@ export type Effect = 'put back' | 'change' | 'remove' | 'end';
 export interface Step {
   key: string;
   /**
-   * The key's expected current revision, or 0 if the key must not exist. The write is valid only at that
-   * revision.
+   * The revision that the key is expected to have in the store, or 0 if the key must not exist. The write is
+   * applied only if this expectation holds.
    */
   modRevision: number;
   /** The value to write, or undefined to delete the key. */
@@ -39,8 +39,8 @@ export interface Step {
 }
 
 /**
- * Returns the object marked for deletion, or undefined if it can be removed immediately (no finalizers or
- * grace period to wait for).
+ * Returns a version of the object that is marked for deletion. Returns undefined if the object can be removed
+ * immediately, because it has no finalizers and no grace period.
  */
 export type MarkForDeletion = (item: Item) => AnyObject | undefined;
 
@@ -91,7 +91,10 @@ class SameClusterRestore {
     return [...present, ...absent, ...this.#claimSteps()];
   }
 
-  /** Returns the write, if any, for an object that currently exists. */
+  /**
+   * Decides what the restore does with an object that currently exists in the cluster. Returns the write to
+   * perform, or undefined if no write is needed.
+   */
   #presentStep(item: Item): Step | undefined {
     const { key, modRevision } = item;
     const old = this.#saved.objects.get(key);
@@ -124,16 +127,19 @@ class SameClusterRestore {
     const { ownerReferences: before = [], ...metadata } = object.metadata;
     const ownerReferences = before.filter(({ uid }) => {
       const owner = this.#now.withUid(uid);
-      // Keep an owner reference that points to a task. The dependent is then a PersistentVolumeClaim that is
-      // meant to be deleted with that task. Either the claim is for an ephemeral volume, or a scale-down is
-      // removing it.
+      // Keep any owner reference that points to a task. An object with such a reference is a
+      // PersistentVolumeClaim that is meant to be deleted with the task. Either the claim is for an ephemeral
+      // volume, or a scale-down is removing the claim.
       return !owner || owner.kindId === tasks || this.#stays(owner);
     });
     if (ownerReferences.length === before.length) return undefined;
     return { ...object, metadata: ownerReferences.length > 0 ? { ...metadata, ownerReferences } : metadata };
   }
 
-  /** Returns the write, if any, for an object that is in the backup but no longer exists. */
+  /**
+   * Handles an object that is in the backup but no longer exists in the cluster. Returns the write that
+   * recreates the object, or undefined if it should not be recreated.
+   */
   #absentStep(item: Item): Step | undefined {
     if (this.#now.objects.has(item.key) || !this.#isRestored(item)) return undefined;
     this.#restored.add(item.key);
@@ -183,8 +189,9 @@ class SameClusterRestore {
   }
 
   /**
-   * The store has one key for each allocated IP address or port, which names the object that holds it.
-   * Returns the writes that make these keys match the objects that exist after the restore.
+   * The store has one key for each allocated IP address or port. The value of the key identifies the object
+   * that holds the address or port. This method returns the writes that make these keys match the objects
+   * that exist after the restore.
    */
   #claimSteps(): Step[] {
     const wanted = new Map<string, Entry>();
@@ -199,9 +206,9 @@ class SameClusterRestore {
 }
 
 /**
- * Returns whether the object in the backup was terminating, and a new object now has its name. The old object
- * must not be restored in that case. For example, restoring a terminating namespace would delete the
- * PersistentVolumeClaims of the new namespace.
+ * Returns whether an object in the backup was terminating, and the cluster now has a different object with
+ * the same name. The object from the backup must not be restored in that case. For example, restoring a
+ * terminating namespace would delete the PersistentVolumeClaims of the new namespace that has its name.
  */
 function isFormer({ object: { metadata } }: Item, item: Item): boolean {
   return metadata.deletionTimestamp !== undefined && metadata.uid !== item.object.metadata.uid;
@@ -321,8 +328,9 @@ function isFinished({ object }: Item): boolean {
 }
 
 /**
- * Resets a task that has no controller to Pending and unbinds it, so that it is scheduled again. No
- * controller would recreate the task, and its former node may no longer have capacity for it.
+ * Resets a task to Pending and unbinds it from its node, so that it is scheduled again. This is for restored
+ * tasks that have no controller. Nothing would recreate such a task, and its former node may no longer have
+ * capacity for it.
  */
 function unscheduled({ status: _status, spec, ...rest }: AnyObject): AnyObject {
   const { nodeName: _node, ...desired } = spec ?? {};

@@ -1,8 +1,9 @@
 /**
- * Restores the previous versions of objects (writes/versions.ts) from a backup. This is needed only when
- * restoring into a new cluster, because the original cluster still has this history. Versions are written
- * oldest first. If an object exceeds the limit on stored versions, its newest versions are then the ones that
- * are retained.
+ * Restores the history of objects, meaning their previous versions (writes/versions.ts), from a backup. This
+ * is needed only when restoring into a new cluster, because the original cluster still has this history.
+ *
+ * Versions are written oldest first, so that the newest ones are retained if an object exceeds the limit on
+ * stored versions.
  */
 import type { BackupEntry } from '../../meta/backup-file.ts';
 import type { Store } from '../../store/store.ts';
@@ -24,8 +25,9 @@ export async function putVersions(store: Store, versions: readonly BackupEntry[]
 }
 
 /**
- * Splits the versions into transaction batches, oldest first. No batch contains two versions of the same
- * object, because an object's versions are ordered by the store revision at which they were written.
+ * Splits the object versions from a backup into batches, oldest first. Each batch is written in one
+ * transaction, and so gets one store revision. An object's versions are ordered by store revision, so a batch
+ * never contains two versions of the same object.
  */
 function* batchesOf(versions: readonly BackupEntry[]): Generator<BackupEntry[]> {
   const byObject = new Map<string, BackupEntry[]>();

@@ -38,7 +38,10 @@ const listPage = 5000;
  * performs the restore dies, they keep doing so until this TTL expires.
  */
 const leaseSeconds = 30;
-/** How often this server checks whether its watch cache has observed the start or end of the restore. */
+/**
+ * A restore waits until this server's watch cache has observed that the restore has started or ended. This is
+ * the poll interval for that wait.
+ */
 const pollMs = 20;
 /**
  * A restore repeatedly compares the store with the backup and writes the differences. This is the maximum
@@ -93,8 +96,8 @@ export async function restore(backend: Backend, backup: Backup): Promise<Step[]>
       for (const batch of batchesOf(steps)) await write(backend.store, batch);
     }
     const { kv: restored } = await backend.store.get(clusterKey);
-    // The cluster ID changed, so the backup is from another cluster and its object history must be restored
-    // too.
+    // If the restore changed the cluster ID, the backup is from another cluster. In that case, also restore
+    // the object history from the backup.
     if (uidOf(known) !== uidOf(restored)) await putVersions(backend.store, backup.entries.filter(isVersion));
     return written ?? [];
   } finally {

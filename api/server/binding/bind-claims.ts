@@ -93,7 +93,9 @@ function snapshotOf(
   };
 }
 
-/** The volumes that a task gets when it is bound to a node. */
+/**
+ * The persistent volumes that a task's PersistentVolumeClaims resolve to when the task is bound to a node.
+ */
 export interface TaskClaims {
   /** The host path of each claim's volume, keyed by claim name. Stored in the task's `spec.claimPaths`. */
   paths: Record<string, string>;
@@ -102,9 +104,12 @@ export interface TaskClaims {
    * allocation record, which lists the tasks bound to the node.
    */
   keys: string[];
-  /** The volumes to create for this task, keyed by the claim's `namespace/name`. */
+  /**
+   * The PersistentVolumes to create for this task, keyed by the `namespace/name` of each
+   * PersistentVolumeClaim.
+   */
   newVolumes: Map<string, PersistentVolume>;
-  /** The disk space, in bytes, that the new volumes take on the node. */
+  /** The disk space, in bytes, that the volumes to be created for this task will take on the node. */
   bytes: number;
 }
 
@@ -155,8 +160,9 @@ export class ClaimPlan {
   }
 
   /**
-   * The preconditions of the transaction. Those for PersistentVolumeClaims come first, followed by those for
-   * PersistentVolumes. The order matters: when a transaction fails, the `learn` method expects its results in
+   * The preconditions for the store transaction that binds the tasks. The preconditions for
+   * PersistentVolumeClaims come first, followed by those for PersistentVolumes. The order matters: if the
+   * transaction fails, the `learn` method receives the current value of each key, and expects the values in
    * this order.
    */
   get compares(): Compare[] {

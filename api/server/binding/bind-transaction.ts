@@ -83,8 +83,8 @@ interface Accepted {
 }
 
 /**
- * The last known Node object, and the stored record of the resources allocated on that node. They come from
- * the cache or from the store.
+ * The last known state of one node: its Node object, and the stored record of the resources allocated on the
+ * node. Both are read from the cache or from the store.
  */
 interface SeenNode {
   node: CachedObject | undefined;
@@ -94,14 +94,14 @@ interface SeenNode {
 interface BindDecision {
   accepted: Accepted[];
   refused: Map<BindRequest, ApiError>;
-  /** The updated allocation of each node that receives a task, keyed by node name. */
+  /** Maps the name of each node that receives a task to the node's updated record of allocated resources. */
   allocations: Map<string, Allocation>;
   claims: ClaimPlan;
 }
 
 /**
- * Binds a set of tasks. It decides on cached state first, and retries with fresh state from the store after a
- * conflict.
+ * Binds a set of tasks to nodes. The first attempt uses cached state. After a conflict, the transaction is
+ * retried with fresh state from the store.
  */
 export class BindTransaction {
   readonly #backend: BindBackend;
@@ -253,7 +253,10 @@ export class BindTransaction {
     return result;
   }
 
-  /** Updates the known nodes, tasks and claims from the current values that a failed transaction returned. */
+  /**
+   * Updates this object's copies of the nodes, tasks and PersistentVolumeClaims after a store transaction has
+   * failed. The failed transaction returns their current values, which are passed in `current`.
+   */
   async #learn(
     { accepted, allocations, claims }: BindDecision,
     current: (KeyValue | undefined)[],
@@ -268,9 +271,9 @@ export class BindTransaction {
       this.#tasks.set(task.key, kv && CachedObject.fromStore(task.key, kv));
     }
     await claims.learn(current.slice(2 * count + accepted.length));
-    // A failed transaction returns current values only for the tasks that it included. Tasks that were
-    // rejected based on cached state were not included. If there are any, they must still be read from the
-    // store.
+    // A failed store transaction returns current values only for the tasks that it included. It did not
+    // include the tasks whose binds were rejected on the basis of cached state. If there are any such tasks,
+    // their current values must still be read from the store.
     this.#fresh = accepted.length === this.#open.length;
   }
 
@@ -301,8 +304,8 @@ function keyOf({ namespace, name }: BindRequest): string {
 }
 
 /**
- * Returns the error for a bind that is valid on its own. The bind still fails, because it is part of an
- * all-or-nothing batch in which other binds were rejected.
+ * Returns the error for a bind that is valid on its own but fails because of its batch. The batch is
+ * all-or-nothing, and other binds in it were rejected.
  */
 function abortedWithPlan({ name }: BindRequest, refused: ReadonlyMap<BindRequest, ApiError>): ApiError {
   const [first] = refused.values();
@@ -370,8 +373,8 @@ interface Fit {
 }
 
 /**
- * Returns the resources that the task would be allocated on the node, or a message explaining why it does not
- * fit. Has no side effects.
+ * Returns the resources that would be allocated to the task on the node. If the task does not fit, returns a
+ * message that explains why. Has no side effects.
  */
 function fitOf(
   task: Task,

@@ -18,8 +18,8 @@ import { nodeSupplyOf } from './bind-transaction.ts';
 /**
  * Prepares the creation of a task that already has `spec.nodeName` set. Sets the task's Scheduled condition,
  * and returns the data needed to allocate the task's resources on that node. Returns undefined if the object
- * is not a task or has no `spec.nodeName`. Throws ApiError Conflict if this task can only be bound after
- * creation.
+ * is not a task or has no `spec.nodeName`. Some tasks, such as those that request GPUs, must be created
+ * without a node and bound in a second step. For those tasks, throws ApiError Conflict.
  */
 export function placementOf(
   { served, backend }: Pick<Call, 'served' | 'backend'>,

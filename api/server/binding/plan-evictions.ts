@@ -60,16 +60,16 @@ export async function evictAndNominate(backend: BindBackend, requests: Requests)
     key: keyOf(eviction),
     overrides: eviction.overridesBudget,
   }));
-  // Wait for the cache, because the victims or their disruption budgets may just have been written through
-  // another API server.
+  // Wait until the watch cache is up to date. Another API server may have just changed the tasks to evict, or
+  // their disruption budgets.
   if (disruptions.length > 0) await backend.cache.waitUntilCurrent();
   const written = await backend.disruptions.keep(disruptions, (guard) =>
     commitWithRetries(guard, backend, requests),
   );
   const victims = written.filter(({ metadata }) => metadata.deletionTimestamp !== undefined);
-  // Use the scheduler of the first task in `written` as the source of the eviction Events. Preempting tasks
-  // come first in that list, so this is normally the scheduler that requested the preemption. Without a
-  // preempting task, it is the first victim's scheduler.
+  // Choose the scheduler that the eviction Events name as their source: the scheduler of the first updated
+  // task in `written`. Preempting tasks come first in that list, so this is normally the scheduler that
+  // requested the preemption. If the list has no preempting task, the first victim's scheduler is used.
   const component = written[0]?.spec.schedulerName ?? '';
   await reportEvictions(backend, victims, { component, type: 'Warning' });
 }
@@ -169,9 +169,9 @@ function nominated(task: Task, { name, uid, node }: BindRequest): Task {
 }
 
 /**
- * Returns a copy of the task that is marked for deletion. Returns undefined if the task needs no eviction.
- * The grace period is at least one second, so that the node agent, not the API server, reports when the task
- * has terminated.
+ * Returns a copy of the task, with the copy marked for deletion. Returns undefined if the task needs no
+ * eviction. The grace period is at least one second, so that the node agent, not the API server, reports when
+ * the task has terminated.
  */
 function evicted(
   task: Task,

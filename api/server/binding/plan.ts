@@ -27,8 +27,8 @@ export interface Plan {
   mode: 'AllOrNothing' | 'Incremental';
   /**
    * An optional store revision. If the resources allocated on a node have changed since this revision, every
-   * bind to that node is rejected. A scheduler sets it when its decision depends on more than the node's free
-   * capacity. If unset, a bind is rejected only when the task no longer fits.
+   * bind to that node is rejected. A scheduler sets this field when its decision depends on more than the
+   * node's free capacity. If the field is unset, a bind is rejected only when the task no longer fits.
    */
   revision: number | undefined;
   binds: readonly PlannedBind[];
@@ -79,7 +79,10 @@ async function bindEach(backend: BindBackend, { revision, binds }: Plan, outcome
   });
 }
 
-/** Binds the tasks in one transaction, after waiting for this server's other writes to the same nodes. */
+/**
+ * Binds the tasks in one transaction. First waits until this API server has finished its other writes to the
+ * resource allocations of the same nodes.
+ */
 async function bindAtOnce(
   backend: BindBackend,
   binds: readonly BindRequest[],

@@ -31,7 +31,10 @@ export interface ApiDocument {
   etag: string;
 }
 
-/** Returns the kinds in the table, and the kinds that the server computes on request. */
+/**
+ * Returns all kinds that the API server serves. These are the kinds registered in `table`, and the kinds
+ * whose objects are computed on request, such as ComponentStatus.
+ */
 export function servedKinds(table: KindTable): AnyKind[] {
   return [...table.all().map(({ kind }) => kind), componentStatusKind, ...metricsKinds];
 }
@@ -76,7 +79,9 @@ export class ApiDocuments {
   }
 
   #kinds(): AnyKind[] {
-    // List computed kinds last, so that clients resolve an ambiguous resource name to the stored kind.
+    // `servedKinds` lists the stored kinds before the kinds that the server computes on request, such as
+    // metrics. If a stored kind and a computed kind have the same resource name, clients therefore resolve
+    // the name to the stored kind.
     return servedKinds(this.#table);
   }
 
@@ -110,8 +115,8 @@ export class ApiDocuments {
 type Representation = ReturnType<typeof negotiate>;
 
 /**
- * Returns the representation to serve. Only `/api` and `/apis` support aggregated discovery; other paths use
- * plain JSON.
+ * Returns the response format to use for a discovery document. Only `/api` and `/apis` support the aggregated
+ * discovery format. All other paths use plain JSON.
  */
 function discoveryOnly(path: string, representation: Representation): Representation {
   return path === '/api' || path === '/apis' ? representation : { type: 'json' };

@@ -88,8 +88,8 @@ function propertiesMessage(properties: Record<string, JsonSchema>): Buffer {
 }
 
 /**
- * Encodes the `x-…` keywords as protobuf field number `field`, each a `NamedAny { name, Any { 2: yaml } }`.
- * Values are written as JSON, which is valid YAML.
+ * Encodes the schema's `x-…` extension keywords as protobuf. Each keyword becomes a `NamedAny { name, Any {
+ * 2: yaml } }` message with the field number `field`. Values are written as JSON, which is valid YAML.
  */
 function extensions(schema: JsonSchema, field: number): ProtobufField[] {
   return Object.entries(schema)

@@ -69,9 +69,8 @@ export interface Dialect {
   refPrefix: string;
   oneOf: (...types: string[]) => JsonSchema;
   /**
-   * Whether clients of this OpenAPI version reject fields that a schema does not list. This matters for kinds
-   * that preserve unknown fields. If true, their schemas are published without `properties`, so that clients
-   * accept any field.
+   * Whether clients of this OpenAPI version reject fields that a schema does not list. If true, a kind that
+   * preserves unknown fields has its schema published without `properties`, so that clients accept any field.
    */
   isClosed?: boolean;
 }

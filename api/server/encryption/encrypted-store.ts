@@ -119,8 +119,8 @@ export class EncryptedStore implements Store {
         try {
           deliver();
         } catch (error) {
-          // If the handler throws, cancel the watch and report the error, as the underlying store does. The
-          // error would otherwise be lost in this promise.
+          // If the watch handler throws, cancel the watch and report the error, as the underlying store does.
+          // The handler runs in a promise callback here, so the error would otherwise be lost.
           end();
           handler.onError(asApiError(error));
         }
@@ -177,9 +177,9 @@ export class EncryptedStore implements Store {
   #encrypt(operation: Operation): Operation {
     if (operation.type !== 'put' || !isSecretStoreKey(operation.key)) return operation;
     if (!this.isEncrypting) {
-      // Encryption is not enabled yet, so Secrets are written as plaintext. For an entry in a Secret's
-      // history, write a placeholder instead of the contents. History entries are never re-encrypted, so
-      // their plaintext would stay in the store for 30 days.
+      // Encryption is not enabled yet, so Secrets are written as plaintext. The exception is a history entry,
+      // which records an earlier version of a Secret: write a placeholder instead of its contents. History
+      // entries are never encrypted afterwards, so their plaintext would stay in the store for 30 days.
       const isPast = isVersionKey(operation.key);
       return isPast ? { ...operation, value: unreadableVersion('it was not encrypted yet') } : operation;
     }

@@ -43,8 +43,8 @@ export function encryptValue({ id, bytes }: SecretKey, place: string, value: Buf
 }
 
 /**
- * Decrypts a value. Returns undefined if the key is missing, or if the value was modified or encrypted for a
- * different store key.
+ * Decrypts a stored value. Returns undefined if the encryption key is missing or the value was tampered with.
+ * Also returns undefined if the value was encrypted for a different location in the store than `place`.
  */
 export function tryOpen(key: SecretKey | undefined, place: string, value: Buffer): Buffer | undefined {
   if (!key) return undefined;

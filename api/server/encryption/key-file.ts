@@ -60,8 +60,8 @@ export async function writeKeyFile(file: string, keys: readonly SecretKey[]): Pr
     }
     await rename(draft, file);
   } catch (error) {
-    // Remove the temporary file. The write is retried repeatedly, and leftover files would accumulate on an
-    // already full disk.
+    // Remove the temporary file after a failed write. The write is retried repeatedly, so temporary files
+    // would otherwise accumulate, even on a disk that is already full.
     await rm(draft, { force: true });
     throw error;
   }

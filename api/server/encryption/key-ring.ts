@@ -100,7 +100,7 @@ export class KeyRing {
       const response = this.#fetch(unrequested);
       for (const id of unrequested) this.#keyRequests.set(id, { atMs: nowMs, response });
     }
-    // Concurrent callers share the same in-flight lookup.
+    // Wait for the lookups of the missing keys. Concurrent callers that need the same key share one lookup.
     await Promise.all(missing.map((id) => this.#keyRequests.get(id)?.response));
   }
 
@@ -109,8 +109,8 @@ export class KeyRing {
     if (missing.every((id) => this.get(id))) return;
     const found = await this.fetchFromPeers();
     if (!found.some(({ id }) => missing.includes(id))) return;
-    // Add the keys in memory first. They are already durable on the other servers, so they are safe to use
-    // even if the local file cannot be written.
+    // Add the fetched keys in memory before writing them to the local key file. The other API servers already
+    // store these keys durably, so the keys are safe to use even if the write fails.
     this.#keys = inOrder([...this.#keys, ...found]);
     await this.add(found);
   }

@@ -28,7 +28,8 @@ const intervalMs = 3_600_000;
 const rollbackWindowMs = 10 * 60_000;
 const retryMs = 60_000;
 /**
- * How long a replaced key is retained, so that backups up to this age can be restored without importing keys.
+ * How long an encryption key is retained after a rotation has replaced it. A backup up to this age can
+ * therefore be restored without importing its keys.
  */
 const keyRetentionMs = 30 * 86_400_000;
 const askMs = 3000;
@@ -42,7 +43,7 @@ interface SecretKeysOptions {
   requestPeer: (url: URL, signal: AbortSignal) => Promise<AsyncIterable<Buffer> | Buffer[]>;
 }
 
-/** An API server's registration entry in the store. */
+/** The entry that an API server writes to the store to register itself. */
 export interface RegisteredServer {
   address: string;
   port: number;
@@ -70,7 +71,7 @@ export class SecretKeys {
   readonly #added = new Set<string>();
   /** The `namespace/name` of each Secret that cannot be decrypted. */
   unreadable: readonly string[] = [];
-  /** An error message explaining why no encryption key is available, if that is the case. */
+  /** Set if no encryption key is available. The value is an error message that explains why. */
   problem: string | undefined;
 
   constructor(parts: SecretKeysOptions) {
@@ -86,7 +87,10 @@ export class SecretKeys {
     return this.#parts.keys.all;
   }
 
-  /** Enables encryption, unless it must be deferred because of an upgrade, and starts the background loop. */
+  /**
+   * Enables Secret encryption, unless a cluster upgrade requires it to be deferred. Then starts the
+   * background loop that manages the encryption keys.
+   */
   async start(): Promise<void> {
     await this.#begin().catch((error: unknown) => {
       this.#parts.logger.error({ err: error }, 'failed to enable Secret encryption; will retry');
@@ -98,7 +102,10 @@ export class SecretKeys {
     return this.#loop.stop();
   }
 
-  /** Looks for missing keys in the key file and on the other API servers; see `KeyRing.find`. */
+  /**
+   * Looks for encryption keys that this API server does not have, first in the key file and then on the other
+   * API servers. See `KeyRing.find`.
+   */
   find(ids: readonly string[]): Promise<void> {
     return this.#parts.keys.find(ids);
   }
@@ -108,7 +115,10 @@ export class SecretKeys {
     return this.#parts.store.tryOpen(value);
   }
 
-  /** Imports keys, such as those of a backup or those that this cluster has lost. */
+  /**
+   * Imports encryption keys. For example, these can be the keys that a backup was encrypted with, or keys
+   * that this cluster has lost.
+   */
   async add(keys: readonly SecretKey[]): Promise<void> {
     for (const { id } of keys) this.#added.add(id);
     await this.#parts.keys.add(keys);
@@ -192,8 +202,8 @@ export class SecretKeys {
     let hasPlain = false;
     for await (const { value } of scanPrefix(store.stored, secretPrefixes.objects)) {
       if (encryptionKeyIdOf(value) !== undefined) {
-        // Encrypted Secrets already exist, so enable encryption even without a key. Writes then fail instead
-        // of storing plaintext.
+        // Encrypted Secrets already exist, so enable encryption even if this server has no encryption key.
+        // Without a key, writes of Secrets then fail instead of storing plaintext.
         store.isEncrypting = true;
         return true;
       }
@@ -242,8 +252,8 @@ export class SecretKeys {
   }
 
   /**
-   * Rewrites a Secret to encrypt it with the newest key. A conflict is ignored, because the concurrent write
-   * has already encrypted it.
+   * Rewrites a Secret, so that it is encrypted with the newest key. A write conflict is ignored, because the
+   * conflicting write has already encrypted the Secret with that key.
    */
   async #replace({ key, modRevision }: KeyValue, value: Buffer): Promise<void> {
     const { store } = this.#parts;

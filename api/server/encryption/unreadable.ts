@@ -10,7 +10,10 @@ import { ApiError } from '../../meta/api-error.ts';
 import { type AnyObject, splitKey } from '../../meta/object-meta.ts';
 import type { CachedObject } from '../objects/cached-object.ts';
 
-/** Returns the encoded placeholder for a Secret that cannot be decrypted. `key` is its `namespace/name`. */
+/**
+ * Returns a serialized placeholder Secret, which is used in place of a Secret that cannot be decrypted. `key`
+ * is the Secret's `namespace/name`.
+ */
 export function unreadableSecret(key: string, why: string): Buffer {
   const { namespace, name } = splitKey(key);
   // Derive the UID from the name, so that it stays stable while the Secret is unreadable.
@@ -22,8 +25,8 @@ export function unreadableSecret(key: string, why: string): Buffer {
 }
 
 /**
- * Returns the placeholder for an entry in a Secret's history (writes/versions.ts) whose contents are
- * unavailable.
+ * Returns a placeholder that stands for an earlier version of a Secret when that version's contents are
+ * unavailable. Earlier versions are stored in the object history (writes/versions.ts).
  */
 export function unreadableVersion(why: string): Buffer {
   return deflateRawSync(JSON.stringify({ time: new Date(0).toISOString(), user: '', unreadable: why }));

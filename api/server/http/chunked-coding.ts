@@ -1,7 +1,7 @@
 /**
  * Applies HTTP/1.1 chunked encoding (RFC 9112, 7.1) to data that many responses share, such as an event batch
- * sent to a thousand watchers. The data is encoded once, so each connection writes one buffer instead of
- * four.
+ * that is sent to a thousand watchers. The data is encoded once, into a single buffer. Each connection then
+ * writes that one buffer, instead of the four separate parts of a chunk.
  */
 const lineEnd = Buffer.from('\r\n');
 
@@ -10,8 +10,9 @@ export class SharedChunks {
   #chunk: Buffer = Buffer.alloc(0);
 
   /**
-   * Returns `piece` in chunked encoding. Only the most recent result is cached. That is enough, because the
-   * same buffer is written to all responses that need it before the next buffer is encoded.
+   * Wraps `piece` in HTTP chunked encoding, and caches only the most recent result. One cache entry is
+   * enough, because the server writes a buffer to all responses that need it before it encodes the next
+   * buffer.
    */
   chunkOf(piece: Buffer): Buffer {
     if (piece === this.#piece) return this.#chunk;

@@ -43,7 +43,7 @@ export interface ServerIdentity {
 export interface ClientTimeouts {
   /** The time allowed for sending the request headers. */
   headersMs: number;
-  /** The time allowed for sending the entire request. */
+  /** The time that a client has to send its entire request. */
   requestMs: number;
   /** The maximum time for which a client may stop reading while the server has response data to send. */
   readMs: number;
@@ -67,12 +67,13 @@ type Handle = (request: ApiRequest) => Promise<ApiResponse>;
 const maxConnections = 20_000;
 /**
  * The groups (certificate Organization values) of administrators, nodes and control plane components. When
- * the server reaches its connection limit and must close connections, it never closes those of these groups.
+ * the server reaches its connection limit, it closes some connections. It never closes the connection of a
+ * client in one of these groups.
  */
 const protectedGroups: readonly string[] = [groupNames.masters, groupNames.nodes, 'system:gantry'];
 /**
- * The maximum number of bytes of a rejected request body that the server reads and discards before it
- * responds.
+ * When the server rejects a request, it reads and discards the request body before it responds. This is the
+ * maximum number of bytes that it reads.
  */
 const maxDiscardedBytes = 16 * 1024 * 1024;
 /** How long shutdown waits for open requests. A limit is needed because followed logs never finish. */
@@ -130,7 +131,10 @@ function acceptStreams(server: Server, streams: UpgradeHandler): void {
   });
 }
 
-/** Stops accepting connections and gives in-flight requests `drainMs` to finish before closing them. */
+/**
+ * Stops accepting connections. In-flight requests have `drainMs` to finish, and then any remaining
+ * connections are closed.
+ */
 async function drain(server: Server, clock: Clock): Promise<void> {
   const force = clock.after(drainMs, () => server.closeAllConnections());
   await new Promise((resolve) => server.close(resolve));
@@ -215,7 +219,8 @@ async function responseFor(
   const answer = await handle(new SocketRequest(raw, response));
   if (hasBody(raw) && !raw.complete) {
     await discardRest(raw);
-    // Close the connection, so that the rest of this body is not parsed as another request.
+    // The request body has not been read completely. Close the connection, so that the rest of the body is
+    // not parsed as another request.
     response.shouldKeepAlive = false;
   }
   return answer;
@@ -251,7 +256,9 @@ function bodyOf(raw: IncomingMessage): Promise<Buffer> {
   });
 }
 
-/** The part of a response or socket that is needed to detect a client disconnect. */
+/**
+ * The properties and methods of an HTTP response or a socket that are needed to detect a client disconnect.
+ */
 interface Connection {
   readonly destroyed: boolean;
   readonly socket?: Socket | null;
@@ -293,7 +300,10 @@ class SocketRequest implements ApiRequest {
     return clientCertificateProblem(this.#raw.socket as TLSSocket);
   }
 
-  /** Reads the body, except for upgrade requests, where the bytes after the headers belong to the stream. */
+  /**
+   * Reads the request body. Does nothing for a request that upgrades the connection, because the bytes after
+   * its headers belong to the upgraded stream.
+   */
   async receiveBody(): Promise<void> {
     if (!this.mayUpgrade && hasBody(this.#raw)) this.body = await bodyOf(this.#raw);
   }
@@ -306,7 +316,10 @@ class SocketRequest implements ApiRequest {
     return this.#raw.iterator({ destroyOnReturn: false });
   }
 
-  /** Aborts when the client disconnects. Created lazily, because most requests finish without using it. */
+  /**
+   * A signal that aborts when the client disconnects. The signal is created on first use, because most
+   * requests never need it.
+   */
   get signal(): AbortSignal {
     if (this.#signal) return this.#signal;
     const controller = new AbortController();

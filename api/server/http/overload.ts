@@ -34,8 +34,8 @@ function laneCapacities({ reads, writes, longRunning, streams }: Capacities) {
     read: reads,
     write: writes,
     'long-running': longRunning,
-    // The listener has an overall limit on open streams. Ordinary users together may use two thirds of that
-    // limit. Beyond that point, only a user with few open streams may open another, and only until five
+    // The API server limits the total number of open streams. Ordinary users together may use two thirds of
+    // that limit. Beyond that point, only a user with few open streams may open another, and only until five
     // sixths of the limit are in use. The rest stays available to administrators.
     stream: Math.ceil((streams * 2) / 3),
     dashboard: 2000,

@@ -23,7 +23,7 @@ export interface ApiRequest {
   receiveBody?(): Promise<void>;
   /** Returns the body as a stream. Proxies use this instead of `receiveBody`. */
   bodyStream?(): AsyncIterable<Buffer>;
-  /** The already authenticated user, for in-process calls. */
+  /** The user who makes the request. Set for in-process calls, whose user is already authenticated. */
   user?: User;
   /** The subject of the client's verified TLS certificate. */
   certificate?: ClientCertificate;
@@ -52,8 +52,8 @@ export interface ApiResponse {
    */
   messages?: MessageBoundary;
   /**
-   * The upstream stream, such as an exec session on a node agent. It is set in a 101 Switching Protocols
-   * response, and the client's connection is then relayed to it.
+   * The API server's stream to a node agent, such as an exec session. It is set in a 101 Switching Protocols
+   * response. The API server then relays data between the client's connection and this stream.
    */
   stream?: AgentSide;
   /** A callback that the HTTP layer must call when the upgraded stream has closed. */

@@ -7,8 +7,8 @@ import type { IncomingHttpHeaders } from 'node:http';
 const prefix = 'base64url.bearer.authorization.k8s.io.';
 
 /**
- * Moves the bearer token from the offered subprotocols to the Authorization header, so that it is never
- * negotiated as a protocol.
+ * A WebSocket client may send its bearer token as one of the subprotocols that it offers. This function moves
+ * such a token to the Authorization header, so that the server never selects the token as the subprotocol.
  */
 export function extractProtocolToken(headers: IncomingHttpHeaders): void {
   const offered = headers['sec-websocket-protocol']?.split(',').map((word) => word.trim()) ?? [];

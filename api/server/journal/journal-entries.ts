@@ -80,8 +80,8 @@ function ofTask(
   const phase = next && String(next.status?.['phase']);
   const isOver = phase === undefined || isTerminal(phase as Task['status']['phase']);
   if (!isOver || isTerminal(current.field(kind, 'status.phase') as Task['status']['phase'])) return undefined;
-  // If the request was for a Pod, read the stored Task instead, because only the Task has the `spec.job`
-  // field.
+  // If the request was for a Pod, read the stored Task instead. The journal entry needs the `spec.job` field,
+  // which only the Task has.
   const task = (kind.view || !next ? current.parse() : next) as Task;
   const { namespace = '', name, uid, labels } = task.metadata;
   const queue = labels?.[queueLabel];

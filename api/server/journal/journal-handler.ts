@@ -66,7 +66,8 @@ export function handleJournal(
     let text = '';
     for await (const entry of readJournal(store, { fromMs, toMs })) {
       if (fits(entry)) text += `${JSON.stringify(entry)}\n`;
-      // Batch the small entries, because each chunk that is sent has a fixed cost.
+      // Collect several journal entries into one response chunk. Entries are small, and sending a chunk has a
+      // fixed cost.
       if (text.length < pieceCharacters) continue;
       yield Buffer.from(text);
       text = '';

@@ -30,7 +30,10 @@ export interface JournalDependencies {
 }
 
 const writeEveryMs = 5_000;
-/** The maximum number of buffered entries. While the store rejects writes, the oldest entries are dropped. */
+/**
+ * The maximum number of journal entries that are buffered in memory. If the store rejects writes and the
+ * buffer fills up, the oldest entries are dropped.
+ */
 const maxBufferedEntries = 100_000;
 /**
  * The maximum number of journal entries that are compressed together into one store value (a bundle).
@@ -85,7 +88,8 @@ export class Journal implements WriteObserver {
       const entry = journalEntry(write, clock.now());
       if (entry) this.#waiting.push(entry);
     } catch (error) {
-      // The write is already committed, so a journal error must not fail the request.
+      // The API write that this entry describes is already committed, so a failure to journal it must not
+      // fail the request.
       logger.warn({ err: error, kind: write.kind.kind }, 'failed to create a journal entry for a write');
     }
   }
@@ -113,7 +117,8 @@ export class Journal implements WriteObserver {
       this.#waiting = this.#waiting.slice(entries.length);
       this.#addedBytes += value.length;
     }
-    // After many writes, trim the journal right away. The store could fill up before the next hourly trim.
+    // The journal is normally trimmed once an hour. If much data has been added, trim it right away, because
+    // the store could fill up before the next hourly trim.
     if (this.#addedBytes < defaultMaxBytes / 2) return;
     this.#addedBytes = 0;
     this.#trimmer.wake();
@@ -136,9 +141,10 @@ export const keyTime = (epochMs: number): string =>
   String(Math.max(0, Math.trunc(epochMs))).padStart(15, '0');
 
 /**
- * Journal entries are stored in batches, keyed by the time of their first entry. This is the longest time
- * that one batch is expected to span. A read starts this long before the requested period, so that it finds
- * batches that began earlier. Batches span more time while the store is unavailable.
+ * Journal entries are stored in batches, and each batch is keyed by the time of its first entry. This is the
+ * longest period that the entries of one batch are expected to span. A read starts this long before the
+ * requested period, so that it finds batches that began earlier. A batch spans a longer period than usual if
+ * its entries accumulated while the store was unavailable.
  */
 const longestBundleMs = 600_000;
 
@@ -206,8 +212,9 @@ async function entriesWithSizes(
 }
 
 /**
- * Replaces the entries of a stored batch, keeping the store lease that expires it. Returns false if the batch
- * has changed since it was read.
+ * Journal entries are stored in batches. This function replaces the entries of one stored batch. The batch
+ * stays attached to its store lease, so its expiry time does not change. Returns false if the batch has
+ * changed since it was read.
  */
 async function replaceBundle(
   store: Store,

@@ -23,7 +23,8 @@ export interface Block {
 
 export async function encodeBlock({ times, objects }: Block): Promise<Buffer> {
   const lines = [...objects].map(([key, columns]) => {
-    // Store a constant column as a single value. Most metrics do not change within a block.
+    // If a metric has the same value in every sample of this block, store the value only once. Most metrics
+    // do not change within a block of samples.
     const short = Object.entries(columns).map(([name, column]) => [
       name,
       column.every((value) => value === column[0]) ? column[0] : column,
@@ -54,7 +55,7 @@ export async function decodeBlock(
   return { times, objects };
 }
 
-/** Returns a copy of the block with one sample appended. */
+/** Returns a copy of a block of metric samples, with one more sample appended. */
 export function withSample({ times, objects }: Block, atMs: number, sample: Sample): Block {
   const next = new Map<string, Columns>();
   for (const key of new Set([...objects.keys(), ...sample.keys()])) {
@@ -97,8 +98,8 @@ export function rounded(value: number): number {
 }
 
 /**
- * Downsamples a block to one sample per `stepMs` interval. Each sample has the last timestamp of its
- * interval.
+ * Downsamples a block of the metrics history to one sample per `stepMs` interval. A block holds consecutive
+ * samples for many objects. Each resulting sample gets the last timestamp in its interval.
  */
 export function downsample({ times, objects }: Block, stepMs: number): Block {
   const ends: number[] = [];

@@ -68,7 +68,8 @@ export class MeasurementRecorder {
       clock,
       logger,
       step: async () => {
-        // Skip the first iteration, because the caches are still busy right after startup.
+        // Take no measurement in the loop's first iteration, because the API server's caches are still busy
+        // right after startup.
         if (this.#loop.turns > 0) await this.measure();
         const nextMs = (Math.floor(clock.now() / minuteMs) + 1) * minuteMs + this.#offsetMs;
         return nextMs - clock.now();
@@ -84,7 +85,10 @@ export class MeasurementRecorder {
     return this.#loop.stop();
   }
 
-  /** Takes and stores a sample, unless any API server has already done so in this minute. */
+  /**
+   * Takes a sample for the metrics history and stores it. Does nothing if this or another API server has
+   * already stored a sample in the current minute.
+   */
   async measure(): Promise<void> {
     const nowMs = this.#parts.clock.now();
     const [before] = await this.#partsOf(fine, 'cluster', nowMs);
@@ -119,8 +123,8 @@ export class MeasurementRecorder {
   }
 
   /**
-   * Appends a sample to the blocks of samples in the store. Returns false if another API server wrote to
-   * those blocks first.
+   * Appends a metrics sample to the stored history, which is organized in blocks of samples. Returns false if
+   * the write conflicts with another API server's write to the same block.
    */
   async #append(level: Level, thing: MeasurementScope, atMs: number, sample: Sample): Promise<boolean> {
     const stored = await this.#partsOf(level, thing, atMs);

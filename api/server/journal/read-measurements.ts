@@ -1,6 +1,6 @@
 /**
- * Defines how the metrics history is laid out in the store, and reads that history. The resolution is one
- * minute for the most recent hours, and ten minutes for the whole last day.
+ * Defines how the metrics history is laid out in the store, and reads that history. The last 6 hours are
+ * stored at a resolution of one minute. The last 24 hours are stored at a resolution of ten minutes.
  */
 import type { MeasurementScope } from '../../kinds/history/measurements.ts';
 import type { Store } from '../../store/store.ts';
@@ -10,8 +10,8 @@ import { keyTime } from './journal.ts';
 import { type Block, decodeBlock, type Measured } from './measured-block.ts';
 
 /**
- * The metrics history is stored at several time resolutions, and this describes one of them. `blockMs` is the
- * time span that one value in the store covers.
+ * One of the time resolutions at which the metrics history is stored. Samples are stored in blocks, and
+ * `blockMs` is the time span that one block covers.
  */
 export interface Level {
   name: string;
@@ -73,8 +73,8 @@ export async function readMeasured(
   const untilMs = Math.min(toMs, (minutes.times[0] ?? Number.POSITIVE_INFINITY) - 1);
   const steps = await readLevel(store, coarse, thing, { fromMs: stepsFromMs, toMs: untilMs, isWanted });
   const { times, objects } = joined([steps, minutes]);
-  // The reads above excluded the samples from before `notBeforeMs`. Drop any object that has no samples left,
-  // so that the result does not reveal the object's name.
+  // Samples from before `notBeforeMs` were excluded when the history was read. Drop any object that has no
+  // samples left as a result, so that the caller does not learn the object's name.
   if (notBeforeMs > 0)
     for (const [key, columns] of objects)
       if (Object.values(columns).every((column) => column.every((value) => value === null)))
@@ -98,7 +98,10 @@ export async function readLevel(
   return joined(blocks, { fromMs, toMs });
 }
 
-/** Merges blocks in chronological order, combining blocks that cover the same timestamps. */
+/**
+ * Merges blocks of metric samples into one block, in chronological order. If several blocks have samples for
+ * the same timestamp, those samples are combined.
+ */
 function joined(blocks: readonly Block[], period?: Period): Block {
   const { fromMs, toMs } = period ?? { fromMs: 0, toMs: Number.POSITIVE_INFINITY };
   const all = new Set(blocks.flatMap(({ times }) => times));

@@ -19,7 +19,10 @@ import type { Backend } from '../call.ts';
 import { mapConcurrently } from '../transactions/concurrency.ts';
 import { type Measured, rounded, type Sample } from './measured-block.ts';
 
-/** The key of the single cluster-wide series. */
+/**
+ * Each recorded metric series is keyed by the object that it measures. The cluster as a whole has a single
+ * series, which uses this key.
+ */
 export const clusterKey = 'cluster';
 const nodesAtOnce = 32;
 /**
@@ -33,8 +36,8 @@ interface TaskFacts {
   uid: string;
   node: string | undefined;
   /**
-   * The metric totals that this task counts toward, in addition to the cluster total. Each entry is an object
-   * type, such as `job`, and that object's key.
+   * The groups whose metric totals include this task, in addition to the cluster as a whole. Each entry is a
+   * pair: the type of the group, such as `job`, and the key of the group's object.
    */
   groups: [MeasurementScope, string][];
   state: 'pending' | 'running' | 'succeeded' | 'failed' | 'unknown';

@@ -42,16 +42,16 @@ export class CachedObject {
   /** The serialized JSON, including the resourceVersion. */
   readonly bytes: Buffer;
   /**
-   * A cache of the labels and fields that selectors match on, newest entry first. The same stored object can
-   * be served as several kinds, such as Task and Pod, or in several API versions. The fields can differ
-   * between these, and can change when a CRD is updated. Each kind that was requested therefore has its own
-   * entry.
+   * A cache of this object's labels and fields, in the form that selectors match on. The cache has a separate
+   * entry for each kind as which the object was requested, newest entry first. Separate entries are needed
+   * because one stored object can be served as several kinds, such as Task and Pod, or in several API
+   * versions. Its fields can differ between these forms, and can change when a CRD is updated.
    */
   #metas: readonly SelectableMeta[] = [];
   #facts: Map<Reader<unknown>, unknown> | undefined;
   /**
-   * Applies to custom resources only. The kind and API version that the stored JSON is known to conform to. A
-   * request for that version gets the JSON as is, without conversion, pruning or defaulting.
+   * The kind and API version that the stored JSON is known to conform to. A request for that version gets the
+   * JSON as is, without conversion, pruning or defaulting. Used only for custom resources.
    */
   #fits: AnyKind | undefined;
 
@@ -68,9 +68,9 @@ export class CachedObject {
     const object = new CachedObject(key, modRevision, withRevision(value, modRevision));
     const metas = described.get(value);
     if (metas) object.#metas = metas;
-    // The precomputed labels and fields for selectors are cached per buffer. Delete that cache entry now
-    // instead of waiting for the buffer to be garbage collected, because an in-process store may hold the
-    // buffer for a long time.
+    // The labels and fields that selectors need are precomputed, and cached with the buffer of the serialized
+    // object as the key. Delete that cache entry now instead of waiting for the buffer to be garbage
+    // collected, because an in-process store may hold the buffer for a long time.
     if (metas) described.delete(value);
     return object;
   }
@@ -100,7 +100,8 @@ export class CachedObject {
   }
 
   /**
-   * The kinds for which this object's selectable labels and fields have already been extracted and cached.
+   * The kinds for which this object's labels and fields have already been extracted and cached, for use by
+   * label and field selectors.
    */
   get kinds(): AnyKind[] {
     return this.#metas.map(({ kind }) => kind);
@@ -142,8 +143,9 @@ export class CachedObject {
   }
 
   /**
-   * Converts the object to a version of a custom kind. Only apiVersion differs between versions, but the
-   * schema may have changed since the object was stored, so pruning and defaulting are applied too.
+   * Converts a custom resource to the given API version of its kind. The conversion itself only changes
+   * apiVersion. However, the schema may have changed since the object was stored, so the function also prunes
+   * unknown fields and applies defaults.
    */
   #definedBy(kind: AnyKind): CachedObject {
     const object = this.parse();

@@ -22,8 +22,8 @@ const disruptionPrefix = '/registry/disruptions/';
 export const apiServerPrefix = '/registry/apiservers/';
 export const restoringKey = '/registry/restoring';
 /**
- * A store key that marks a one-time step as done. An API server writes it when per-namespace storage limits
- * are enforced for the first time in this cluster.
+ * A store key that records that per-namespace storage limits have been introduced in this cluster. An API
+ * server writes it when the limits are enforced for the first time.
  */
 export const storageLimitsKey = '/registry/storagelimits';
 export const tokenKeyPrefix = '/registry/tokenkeys/';
@@ -113,14 +113,18 @@ export function isVersionKey(key: string): boolean {
 }
 
 /**
- * Returns the namespace of the object that a history key belongs to, or '' if the object is cluster-scoped.
+ * Takes the store key of an entry in an object's version history. Returns the object's namespace, or '' if
+ * the object is cluster-scoped.
  */
 export function namespaceOfVersion(key: string): string {
   const [_group, _plural, ...rest] = key.slice(versionPrefix.length).split('/');
   return rest.length > 2 ? rest[0]! : '';
 }
 
-/** Returns the key prefix of the history of all objects of a kind, optionally within one namespace. */
+/**
+ * Returns the prefix of the store keys that hold the previous versions of a kind's objects. If `namespace` is
+ * set, the prefix covers only that namespace.
+ */
 export function versionsPrefix(kind: StoredNames, namespace?: string): string {
   return `${versionPrefix}${kindId(kind)}/${namespace === undefined ? '' : `${namespace}/`}`;
 }

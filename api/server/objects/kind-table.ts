@@ -46,7 +46,10 @@ export class KindTable {
     for (const listener of this.#listeners) listener();
   }
 
-  /** Calls `listener` after every change. Returns a function that unsubscribes it. */
+  /**
+   * Calls `listener` after every change to the table of served kinds. Returns a function that unsubscribes
+   * the listener.
+   */
   onChange(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);

@@ -1,7 +1,7 @@
 /**
- * The stored form of objects: JSON that starts with apiVersion, kind and metadata. It has no resourceVersion,
- * because the store revision serves as the version. On reads, the revision is spliced into the bytes without
- * parsing or serializing again.
+ * Defines how objects are encoded in the store: as JSON that starts with apiVersion, kind and metadata. The
+ * stored JSON has no resourceVersion, because the store revision serves as the version. On a read, the API
+ * server inserts the revision directly into the stored bytes, without parsing or serializing the JSON.
  */
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import { apiVersionOf } from '../../kinds/names.ts';
@@ -28,8 +28,9 @@ export function encodeObject(
 }
 
 /**
- * Returns the stored bytes with the resourceVersion inserted. Avoids Node's shared buffer pool, where one
- * small long-lived object would keep 8 KiB alive.
+ * Returns the stored bytes of an object with the resourceVersion inserted. The result is not allocated from
+ * the shared buffer pool of Node.js. In that pool, one small, long-lived buffer would prevent a whole 8 KiB
+ * block from being freed.
  */
 export function withRevision(stored: Buffer, revision: Revision): Buffer {
   const at = stored.indexOf(metadataOpening) + metadataOpening.length;

@@ -61,7 +61,10 @@ export function stampObject(draft: AnyObject, { nowMs, random }: { nowMs: number
   draft.metadata.creationTimestamp = timestamp(nowMs);
 }
 
-/** Returns `proposed` with the server-owned fields, and the status, copied from `old`. */
+/**
+ * Returns a copy of the `proposed` object in which the server-owned fields and the status are taken from the
+ * `old` object.
+ */
 export function carryServerFields(kind: AnyKind, proposed: AnyObject, old: AnyObject): AnyObject {
   const { resourceVersion: _version, ...kept } = proposed.metadata;
   const metadata = {
@@ -85,9 +88,9 @@ export function carryServerFields(kind: AnyKind, proposed: AnyObject, old: AnyOb
 }
 
 /**
- * Returns `old` with the status of `proposed`. For standard Kubernetes kinds the annotations are copied too,
- * because clients update both together: kube-controller-manager sets a Deployment's revision annotation this
- * way.
+ * Returns `old` with the status of `proposed`. For standard Kubernetes kinds, the annotations are copied too,
+ * because clients write annotations and status in the same request. For example, kube-controller-manager sets
+ * a Deployment's revision annotation in a status update.
  */
 export function withStatusOf(kind: AnyKind, proposed: AnyObject, old: AnyObject): AnyObject {
   const { status: _status, ...rest } = old;
@@ -177,9 +180,9 @@ function deadlineAfter(
       deletionGracePeriodSeconds: wanted,
     };
   }
-  // Keep the existing deletion deadline unless this request shortens it. A request without gracePeriodSeconds
-  // normally leaves the deadline unchanged. The exception is an object whose default grace period has become
-  // 0 since the first delete.
+  // The object is already being deleted. Keep its deletion deadline unless this request shortens the grace
+  // period. A request without gracePeriodSeconds normally leaves the deadline unchanged. It shortens the
+  // deadline only if the object's default grace period has become 0 since the first delete request.
   if (wanted >= granted || (gracePeriodSeconds === undefined && usual > 0)) return {};
   const deadlineMs = Date.parse(deletionTimestamp) - (granted - wanted) * 1000;
   return { deletionTimestamp: timestamp(deadlineMs), deletionGracePeriodSeconds: wanted };

@@ -71,8 +71,9 @@ function strictDecodingError({ kind, version }: AnyKind, unknown: readonly Unkno
 }
 
 /**
- * Applies defaults to an object, and does not throw if the object is invalid. A later mutation may still make
- * the object valid. The kind's own defaulting code runs only if the object matches the schema.
+ * Applies defaults to an object. Does not throw if the object is invalid, because a later mutation may still
+ * make it valid. The schema's defaults are always applied. The kind's own defaulting code runs only if the
+ * object matches the schema.
  */
 export function fillDefaults({ kind, schema }: ServedKind, object: AnyObject, old?: AnyObject): void {
   schema.applyDefaults(object);
@@ -96,8 +97,9 @@ export function validateObject(served: ServedKind, object: AnyObject, old?: AnyO
 }
 
 /**
- * Returns the kind's warnings for a valid object that is new or has a changed spec. Each warning is sent
- * once, even if the write is retried.
+ * Returns the kind-specific warnings for an object that has passed validation. There are warnings only if the
+ * object is new or its spec has changed. Each warning is sent to the client once, even if the write is
+ * retried.
  */
 export function warningsOf({ kind: { strategy } }: ServedKind, object: AnyObject, old?: AnyObject): string[] {
   const isChanged = old?.metadata.generation !== object.metadata.generation;

@@ -12,8 +12,8 @@ import { maxDepth } from '../http/decode-body.ts';
 /** The maximum number of operations in a patch, as in Kubernetes. */
 const maxOperations = 10_000;
 /**
- * The maximum number of bytes that all `copy` operations of one patch may add together. Each copied value
- * other than a string is counted at a fixed size, `memberBytes`.
+ * The maximum total number of bytes that the `copy` operations of one patch may add to the object. Each
+ * copied value that is not a string counts as a fixed number of bytes, `memberBytes`.
  */
 const maxCopiedBytes = 1024 * 1024;
 const memberBytes = 16;
@@ -170,8 +170,9 @@ class Patching {
   }
 
   /**
-   * Replaces a value. Like the library that Kubernetes uses, it adds a missing object field instead of
-   * failing; existing patches rely on that.
+   * Replaces a value. If the target is an object field that does not exist, this method adds the field
+   * instead of failing. The JSON patch library of Kubernetes does the same, and existing patches rely on that
+   * behavior.
    */
   #replace(path: string, value: unknown): void {
     const { owner, name } = this.#placeOf(path);

@@ -58,8 +58,8 @@ function requireObject(patch: unknown): JsonObject {
 }
 
 /**
- * Applies a JSON merge patch (RFC 7386): null deletes a field, objects are merged, and other values replace.
- * Does not modify `target`.
+ * Applies a JSON merge patch (RFC 7386). A null deletes a field, an object is merged recursively, and any
+ * other value replaces the existing one. Does not modify `target`.
  */
 export function mergePatch(target: unknown, patch: unknown): unknown {
   if (!isJsonObject(patch)) return patch;

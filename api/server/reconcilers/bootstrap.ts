@@ -94,8 +94,8 @@ async function addSecondRange({ kinds, objects }: Backend, cidrs: readonly strin
 }
 
 /**
- * Updates a default ClusterRole, because the rules written by an older server do not cover newer kinds. Skips
- * roles whose autoupdate annotation is "false".
+ * Updates a default ClusterRole to this server's rules, because rules that an older server wrote do not cover
+ * newer kinds. Skips a role whose autoupdate annotation is "false".
  */
 async function renewRole(
   { kinds, objects }: Backend,

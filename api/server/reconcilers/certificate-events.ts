@@ -1,6 +1,6 @@
 /**
- * Warns hourly about certificates that expire soon, in the log and in an Event on the affected Node or on the
- * system namespace.
+ * Warns once an hour about certificates that will expire soon. Each warning is written to the log and
+ * recorded as an Event. The Event refers to the affected Node or to the system namespace.
  */
 import { createHash } from 'node:crypto';
 import { Loop } from '../../../lib/loop.ts';

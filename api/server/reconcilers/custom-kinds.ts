@@ -184,7 +184,7 @@ function definitionOf(object: CachedObject): CustomResourceDefinition {
   return object.parse<CustomResourceDefinition>();
 }
 
-/** Returns a fingerprint of all CRD fields that affect the served kinds. */
+/** Returns a fingerprint of all CRD fields that affect how the API server serves the custom kind. */
 function fingerprintOf({ metadata, spec, status }: CustomResourceDefinition): string {
   return JSON.stringify([
     metadata.uid,

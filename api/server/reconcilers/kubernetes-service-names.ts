@@ -1,7 +1,8 @@
 /**
- * The names and address of the `kubernetes` Service in the `default` namespace, through which in-cluster
- * clients reach the API. It has the first address of the service range. This file is separate from the
- * reconciler (kubernetes-service.ts) so that certificate generation can import it.
+ * Defines the host names and IP address of the `kubernetes` Service in the `default` namespace. In-cluster
+ * clients reach the API through this Service, which has the first address of the Service CIDR. This file is
+ * separate from the reconciler (kubernetes-service.ts) so that the code that generates certificates can
+ * import it.
  */
 import { type AddressRange, addressText } from '../../../lib/ip-address.ts';
 

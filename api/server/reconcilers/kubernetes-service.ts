@@ -78,8 +78,8 @@ export class KubernetesService {
   }
 
   /**
-   * Stops the loop and revokes this server's lease. The other servers remove it from the EndpointSlice on
-   * their next reconcile.
+   * Stops the loop and revokes this API server's lease. On their next reconcile, the other API servers remove
+   * this server from the EndpointSlice of the `kubernetes` Service.
    */
   async stop(): Promise<void> {
     await this.#loop.stop();

@@ -29,8 +29,8 @@ interface PublishedKey {
   publicKey: string;
   untilMs: number;
   /**
-   * `former` holds the server's previous public keys (PEM). `rotation` is the ID of the key rotation that
-   * generated `publicKey`. Older Gantry versions write neither field.
+   * `former` holds this API server's previous public keys (PEM). `rotation` is the ID of the key rotation
+   * that generated the current key, `publicKey`. Older Gantry versions set neither `former` nor `rotation`.
    */
   former?: string[];
   rotation?: number;
@@ -102,8 +102,8 @@ export class TokenKeyExchange {
   }
 
   /**
-   * Generates and saves the keys that the rotation requires. Returns the current keys if no change is needed
-   * or saving fails.
+   * Generates and saves the keys that a rotation of the service account signing key requires, and returns the
+   * new keys. Returns the current keys if no change is needed or if saving fails.
    */
   async #rotated(rotation: TokenKeyRotation | undefined): Promise<TokenKeys> {
     const { tokens, logger } = this.#backend;
@@ -144,7 +144,10 @@ export class TokenKeyExchange {
     );
   }
 
-  /** Watches the published keys, so that this server accepts a new server's tokens immediately. */
+  /**
+   * Watches the public keys that the API servers publish in the store. When a new API server starts, this
+   * server then accepts the new server's tokens immediately.
+   */
   #follow(fromRevision: number): void {
     this.#watch ??= this.#backend.store.watch(tokenKeyPrefix, fromRevision, {
       onEvents: () => this.#loop.wake(),
@@ -185,9 +188,10 @@ function dataOf({ data }: AnyObject): RecordData | undefined {
 }
 
 /**
- * Returns whether this server has caught up with the given rotation of the token signing keys. The server's
- * current key must have been generated for this rotation. The server may still have previous keys only if the
- * rotation still accepts tokens signed with them.
+ * Returns whether this API server has caught up with the given rotation of the token signing keys. Two
+ * conditions must hold:
+ * - The server's current key was generated for this rotation.
+ * - The server has dropped its previous keys, unless the rotation still accepts tokens signed with them.
  */
 function isCurrent({ rotation: own, former }: TokenKeys, { id, oldestAccepted }: TokenKeyRotation): boolean {
   return own === id && (!former || oldestAccepted < id);

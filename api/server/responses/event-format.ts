@@ -20,7 +20,8 @@ export interface EventFormat {
   shareId: string | undefined;
   frame(type: EventType, object: CachedObject): Buffer;
   /**
-   * The kind and apiVersion of bookmark events. Clients decode bookmarks as the same type as other events.
+   * The kind and apiVersion to put in the watch's bookmark events. They must match those of the watch's other
+   * events, because clients decode all events as the same type.
    */
   bookmarkOf: Pick<AnyObject, 'kind' | 'apiVersion'>;
 }

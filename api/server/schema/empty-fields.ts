@@ -8,7 +8,10 @@ import { isJsonObject } from '../../../lib/json.ts';
 import { absentMeans } from '../../kinds/shapes.ts';
 import type { JsonSchema } from './json-schema.ts';
 
-/** Copies the empty fields of `old` that are missing from `next` into `next`, in place. */
+/**
+ * `old` and `next` are the old and new versions of an object. Copies each field that is empty in `old` and
+ * missing from `next`. Modifies `next` in place.
+ */
 export function keepEmptyFields(schema: JsonSchema, next: unknown, old: unknown): void {
   if (Array.isArray(next) && Array.isArray(old)) {
     const { items } = schema;

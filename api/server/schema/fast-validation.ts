@@ -14,7 +14,7 @@ import { isQuantitySchema, type JsonSchema, oncePerSchema } from './json-schema.
 type Check = (value: unknown) => boolean;
 
 interface TypeCheck {
-  /** The schema keywords that this check supports. */
+  /** The JSON Schema keywords that the fast validator supports for this type. */
   keywords: readonly string[];
   make(schema: JsonSchema): Check;
 }
@@ -22,8 +22,8 @@ interface TypeCheck {
 const checkOf = oncePerSchema(makeCheck);
 
 /**
- * Returns true if the value is certainly valid; false means that ajv must decide. Expects defaults to be
- * applied, and ignores unknown fields.
+ * Returns true if the value is certainly valid. If it returns false, the full validator (the ajv library)
+ * must decide. Defaults must already have been applied to the value. Unknown fields are ignored.
  */
 export function passesFastValidation(schema: JsonSchema, value: unknown): boolean {
   return checkOf(schema)(value);

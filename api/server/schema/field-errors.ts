@@ -121,8 +121,8 @@ const completeMessage =
   /^(?:Invalid value|Required value|Unsupported value|Duplicate value|Not found|Forbidden|Too many|Too long)\b/;
 
 /**
- * Adds the standard Kubernetes prefix to a cause, as in `Invalid value: -1: must be …`. Never includes values
- * from Secrets.
+ * Adds the standard Kubernetes prefix to the message of a validation error, as in `Invalid value: -1: must be
+ * …`. If the object is a Secret, the prefix never includes the field's value.
  */
 export function completeCause(cause: Cause, object: AnyObject): Cause {
   const reason = cause.reason ?? 'FieldValueInvalid';

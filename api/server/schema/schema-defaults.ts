@@ -39,7 +39,8 @@ export function withDefaults(schema: JsonSchema, value: unknown, reading: EmptyV
 const emptyByType: Readonly<Record<string, unknown>> = { string: '', integer: 0, boolean: false, object: {} };
 
 function fillItems({ items, maxItems }: JsonSchema, array: unknown[], reading: EmptyValueMode): void {
-  // Skip the items of a list that is too long, because validation rejects it anyway.
+  // Do not apply defaults to the items of a list that exceeds `maxItems`, because validation will reject the
+  // list anyway.
   if (!items || (typeof maxItems === 'number' && array.length > maxItems)) return;
   if (reading === 'typed' && items.type && array.includes(null))
     for (let at = 0; at < array.length; at++) array[at] ??= copyOf(emptyByType[items.type]) ?? null;
@@ -69,11 +70,12 @@ function fillMembers(schema: JsonSchema, object: JsonObject, reading: EmptyValue
 
 interface Member {
   acceptsNull: boolean;
-  /** The field's schema, if its value may need defaulting or normalization. */
+  /** The field's schema. Undefined if the field's value never needs defaulting or normalization. */
   inner: JsonSchema | undefined;
   /**
-   * The empty value ('' or 0) that means "unset" for this field, or undefined if the field has no such value.
-   * A field with this value is treated as omitted, because the value would otherwise fail validation.
+   * The empty value ('' or 0) that means "unset" for this field. If the field is set to that value, it is
+   * treated as omitted, because the value would otherwise fail validation. Undefined if no empty value has
+   * this meaning for the field.
    */
   absentAs: '' | 0 | undefined;
   initial: unknown;
@@ -82,7 +84,9 @@ interface Member {
 /** The rules for applying defaults to an object's fields. They are computed once per schema. */
 interface Plan {
   members: ReadonlyMap<string, Member>;
-  /** The rule for fields that the schema does not name (additionalProperties). */
+  /**
+   * The rule for applying defaults to fields that the schema does not list by name (additionalProperties).
+   */
   others: Member | undefined;
   defaults: readonly [name: string, JsonSchema][];
 }

@@ -41,7 +41,7 @@ export function linesOf<T>({ name, read }: Family<T>, object: T, common: Labels)
   return lines;
 }
 
-/** Returns a sample whose labels identify an object's owner. */
+/** Returns a metric sample whose labels identify the owner of an object. */
 export function ownerSamples(owner: OwnerReference | undefined): Sample[] {
   return [[{ owner_kind: owner?.kind, owner_name: owner?.name, owner_is_controller: owner && 'true' }, 1]];
 }

@@ -64,7 +64,7 @@ export class JoinedPorts implements MessageStream {
   }
 }
 
-/** Returns the message with `by` added to its channel number. */
+/** Returns the stream message with its channel number increased by the amount `by`. */
 function moved(message: Buffer, by: number): Buffer {
   if (by === 0 || message.length === 0) return message;
   const copy = Buffer.from(message);

@@ -25,8 +25,8 @@ export interface MessageForm {
 }
 
 /**
- * The encoding that passes messages through unchanged. It also accepts text messages, which some clients use
- * for stdin.
+ * The encoding that passes WebSocket messages through unchanged. It accepts text messages as well as binary
+ * ones, because some clients send stdin as text.
  */
 export const plainForm: MessageForm = { isBinary: true, encode: same, decode: same };
 const base64Form: MessageForm = { isBinary: false, encode: toBase64, decode: fromBase64 };
@@ -76,8 +76,8 @@ function fromBase64(message: Buffer): Buffer {
 }
 
 /**
- * Wraps an encoding for the oldest subprotocols, which send the exit status as plain text instead of a Status
- * object.
+ * Adapts a message encoding to the oldest streaming subprotocols. Those subprotocols send a command's exit
+ * status as plain text instead of as a Status object.
  */
 function withPlainTextStatus(form: MessageForm): MessageForm {
   return {

@@ -25,8 +25,8 @@ export class MessageListeners {
   }
 
   /**
-   * Delivers or buffers a message. Returns false if the buffer limit is exceeded, in which case the caller
-   * must terminate the stream.
+   * Delivers a message to the listeners, or buffers it if the stream has not been resumed yet. Returns false
+   * if the buffer limit is exceeded, in which case the caller must terminate the stream.
    */
   message(data: Buffer): boolean {
     if (this.#early) {

@@ -13,8 +13,8 @@ import {
 import { closeCode, type MessageStream } from './message-stream.ts';
 
 /**
- * The header length of the agent's first message on each channel: one byte for the channel and two for the
- * port.
+ * In a port-forward stream, the node agent's first message on each channel starts with a header of this
+ * length. The header has one byte for the channel number and two bytes for the port number.
  */
 const firstHeaderBytes = 3;
 

@@ -22,7 +22,10 @@ export interface RelayOptions {
   idleMs: number;
 }
 
-/** Relays messages until both streams have closed. Both streams must be paused initially. */
+/**
+ * Relays messages between a client's stream and a node agent's stream until both have closed. Both streams
+ * must be paused when this function is called.
+ */
 export async function relay(
   client: MessageStream,
   agent: MessageStream,
@@ -84,7 +87,8 @@ function passClose(
     to.close(closeCode.internalError, 'the connection to the other end of the stream was lost');
   else if (code === closeCode.none) to.close();
   else to.close(code, reason);
-  // Resume reading, so that unread messages do not block the close handshake.
+  // Resume reading from the stream that is being closed, so that unread messages do not block its close
+  // handshake.
   to.resume();
   const closeTimer = clock.after(timeoutMs, () => to.terminate());
   if (to.isClosed) closeTimer.cancel();

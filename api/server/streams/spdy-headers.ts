@@ -29,8 +29,8 @@ export class HeaderReader {
   #history: Buffer | undefined;
 
   /**
-   * Returns the headers with lowercase names. Throws ApiError BadRequest, after which the reader must not be
-   * used again.
+   * Decodes a header block, and returns the headers with lowercase names. Throws ApiError BadRequest if the
+   * block is invalid. The reader must not be used again after an error.
    */
   read(block: Buffer): Map<string, string> {
     const begin = this.#history === undefined ? zlibHeaderBytes(block) : 0;

@@ -7,7 +7,10 @@ import { MessageListeners } from './message-listeners.ts';
 import { closeCode, type MessageListener, type MessageStream } from './message-stream.ts';
 import type { SpdyStream } from './spdy-stream.ts';
 
-/** The length of the port number that prefixes the agent's first message on each channel. */
+/**
+ * On each port-forward channel, the node agent's first message starts with the port number. This is the size
+ * of that number in bytes.
+ */
 const portBytes = 2;
 
 export class SpdyPortConnection implements MessageStream {

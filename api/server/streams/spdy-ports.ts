@@ -14,7 +14,10 @@ import type { SpdyStream } from './spdy-stream.ts';
 export interface SpdyPortsOptions {
   /** Opens a stream to the node agent for one forwarded connection. */
   open(port: number): Promise<MessageStream>;
-  /** Relays between the two streams. Resolves when both have closed. */
+  /**
+   * Relays messages between the client's stream and the node agent's stream. Resolves when both streams have
+   * closed.
+   */
   join(client: MessageStream, agent: MessageStream): Promise<void>;
 }
 

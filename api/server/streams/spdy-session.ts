@@ -28,8 +28,8 @@ export interface SpdySessionOptions {
   clock: Clock;
   maxStreams: number;
   /**
-   * Called when the client opens a stream. Attach a listener before returning to receive all of its data.
-   * Return false to reject the stream.
+   * Called when the client opens a stream. To receive all of the stream's data, the callback must attach a
+   * listener before it returns. The callback returns false to reject the stream.
    */
   onStream(stream: SpdyStream): boolean;
 }
@@ -37,8 +37,8 @@ export interface SpdySessionOptions {
 const pingMs = 5000;
 const closeTimeoutMs = 5000;
 /**
- * Reading pauses while more than this many bytes are unsent, so that a flood of pings cannot queue unlimited
- * replies.
+ * The session stops reading from the client while more than this many bytes are waiting to be sent. Otherwise
+ * a flood of pings could make the server queue an unlimited number of replies.
  */
 const maxUnsentBytes = 4 * 1024 * 1024;
 

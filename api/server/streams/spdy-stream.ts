@@ -83,7 +83,7 @@ export class SpdyStream {
     this.lose();
   }
 
-  /** Called by the connection with data received from the client. */
+  /** The SPDY connection calls this method when it receives data for this stream from the client. */
   take(bytes: Buffer, fin: boolean): void {
     if (this.#isReadClosed) {
       this.#connection.write(encodeReset(this.id, resetStatus.streamAlreadyClosed));

@@ -49,7 +49,10 @@ const tunnelProtocol = `SPDY/3.1+${portProtocol}`;
 const webSocketHeader = 'sec-websocket-protocol';
 const spdyHeader = 'x-stream-protocol-version';
 
-/** Selects the transport for exec or attach. Throws ApiError BadRequest. */
+/**
+ * Selects the transport, SPDY or WebSocket, for an exec or attach request. Throws ApiError BadRequest if the
+ * request does not ask for a supported protocol.
+ */
 export function channelTransport(request: UpgradeRequest): Transport {
   if (isSpdy(request)) return spdy(request, 'spdy', streamProtocols);
   return webSocket(request);

@@ -27,7 +27,8 @@ const base64Protocol = 'base64.binary.k8s.io';
  */
 export function negotiateFraming(offered: string | undefined, cut: MessageBoundary): ResponseFraming {
   if (offered === undefined || offered.trim() === '') return { protocol: undefined, cut, isBase64: false };
-  // Watch events are always JSON text, so accept any subprotocol.
+  // For a watch, accept whichever WebSocket subprotocol the client offers first. The choice does not matter,
+  // because watch events are always sent as JSON text.
   if (cut === 'lines') return { protocol: offered.split(',')[0]?.trim(), cut, isBase64: false };
   const protocol = agreedProtocol(offered, ['binary.k8s.io', base64Protocol]);
   return { protocol, cut, isBase64: protocol === base64Protocol };

@@ -10,8 +10,9 @@ import type { WriteStore } from './transaction-batcher.ts';
 
 const bucketMs = 60_000;
 /**
- * Objects that are created in the same time window share a store lease. The length of the window is the
- * objects' TTL divided by this constant. The window is never shorter than one minute.
+ * Determines how many objects with a TTL share one store lease. Objects that are created in the same time
+ * window share a lease. The length of the window is the objects' TTL divided by this constant, but at least
+ * one minute.
  */
 const bucketsPerLife = 1000;
 
@@ -51,8 +52,8 @@ export class Expiry {
   }
 
   /**
-   * Wraps `store` to handle a write that uses a store lease that no longer exists, for example after a
-   * restore. Such a write fails with ServiceUnavailable. The cached leases are discarded, so that a retry
+   * Wraps `store` to handle writes whose store lease no longer exists, for example after a restore. The
+   * wrapper fails such a write with ServiceUnavailable. It also discards the cached leases, so that a retry
    * gets a new lease.
    */
   over(store: WriteStore): WriteStore {

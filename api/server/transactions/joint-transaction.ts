@@ -22,7 +22,7 @@ interface Waiting {
 
 export class JointTransaction implements WriteStore {
   readonly #store: WriteStore;
-  /** The number of writers that have not finished. */
+  /** The number of requests that share this transaction and have not finished yet. */
   #writers: number;
   #waiting: Waiting[] = [];
   #failed = false;
@@ -89,12 +89,13 @@ export class JointTransaction implements WriteStore {
 }
 
 /**
- * Several requests in one transaction may write the same shared store key (see `isSharedKey`). This function
- * keeps only the last write to each shared key.
+ * Keeps only the last write to each shared store key. A key is shared if several requests in one transaction
+ * may write it (see `isSharedKey`).
  *
- * No data is lost, because there are only two types of shared key. The first type lists the resources
- * allocated on a node, and its last write includes all earlier changes (allocation-records.ts). Keys of the
- * second type have no content.
+ * Dropping the earlier writes loses no data, because there are only two types of shared key:
+ * - A key that lists the resources allocated on a node. Its last write includes all earlier changes
+ *   (allocation-records.ts).
+ * - A key that guards a namespace's ResourceQuotas. It has no content.
  */
 function withoutOverwritten(operations: readonly Operation[]): Operation[] {
   const last = new Map(operations.map((operation) => [operation.key, operation]));

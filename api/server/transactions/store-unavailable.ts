@@ -7,8 +7,9 @@
 import { ApiError, hasReason } from '../../meta/api-error.ts';
 
 /**
- * When a call to the store times out, other requests may be queued behind it. Those that have been queued for
- * longer than this limit are rejected immediately. The others are still sent to the store.
+ * When a call to the store times out, other requests may be queued behind that call. A request that has been
+ * queued for longer than this limit is rejected immediately. A request that has waited less is still sent to
+ * the store.
  */
 export const maxQueuedMs = 1000;
 

@@ -80,7 +80,10 @@ export class TransactionBatcher {
     });
   }
 
-  /** Removes the next batch from the queue. Transactions that conflict on a key stay queued. */
+  /**
+   * Removes the next batch of transactions from the queue. A transaction stays queued if it conflicts on a
+   * key with a transaction that is already in the batch.
+   */
   #takeBatch(): Batch {
     const batch = new Batch();
     this.#waiting = this.#waiting.filter((member) => !batch.add(member));

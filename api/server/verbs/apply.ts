@@ -104,7 +104,10 @@ function changeApplied(call: Call, mergeWith: Merge): Promise<Changed> {
   );
 }
 
-/** Creates the object when an apply finds none. This additionally requires the create permission. */
+/**
+ * Creates the object when a server-side apply finds that it does not exist. The user then also needs the
+ * `create` permission.
+ */
 function createApplied(call: Call, configuration: AnyObject): Promise<ApiResponse> {
   const { served, user, path, backend } = call;
   const { group, resource, namespace, name = '' } = path;

@@ -7,8 +7,8 @@ import type { Revision } from '../../store/store.ts';
 
 export interface Continuation {
   /**
-   * The revision of the list snapshot, or 0 to continue at the current revision after the snapshot has
-   * expired.
+   * The store revision at which the paginated list is read. The value 0 means that the list continues at the
+   * current revision. It is used after the list's original revision has expired.
    */
   revision: Revision;
   /** The key of the last object returned. */

@@ -38,7 +38,7 @@ export async function* convertedFrames(
   watch: ConvertedWatch,
 ): AsyncGenerator<Buffer> {
   try {
-    // Chunks from the watch hub always contain whole lines.
+    // The watch hub, which distributes events to watchers, never splits a line across two chunks.
     for await (const chunk of stored)
       yield* await convertLines(chunk.toString().split('\n').slice(0, -1), watch);
   } catch (error) {

@@ -98,9 +98,9 @@ async function create(
   if (generated) call.audit.name = object.metadata.name;
   const more = review && object.metadata.annotations?.[podAnnotation];
   validateObject(served, object);
-  // A mutating webhook sees a task as a Pod, and may set fields that exist only on Pods. The task stores
-  // those fields in an annotation. Set that annotation again after validation, so that the fields are not
-  // lost.
+  // A mutating webhook receives a task as a Pod, and may set fields that only Pods have. Those fields are
+  // stored in an annotation on the task. Set that annotation again after validation, so that the fields are
+  // not lost.
   if (more !== undefined)
     object.metadata.annotations = { ...object.metadata.annotations, [podAnnotation]: more };
   admit(call, object);

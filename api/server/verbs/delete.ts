@@ -73,7 +73,8 @@ export function deleteOne(call: Call, key: string, parameters: DeleteParameters)
   const options = { ...parameters, author: authorOf(call) };
   call.audit.dryRun = parameters.dryRun;
   const decide = (current: CachedObject): Change => decideDelete(call, current, parameters);
-  // Skip DELETE admission for evictions, which have already been admitted as evictions.
+  // Skip the DELETE admission check if this deletion is an eviction. The request has already passed admission
+  // as an eviction.
   const review = call.path.subresource === undefined ? reviewOf(call, 'DELETE') : undefined;
   if (!review) return objects.change(call.served.kind, key, decide, options);
   const decideReviewed = async (current: CachedObject): Promise<Change> => {

@@ -49,7 +49,8 @@ export async function evict(call: Call): Promise<ApiResponse> {
   const key = keyOfCall(call);
   const parameters = deleteParameters(call.query, body.deleteOptions);
   const { cache, disruptions } = call.backend;
-  // Sync the cache, so that a budget created just before this request is enforced.
+  // Wait until the watch cache is up to date, so that a disruption budget that was created just before this
+  // request is enforced.
   await cache.waitUntilCurrent();
   const answer = { kind: 'Status', apiVersion: 'v1', metadata: {}, status: 'Success', code: 201 };
   const job = jobForReplacement(call, body);
@@ -70,7 +71,8 @@ export async function evict(call: Call): Promise<ApiResponse> {
 /** Records an Event that says which user evicted the task and why. */
 async function recordEvictionEvent({ backend, user }: Call, task: Task, reason: string): Promise<void> {
   const { metadata, spec, status } = task;
-  // Skip tasks that are already terminating, unscheduled or finished.
+  // Do not record an eviction Event if the task is already terminating, is not bound to a node, or has
+  // finished.
   if (metadata.deletionTimestamp !== undefined || spec.nodeName === undefined || isTerminal(status.phase))
     return;
   const message = [...(reason === '' ? [] : [reason]), `requested by ${user.name}`].join(', ');
@@ -145,9 +147,9 @@ async function markLeaving(
 }
 
 /**
- * Returns a copy of the task with a new status condition. The condition says that the task keeps running
- * until another task has been started to replace it. If the task already had this condition, setting it again
- * restarts the timeout for that wait.
+ * Returns a copy of the task with a new status condition. The condition says that the task has been evicted,
+ * but keeps running until a replacement task has started. The wait for the replacement has a timeout. If the
+ * task already had the condition, setting it again restarts that timeout.
  */
 function marked(task: Task, message: string, nowMs: number): AnyObject {
   const others = (task.status.conditions ?? []).filter(({ type }) => type !== leavingCondition);

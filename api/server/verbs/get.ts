@@ -47,8 +47,8 @@ export async function readObject(call: Call): Promise<CachedObject> {
     found && kind.conversion
       ? await call.backend.converter.read(kind, found, call.request.signal)
       : found?.inVersion(kind);
-  // For ConfigMaps, Namespaces and Secrets, check access before reporting NotFound, so that a node or an
-  // ingress proxy cannot learn whether an object exists.
+  // For ConfigMaps, Namespaces and Secrets, check access before reporting NotFound. Otherwise a node or an
+  // ingress proxy could learn whether an object exists even though it may not read that object.
   const mayDisclose = kind.group !== '' || !['configmaps', 'namespaces', 'secrets'].includes(kind.plural);
   if (!object && mayDisclose) throw notFound(kind, path.name ?? '');
   if (nodeNameOf(user) !== undefined) {
@@ -113,9 +113,9 @@ async function find(call: Call): Promise<CachedObject | undefined> {
 }
 
 /**
- * Throws ApiError Expired if the revision dates from a deleted namespace that had the same name as the
- * requested one. Whenever a client specifies a revision, call this function before reading the store at that
- * revision.
+ * Throws ApiError Expired if the revision belongs to an earlier namespace, which had the same name as the
+ * requested namespace and has been deleted. Whenever a client specifies a revision, call this function before
+ * reading the store at that revision.
  */
 export async function rejectFormerRevision(call: Call, revision: number): Promise<void> {
   const error = await formerRevisionError(call.backend, readOf(call), revision);

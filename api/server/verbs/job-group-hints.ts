@@ -29,8 +29,8 @@ export async function withJobGroupHints<T>(call: Call, handle: (call: Call) => P
 }
 
 /**
- * Warns that a batch/v1 list omits Gantry's jobs. Only kubectl gets the warning, because other clients
- * specify the API group explicitly.
+ * Warns that a list of batch/v1 objects omits Gantry's own jobs, which are in a different API group. Only
+ * kubectl gets the warning, because other clients specify the API group explicitly.
  */
 function warnOfGantryJobs({ backend, path: { resource, namespace }, request, user, warnings }: Call): void {
   const kind = ownKinds.find(({ plural }) => plural === resource);

@@ -143,8 +143,8 @@ async function storePage(call: Call, request: PageRequest, revision: Revision): 
   const objects: CachedObject[] = [];
   let after = request.after === '' ? '' : kindKeys + request.after;
   for (;;) {
-    // A selector may reject any number of objects, so it is unknown how many keys will fill the page. In that
-    // case, read the maximum number of keys per store request.
+    // If the request has a selector, the selector may reject any number of objects. It is then unknown how
+    // many keys must be read to fill the page, so read the maximum number of keys in each store request.
     const wanted = all ? Math.min(limit - objects.length, storePageKeys) : storePageKeys;
     const page = await call.backend.store
       .list(prefix, { revision, limit: wanted, ...(after === '' ? {} : { after }) })

@@ -44,8 +44,8 @@ export async function forwardRequest(request: ApiRequest, target: ProxyTarget): 
   });
   const answered = responseOf(sent);
   const body = Readable.from(request.mayUpgrade ? [] : (request.bodyStream?.() ?? [request.body]));
-  // Do not use stream.pipeline here. If the backend responded early, pipeline would destroy the request, and
-  // the unread part of the response with it.
+  // Do not use stream.pipeline here. If the backend responded before it had read the whole request body,
+  // pipeline would destroy the outgoing request. That would also discard the unread part of the response.
   body.on('error', (error) => sent.destroy(error)).pipe(sent);
   sent.once('close', () => body.destroy());
   const { response, upgraded } = await answered;

@@ -98,7 +98,8 @@ export async function proxyToNode(call: Call): Promise<ApiResponse> {
   if (!node) throw notFound(names.Node, name);
   const client = agentClient(backend);
   const url = new URL(`${agentAddress(node)}${placeOf(call).path}`);
-  // Check the normalized path, without dot segments, because that is what the agent receives.
+  // Check the path after URL normalization has resolved its `.` and `..` segments, because the node agent
+  // receives the normalized path.
   if (request.method !== 'GET' || !shownOfNodes.test(url.pathname))
     throw new ApiError('NotFound', 'the node proxy supports only GET /healthz, /metrics and /stats');
   const answer = await client.stream(url, request.signal);

@@ -118,8 +118,8 @@ function decideResize(
 }
 
 /**
- * Resizes a task that only holds capacity for a Reservation. The tasks that run on that capacity are not
- * affected. Throws ApiError Conflict if the node lacks capacity for the new size.
+ * Resizes a placeholder task, which only holds capacity for a Reservation. The tasks that run on that
+ * capacity are not affected. Throws ApiError Conflict if the node lacks capacity for the new size.
  */
 function unitOfSize(unit: Task, { allocation, node }: AllocatedSpace, key: string): Allocation {
   const held = allocation.tasks[key];

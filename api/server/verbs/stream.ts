@@ -88,8 +88,8 @@ async function attachTo(call: Call, task: Task): Promise<ApiResponse> {
 }
 
 /**
- * Handles port-forward. With WebSocket, the ports are in the URL; with SPDY, each forwarded connection
- * specifies its own.
+ * Handles a port-forward request. With WebSocket, the ports are listed in the URL. With SPDY, each forwarded
+ * connection specifies its own port.
  */
 async function forwardTo(call: Call, task: Task): Promise<ApiResponse> {
   const { over, protocol, headers, form } = portTransport(call.request);
@@ -98,12 +98,16 @@ async function forwardTo(call: Call, task: Task): Promise<ApiResponse> {
     openPort(call.backend, { task, port }, { protocol, signal });
   if (over === 'websocket')
     return joined(headers, { over, form, agent: await openAll(portsOf(call.query), open) });
-  // Resolve the agent's URL now, so that a failure is reported before the upgrade.
+  // Resolve the node agent's URL now, so that the client receives any error before the HTTP connection is
+  // upgraded to a stream.
   portUrl(call.backend, { task, port: 1 });
   return joined(headers, { over: over === 'spdy ports tunnel' ? over : 'spdy ports', open });
 }
 
-/** Opens a stream to each port. If any fails, closes the others and throws the first error. */
+/**
+ * Opens a port-forward stream to each port. If any stream fails to open, closes the other streams and throws
+ * the first error.
+ */
 async function openAll(
   ports: readonly number[],
   open: (port: number) => Promise<WebSocket>,

@@ -57,8 +57,9 @@ export async function updateObject(call: Call): Promise<ApiResponse> {
   // not do this for custom resources, because only their controller knows what an unset field means.
   const isCustom = kind.storageVersion !== undefined;
   const { object } = await changeObject(call, (stored) => {
-    // Give each attempt its own copy of the body. An attempt adds defaults and omitted empty fields to the
-    // body, and these depend on the stored object.
+    // The update may be attempted several times. Give each attempt its own copy of the request body, because
+    // an attempt modifies the body: it adds defaults and omitted empty fields, which depend on the stored
+    // object.
     const proposed = copyOf(body) as AnyObject;
     if (!isCustom) keepEmptyFields(schema.json, proposed, stored);
     return proposed;
@@ -87,8 +88,8 @@ export async function patchObject(call: Call): Promise<ApiResponse> {
 export type Track = (call: Call, update: TrackedUpdate) => void;
 
 /**
- * Updates a stored object with the result of `propose`, after admission and validation. Throws ApiError
- * NotFound, Conflict, Invalid or Forbidden.
+ * Updates a stored object. The `propose` callback computes the new object, which must pass admission and
+ * validation before it is stored. Throws ApiError NotFound, Conflict, Invalid or Forbidden.
  */
 export function changeObject(call: Call, propose: Proposal, track: Track = trackUpdate): Promise<Changed> {
   const { backend, served, query } = call;
@@ -127,8 +128,8 @@ export function requireVisibleToNode(call: Call, old: AnyObject): void {
 function proposedOf(call: Call, old: AnyObject, propose: Proposal): AnyObject {
   const { served } = call;
   // Skip the read access check for the `demand` subresource. A node calls that subresource to scale up a job,
-  // even if the node may not read the job. The request has no body, so it cannot be used to learn the job's
-  // content.
+  // even if the node is not allowed to read the job. The request has no body, so it cannot be used to learn
+  // the job's content.
   if (call.path.subresource !== 'demand') requireVisibleToNode(call, old);
   const proposed = propose(draftOf(old));
   const { uid, resourceVersion } = proposed.metadata;
@@ -148,8 +149,9 @@ function decideChange(
 }
 
 /**
- * Like `decideChange`, but also runs admission webhooks and admission policies. These receive the full object
- * with its defaults filled in. Any changes that they make are validated afterward.
+ * Computes the result of an update like `decideChange`, but also runs admission webhooks and admission
+ * policies. The webhooks and policies receive the full object with its defaults filled in. Any changes that
+ * they make are validated afterward.
  */
 async function decideReviewed(
   call: Call,

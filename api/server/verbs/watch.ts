@@ -19,8 +19,9 @@ import { formerRevisionError, onNamespaceDeleted, readOf } from '../writes/forme
 import { convertedFrames, storedFormat } from './converted-watch.ts';
 
 /**
- * Without timeoutSeconds, a watch lasts a random 30 to 60 minutes, so that clients rebalance across API
- * servers after restarts.
+ * If a watch request has no timeoutSeconds, the watch lasts for a random time between 30 and 60 minutes.
+ * Clients then have to reconnect, which spreads them across the API servers again after a server has
+ * restarted.
  */
 const defaultTimeoutSeconds = 1800;
 
@@ -42,7 +43,8 @@ export async function watchObjects(call: Call): Promise<ApiResponse> {
     if (former) return streamResponse([errorFrame(former)]);
   }
 
-  // Do not await below this line, so that live events start exactly where the initial events end.
+  // Do not use `await` below this line. Without an `await`, the watch's live events start exactly where its
+  // initial events end.
   const asked = eventFormat(served, representationOf(call), clock);
   const format = served.kind.conversion ? storedFormat(asked) : asked;
   const kindCache = cache.kind(served.kind);

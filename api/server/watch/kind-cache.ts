@@ -53,7 +53,10 @@ export class KindCache {
    */
   #facts: Map<Reader<unknown>, unknown> | undefined;
   #changes = 0;
-  /** Events at or before this revision may be missing from the ring buffer. */
+  /**
+   * The cache keeps recent watch events in a ring buffer. Events at or before this revision may be missing
+   * from that buffer.
+   */
   oldestRevision: Revision;
 
   constructor(oldestRevision: Revision) {
@@ -73,9 +76,10 @@ export class KindCache {
   }
 
   /**
-   * Returns the keys of the objects that have changed since an earlier point. `changes` is the value of the
-   * change counter at that point. Returns undefined if the ring buffer no longer holds all of those changes,
-   * or if scanning all objects would be cheaper.
+   * Returns the keys of the objects that have changed since an earlier point. The argument `changes` is the
+   * value that the cache's change counter had at that point. The cache stores only recent changes, in a ring
+   * buffer. Returns undefined if the buffer has dropped some of the requested changes, or if scanning all
+   * objects would be cheaper.
    */
   keysChangedAfter(changes: number): string[] | undefined {
     const count = this.#changes - changes;
@@ -88,8 +92,8 @@ export class KindCache {
   }
 
   /**
-   * Returns the result of `read` over all objects in key order. Results are cached by function identity until
-   * the next change, so do not pass a newly created closure.
+   * Calls `read` with all objects in key order, and returns its result. The result is cached until an object
+   * changes. The cache key is the `read` function itself, so do not pass a newly created closure.
    */
   fact<T>(read: Reader<T>): T {
     this.#facts ??= new Map();
@@ -134,7 +138,7 @@ export class KindCache {
     return this.#ring.slice(start);
   }
 
-  /** Index of the first event in the ring that is newer than `revision`. */
+  /** Returns the index of the first event in the ring buffer that is newer than `revision`. */
   #firstAfter(revision: Revision): number {
     let [low, high] = [this.#ringStart, this.#ring.length];
     while (low < high) {

@@ -14,7 +14,10 @@ interface Remembered {
    * Pods.
    */
   kind: Selection['kind'];
-  /** The cache's change counter when `keys` was computed. */
+  /**
+   * The value of the watch cache's change counter at the time when the keys of the matching objects (`keys`)
+   * were computed.
+   */
   changes: number;
   keys: Set<string>;
 }
@@ -22,7 +25,10 @@ interface Remembered {
 const maxSelections = 64;
 const maxKeys = 1000;
 
-/** The remembered results for each cache, keyed by selector text, least recently used first. */
+/**
+ * For each kind's watch cache, remembers which objects matched recently used selectors. The inner map is
+ * keyed by the selector's text, with the least recently used selector first.
+ */
 const memories = new WeakMap<KindCache, Map<string, Remembered>>();
 
 /** Yields the matching objects in key order. The cache must not change during the iteration. */

@@ -63,11 +63,14 @@ export class WatchCache {
   readonly #logger: Logger;
   readonly #kinds = new Map<string, KindCache>();
   readonly #computed = new Map<string, KindCache>();
-  /** The stored allocation record of each node, which lists the tasks bound to it. */
+  /**
+   * The stored allocation record of each node. An allocation record lists the tasks that are bound to the
+   * node.
+   */
   readonly #allocations = new Map<string, KeyValue>();
   #revision: Revision = 0;
   #fillRevision: Revision = 0;
-  /** When the last full list started, on the monotonic clock. */
+  /** The time at which the cache last started to list all objects from the store, on the monotonic clock. */
   #fillMs = 0;
   #watch: Watch | undefined;
   #broken: Promise<void> = Promise.resolve();
@@ -145,7 +148,10 @@ export class WatchCache {
     return this.#computed.get(id) ?? this.#kindById(id);
   }
 
-  /** Registers the cache of a kind that is computed instead of stored. The caller keeps it up to date. */
+  /**
+   * Registers the cache of a kind whose objects are computed from other objects instead of being stored, such
+   * as Endpoints. The caller must keep that cache up to date.
+   */
   addComputed(kind: Parameters<typeof kindId>[0], objects: KindCache): void {
     this.#computed.set(kindId(kind), objects);
   }
@@ -160,9 +166,9 @@ export class WatchCache {
   }
 
   /**
-   * Records a write that this server has committed, and returns the written object. The object becomes
-   * visible in the cache only when its watch event arrives. If the store runs in this process, that event has
-   * already arrived.
+   * Records a write that this API server has committed, and returns the written object. The object becomes
+   * visible in the cache only when its watch event arrives. If the store is embedded in the API server's
+   * process, the event has already arrived by the time of this call.
    */
   wrote(
     kind: Parameters<typeof storeKey>[0],
@@ -178,9 +184,12 @@ export class WatchCache {
 
   /**
    * Returns whether a client's resourceVersion was issued before the store was restored from a backup.
-   * `heldMs` is how long the client has had that resourceVersion. Suppose that the client received it before
-   * the cache last listed the store, yet it is higher than the revision of that list. The store's revision
-   * must then have gone back, which indicates a restore.
+   * `heldMs` is how long the client has had that resourceVersion. The result is true if both of these
+   * conditions hold:
+   * - The client received the resourceVersion before the cache last listed the store.
+   * - The resourceVersion is higher than the store's revision at the time of that list.
+   *
+   * Together, the conditions show that the store's revision has decreased, which indicates a restore.
    */
   predatesRestore(revision: Revision, heldMs: number): boolean {
     return revision > this.#fillRevision && heldMs > this.#clock.monotonicMs() - this.#fillMs;
@@ -261,7 +270,7 @@ export class WatchCache {
     return revision;
   }
 
-  /** Lists the store, then applies watch events until the watch breaks. */
+  /** Lists all objects in the store, then applies watch events to the cache until the watch fails. */
   async #fillAndFollow(signal: AbortSignal): Promise<void> {
     const revision = await this.#fill();
     if (signal.aborted) return;

@@ -78,8 +78,8 @@ export class WatchHub implements KindListener {
   }
 
   /**
-   * Opens a watch at the cache's current state. The caller must not await between computing `initial` and
-   * this call.
+   * Opens a watch that starts at the cache's current state. `options.initial` holds the watch's initial
+   * events. The caller must compute them and call this method without an `await` in between.
    */
   open(options: WatchOptions): WatchQueue {
     const group = this.#groupFor(options);
@@ -159,8 +159,9 @@ export class WatchHub implements KindListener {
   }
 
   /**
-   * Schedules the next flush of watch events, waiting longer if this flush was slow. The duration is measured
-   * in a setImmediate callback, which runs after the socket writes have finished.
+   * Schedules the next flush of watch events. The longer the current flush takes, the later the next one is
+   * scheduled. The flush's duration is measured in a setImmediate callback, which runs after the socket
+   * writes have finished.
    */
   #paceNext(group: Group): void {
     const startMs = this.#clock.monotonicMs();

@@ -12,8 +12,9 @@ import { WatchHub } from './watch-hub.ts';
 const bookmarkIntervalMs = 10_000;
 
 /**
- * Returns the key of the WatchHub for a kind. Each API version, and each kind derived from another (Pod from
- * Task), has its own hub, because its events are serialized differently.
+ * Returns the key that identifies a kind's WatchHub, which sends events to the kind's watchers. Each API
+ * version has its own hub, because each version serializes events differently. For the same reason, a kind
+ * that is derived from another kind (Pod from Task) has its own hub.
  */
 function hubId({ group, plural, version }: AnyKind): string {
   return `${kindId({ group, plural })}/${version}`;

@@ -42,7 +42,7 @@ export class WatchQueue implements AsyncIterable<Buffer> {
     this.#wake?.();
   }
 
-  /** Ends the watch. Queued events are still sent, and later ones are dropped. */
+  /** Ends the watch. Events that are already queued are still sent. Events that arrive later are dropped. */
   end(): void {
     if (this.#ended) return;
     this.#ended = true;

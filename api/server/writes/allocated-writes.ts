@@ -17,7 +17,8 @@ import type { AllocationEdit } from './allocation-edit.ts';
 import type { AllocationRecords } from './allocation-records.ts';
 
 /**
- * The maximum number of attempts after write conflicts. Beyond this, the conflict is returned to the caller.
+ * The maximum number of attempts at a write that keeps conflicting with other writes. After the last attempt,
+ * the conflict error is returned to the caller.
  */
 export const maxAttempts = 16;
 
@@ -67,7 +68,8 @@ export class AllocatedWrites {
       return await attempt();
     } catch (error) {
       if (!hasReason(error, 'Conflict', 'NotFound')) throw error;
-      // The cached node may be stale, so sync the cache and retry once.
+      // The write may have failed because the cached Node object is stale. Wait for the cache to catch up,
+      // and retry once.
       await cache.waitUntilCurrent();
       return attempt();
     }

@@ -1,7 +1,7 @@
 /**
- * Computes how a write changes a node's allocation record. A terminated or deleted task releases all its
- * resources, a completed resize releases the surplus, and a deleted volume releases its disk space. Pure
- * functions.
+ * Computes how a write changes a node's allocation record, which lists the resources allocated on that node.
+ * A terminated or deleted task releases all its resources. A task that has been resized releases the
+ * resources that it no longer requests. A deleted volume releases its disk space. Pure functions.
  */
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import { names } from '../../kinds/names.ts';
@@ -25,7 +25,8 @@ const taskKindId = kindId(names.Task);
 const volumeKindId = kindId(names.PersistentVolume);
 
 /**
- * Returns the allocation change for a write, or undefined if it releases nothing. `next` is the new object,
+ * The API server tracks the resources that are allocated on each node. This function returns how a write to
+ * an object changes that allocation, or undefined if the write frees no resources. `next` is the new object,
  * or undefined for a deletion.
  */
 export function allocationEdit(

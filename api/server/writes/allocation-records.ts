@@ -11,7 +11,7 @@ import type { WatchCache } from '../watch/watch-cache.ts';
 import type { AllocationRecord, AllocationWrite, PlannedRecord } from './allocation.ts';
 
 interface Written {
-  /** The stored bytes, or undefined if the record was deleted. */
+  /** The serialized record of the resources allocated on a node, or undefined if that record was deleted. */
   value: Buffer | undefined;
   revision: Revision;
 }
@@ -19,7 +19,10 @@ interface Written {
 export class AllocationRecords {
   readonly #cache: WatchCache;
   readonly #lock: Lock;
-  /** Records that this server has written and the watch cache has not yet received. */
+  /**
+   * The allocation records that this API server has written, but that its watch cache has not received yet.
+   * An allocation record lists the resources allocated on one node. The key is the node name.
+   */
   readonly #written = new Map<string, Written>();
 
   constructor(cache: WatchCache, lock: Lock) {
@@ -55,8 +58,8 @@ export class AllocationRecords {
   }
 
   /**
-   * Called before a transaction that changes the resources allocated on a node is submitted. This base
-   * implementation does nothing. JointAllocationRecords overrides it.
+   * Called before the API server submits a transaction that changes the resources allocated on a node. This
+   * base implementation does nothing. The subclass JointAllocationRecords overrides it.
    */
   plan(_node: string, _write: AllocationWrite): void {}
 
@@ -75,9 +78,9 @@ export class AllocationRecords {
 }
 
 /**
- * Tracks node allocation records, which list the resources allocated on each node, for several requests that
- * are committed in one transaction. Each request sees the uncommitted changes of the earlier requests. Only
- * the final value of each record is stored (joint-transaction.ts).
+ * A node's allocation record lists the resources allocated on that node. This class tracks those records
+ * while several requests are combined into one transaction. Each request sees the uncommitted changes of the
+ * earlier requests. Only the final value of each record is stored (joint-transaction.ts).
  */
 export class JointAllocationRecords extends AllocationRecords {
   readonly #planned = new Map<string, PlannedRecord>();

@@ -1,8 +1,9 @@
 /**
- * Tracks the resources allocated on each node in one internal store record, `/registry/allocations/<node>`.
- * Binding, terminating or deleting a task updates this allocation record in the same transaction. It
- * therefore always lists exactly the bound tasks that have not terminated. This ensures that a node's
- * capacity is never exceeded, and that a task's resources are not reused before the task has stopped.
+ * Tracks the resources allocated on each node. Every node has one internal allocation record in the store,
+ * `/registry/allocations/<node>`. The transaction that binds, terminates or deletes a task also updates this
+ * record. The record therefore always lists exactly the bound tasks that have not terminated. This ensures
+ * that a node's capacity is never exceeded, and that a task's resources are not reused before the task has
+ * stopped.
  */
 
 import { requestsOutsideUnit, reservationOf } from '../../kinds/reservations/reservation-units.ts';
@@ -29,10 +30,16 @@ export interface Allocation {
   volumes?: Record<string, number>;
 }
 
-/** A node's allocation record in its serialized form, with the store revision of its last write. */
+/**
+ * The serialized record of the resources that are allocated on one node, with the store revision at which the
+ * record was last written.
+ */
 export type AllocationRecord = Pick<KeyValue, 'value' | 'modRevision'>;
 
-/** An updated allocation record that has not been committed yet. */
+/**
+ * An update to the record of the resources allocated on a node. The update has not been committed to the
+ * store yet.
+ */
 export interface PlannedRecord {
   allocation: Allocation;
   /** The modRevision of the stored allocation record that this update will replace. */
@@ -70,10 +77,10 @@ export interface TaskAllocation {
 export const diskResource = 'ephemeral-storage';
 
 /**
- * The stored form of the record that lists the resources allocated to each task on a node. Tasks with
- * identical resources share one entry. This keeps the record small, because a node typically runs many tasks
- * from only a few jobs. The size matters because the whole record is rewritten whenever a task is bound or
- * terminates.
+ * Each node has a record that lists the resources allocated to each of its tasks. This type is the stored
+ * form of that record. Tasks with identical resources share one entry. Sharing keeps the record small,
+ * because a node typically runs many tasks from only a few jobs. The size matters because the whole record is
+ * rewritten whenever a task is bound or terminates.
  */
 interface WrittenAllocation extends Partial<Allocation> {
   alike?: AllocationGroup[];
@@ -141,7 +148,7 @@ export function takenBy({
   return lent ? asReclaimedRequests(requests) : requests;
 }
 
-/** Returns the total resources used by all tasks and volumes in the record. */
+/** Returns the total resources used by all tasks and volumes that are allocated on a node. */
 export function sumOf({ tasks, volumes = {} }: Allocation): ResourceAmounts {
   const sum: ResourceAmounts = {};
   for (const bytes of Object.values(volumes)) sum[diskResource] = (sum[diskResource] ?? 0) + bytes;
@@ -149,8 +156,8 @@ export function sumOf({ tasks, volumes = {} }: Allocation): ResourceAmounts {
   for (const task of Object.values(tasks)) {
     if (task.unit === undefined) addAmounts(sum, takenBy(task));
     else if (Object.hasOwn(tasks, task.unit)) reservedTasks.push(task);
-    // This task ran on a Reservation's capacity, but the task that held that capacity for the Reservation has
-    // been deleted. Count this task's requests directly against the node.
+    // This task was bound to capacity that a Reservation held. The placeholder task that held the capacity
+    // has since been deleted. Count this task's requests directly against the node.
     else addAmounts(sum, task.requests);
   }
   if (reservedTasks.length > 0) addTasksInUnits(sum, tasks, reservedTasks);
@@ -199,7 +206,10 @@ export function whyNotFitting(
   return undefined;
 }
 
-/** Returns the task's allocation with GPU devices assigned, or undefined if not enough are free. */
+/**
+ * Assigns GPU devices to a task, and returns the task's updated resource allocation. Returns undefined if the
+ * node does not have enough free GPU capacity.
+ */
 export function withDevices(
   { allocation, devices }: NodeSpace,
   task: TaskAllocation,

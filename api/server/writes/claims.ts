@@ -15,8 +15,8 @@ export interface ClaimChange {
   compares: Compare[];
   operations: Operation[];
   /**
-   * The unique values, such as Service IPs, that the write newly claims. They are in the same order as
-   * `compares`.
+   * The unique values, such as Service IPs, that the object claims for the first time in this write. Each
+   * value corresponds to the entry of `compares` at the same index.
    */
   taken: Claim[];
 }
@@ -48,8 +48,9 @@ export function claimChange(
 }
 
 /**
- * Throws ApiError Invalid if another object has already claimed one of the unique values that this write
- * needs. `current` holds what the failed transaction found in the store for each of those values.
+ * Called after a write's transaction has failed. The write may need values that must be unique, such as a
+ * Service IP. Throws ApiError Invalid if another object has already claimed one of those values. `current`
+ * holds the store entry that the transaction found for each value.
  */
 export function rejectTakenClaims(
   kind: AnyKind,

@@ -1,7 +1,7 @@
 /**
  * Reads a ConfigMap or Secret as it was at a given revision, even if the object has since been deleted. The
  * data comes from the object history (versions.ts). If the history no longer has the requested version, the
- * next newer known version is used.
+ * earliest known version after it is used.
  */
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import type { KeyValue, Revision, Store } from '../../store/store.ts';
@@ -15,13 +15,14 @@ export interface ConfigHistoryQuery {
   kind: AnyKind;
   key: string;
   asOf: Revision;
-  /** Versions replaced before this time (RFC 3339) are ignored. */
+  /** Ignore the versions of the ConfigMap or Secret that were replaced before this time (RFC 3339). */
   since?: string | undefined;
 }
 
 /**
- * Returns the ConfigMap or Secret as it was at revision `asOf`. If the object's history marks that version as
- * unreadable, returns a later version with its resourceVersion set to 0.
+ * Returns the ConfigMap or Secret as it was at revision `asOf`. The object's history may mark that version as
+ * unreadable. In that case, the function returns a later version of the object, with the resourceVersion set
+ * to 0.
  */
 export async function configAtRevision(
   { cache, store }: { cache: WatchCache; store: Store },
@@ -36,8 +37,8 @@ export async function configAtRevision(
   for (const kv of later.sort((left, right) => left.modRevision - right.modRevision)) {
     const { before, unreadable, time } = readVersion(kv);
     if (unreadable !== undefined) isLost = true;
-    // Skip a history entry that records the object's creation, because it has no previous state. Also skip
-    // entries from before `since`.
+    // Skip the history entry for the object's creation, because that entry holds no earlier version of the
+    // object. Also skip entries that were recorded before the time `since`.
     if (!before || time < since) continue;
     const then = new CachedObject(
       key,

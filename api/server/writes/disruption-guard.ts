@@ -4,7 +4,9 @@
  * reads that key, syncs the cache and checks the budget. One transaction then verifies that the key is
  * unchanged, terminates the tasks and rewrites the key.
  *
- *  Invariant: every disruption writes the budget's key in its transaction. If a check misses a concurrent disruption, it has therefore read an outdated version of the key, and its own transaction fails.
+ * Invariant: every disruption writes the budget's key in its transaction. Suppose that a budget check misses
+ * a concurrent disruption. That disruption changes the key after the check has read it, so the transaction
+ * that depends on the check fails.
  */
 import type { Compare, Operation } from '../../store/store.ts';
 import { disruptionKey } from '../objects/keys.ts';
@@ -17,8 +19,8 @@ import { jobBudgetsOver } from './job-budgets.ts';
 import { podBudgetsOver } from './pod-budgets.ts';
 
 /**
- * The preconditions (compares) and operations that a disruption budget check adds to the transaction that
- * disrupts the tasks.
+ * A disruption budget check adds these preconditions (compares) and operations to the store transaction in
+ * which tasks are disrupted.
  */
 export interface GuardedWrite {
   compares: Compare[];
@@ -51,8 +53,8 @@ export class DisruptionGuard {
   readonly #cache: WatchCache;
   readonly #expiry: Expiry;
   /**
-   * Serializes the disruptions that this server makes under the same budget. If they ran concurrently, their
-   * transactions would conflict.
+   * A lock for each disruption budget, so that this API server performs the disruptions under one budget one
+   * at a time. If they ran concurrently, their store transactions would conflict.
    */
   readonly #lock: Lock;
 

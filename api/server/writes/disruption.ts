@@ -17,7 +17,10 @@ export interface Disruption {
 
 /** A disruption budget that covers some of the tasks being disrupted. */
 export interface DisruptionBudget {
-  /** The budget's plural resource name and key, such as `jobs/<namespace>/<name>`. */
+  /**
+   * Identifies the object that defines the budget, by its plural resource name, namespace and name. An
+   * example is `jobs/<namespace>/<name>`.
+   */
   name: string;
   /**
    * Checks the disruption budget against the watch cache. Returns an error if the disruptions would violate

@@ -41,9 +41,9 @@ export async function historyStartTime(sources: Sources, read: NamespacedRead): 
   const namespace = confinedTo(sources, read);
   if (!namespace) return undefined;
   const { creationTimestamp: created = '', uid } = namespace.parse().metadata;
-  // Find the time from which this namespace's history may be read. An earlier namespace with the same name
-  // may have been deleted in the same second in which this one was created. Timestamps have only one-second
-  // resolution, so in that case start one second later.
+  // Find the earliest time for which this namespace's history may be read. Normally that is the namespace's
+  // creation time. However, timestamps have only one-second resolution, and an earlier namespace with the
+  // same name may have been deleted within that same second. In that case, start one second later.
   for await (const kv of scanPrefix(sources.store, versionsKey(names.Namespace, namespace.key))) {
     const { before, time } = readVersion(kv);
     if (before && before.metadata.uid !== uid && time >= created) return timestamp(Date.parse(time) + 1000);
@@ -87,7 +87,8 @@ export function onNamespaceDeleted(sources: Sources, read: NamespacedRead, end: 
 }
 
 /**
- * Some users may read only data from the lifetime of the current namespace. Returns that Namespace if this
+ * A deleted namespace may have had the same name as the current one. A user without cluster-wide permission
+ * may read only data from the lifetime of the current namespace. Returns the current Namespace if this
  * restriction applies to the read, and undefined otherwise.
  */
 function confinedTo(
@@ -96,8 +97,8 @@ function confinedTo(
 ): CachedObject | undefined {
   if (namespace === undefined) return undefined;
   const asked = subresource === undefined ? { verb: 'list' } : { verb: 'get', subresource };
-  // Never give a node unrestricted access to the namespace's history. A node reads only on behalf of the
-  // tasks that currently exist in the namespace.
+  // Always restrict a node, even if it has cluster-wide permission. A node reads only on behalf of tasks that
+  // currently exist, so it never needs data from a deleted namespace of the same name.
   const readsAll =
     nodeNameOf(user) === undefined && authorize({ user, group, resource, ...asked }, grants).allowed;
   return readsAll ? undefined : cache.kind(names.Namespace).get(namespace);

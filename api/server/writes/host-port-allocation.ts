@@ -21,7 +21,7 @@ import type { Allocation } from './allocation.ts';
  * Returns the task with each `hostPort: 0` replaced by a free port. Returns undefined if the node has no free
  * port left.
  *
- * `apart` is an extra string for the hash that picks the preferred port. It makes several nodes on the same
+ * The preferred port is chosen by a hash. `apart` is an extra input to that hash, so that nodes that share a
  * machine choose different ports.
  */
 export function withAllocatedPorts(task: Task, { tasks }: Allocation, apart?: string): Task | undefined {
@@ -57,7 +57,10 @@ export function withAllocatedPorts(task: Task, { tasks }: Allocation, apart?: st
   return isShort ? undefined : { ...task, spec };
 }
 
-/** Returns all ports of the range, starting at the task's preferred port. */
+/**
+ * Returns all ports in the range for dynamic host ports, in the order in which to try them. The first port is
+ * derived from a hash of the task's namespace and job name.
+ */
 function candidates({ metadata, spec }: Task, apart = ''): number[] {
   const { first, count } = dynamicHostPorts;
   const owner = `${metadata.namespace}/${spec.job ?? metadata.name}${apart}`;

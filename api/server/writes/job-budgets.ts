@@ -30,7 +30,7 @@ export function jobBudgetsOver(cache: WatchCache, disruptions: readonly Disrupti
   }));
 }
 
-/** The key of the task's job. */
+/** Returns the `namespace/name` of the job that a task belongs to. `key` identifies the task. */
 function jobOf(cache: WatchCache, key: string): string | undefined {
   const { namespace = '' } = splitKey(key);
   const job = cache.kind(names.Task).get(key)?.field(selectableTask, 'spec.job');

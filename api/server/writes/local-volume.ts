@@ -19,8 +19,8 @@ import {
 import { resourceAmounts } from '../../meta/quantity.ts';
 
 /**
- * Returns the PersistentVolume for a claim. It is named after the claim's uid, so retries produce the same
- * volume. The caller sets its uid and creationTimestamp.
+ * Returns the PersistentVolume to create for a PersistentVolumeClaim. The volume's name is derived from the
+ * claim's uid, so retries produce the same volume. The caller sets the volume's uid and creationTimestamp.
  */
 export function localVolume(
   { metadata, spec }: PersistentVolumeClaim,

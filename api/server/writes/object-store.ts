@@ -38,8 +38,8 @@ export interface Changed {
 }
 
 /**
- * The result of a write attempt that stored nothing. It includes the currently stored object, which the retry
- * starts from.
+ * The result of a write attempt that stored nothing and must be retried. `object` is the currently stored
+ * object, which is the input to the next attempt.
  */
 interface Undecided {
   type: 'undecided';
@@ -55,7 +55,10 @@ export interface AllocatedSpace {
   node: CachedObject | undefined;
 }
 
-/** Computes the updated task and the updated allocation of its node. */
+/**
+ * A callback that computes a write to a task. It returns the updated task, and the updated record of the
+ * resources allocated on the task's node.
+ */
 export type AllocatedDecision = (
   current: CachedObject,
   space: AllocatedSpace,
@@ -67,8 +70,9 @@ export interface WriteOptions {
 
 export interface ChangeOptions extends WriteOptions {
   /**
-   * A check of ResourceQuotas or disruption budgets. It returns revision checks and store operations, which
-   * are added to this write's transaction.
+   * A function that checks the write against ResourceQuotas or disruption budgets. The function returns
+   * preconditions on store revisions, and further store operations. Both are added to the write's
+   * transaction.
    */
   guard?: Guard;
   /** The author of the change. If set, the object's previous state is recorded in the history. */
@@ -100,8 +104,8 @@ export interface ObjectStoreDependencies {
   journal: WriteObserver;
   storage: StorageLimits;
   /**
-   * Is notified of the size of each object version that is about to be added to the history of previous
-   * versions.
+   * The tracker for the history of previous object versions. Before a version is added to that history,
+   * `noteVersion` is called with the version's size.
    */
   history: { noteVersion(bytes: number): void };
 }
@@ -231,8 +235,8 @@ export class ObjectStore {
 
   /**
    * Updates or removes one object, as determined by the `decide` callback. The object is converted to the API
-   * version that `kind` specifies. `decide` must be pure, because it is called again if the object that it
-   * received was stale. Throws ApiError NotFound, or any error from `decide`.
+   * version that `kind` specifies. If `decide` was given a stale copy of the object, it is called again, so
+   * it must be pure. Throws ApiError NotFound, or any error from `decide`.
    */
   change(kind: AnyKind, key: string, decide: Decision, options: ChangeOptions): Promise<Changed> {
     if (kind.conversion) return this.changeAfter(kind, key, async (current) => decide(current), options);
@@ -266,8 +270,8 @@ export class ObjectStore {
   }
 
   /**
-   * Like `change`, but for a slow asynchronous decision, such as one that calls webhooks. The object is not
-   * locked while `decide` runs.
+   * Updates an object like the `change` method, but for a `decide` callback that is slow and asynchronous,
+   * such as one that calls webhooks. The object is not locked while `decide` runs.
    */
   async changeAfter(
     kind: AnyKind,
@@ -299,8 +303,9 @@ export class ObjectStore {
   }
 
   /**
-   * Writes a proposed change to the store. A full store accepts only transactions that add no data. If a
-   * deletion fails because the store is full, it is retried without adding an entry to the object's history.
+   * Writes a proposed change to the store. When the store is out of space, it accepts only transactions that
+   * add no data. A deletion normally adds an entry to the object's history, so it can fail for lack of space.
+   * In that case, the deletion is retried without the history entry.
    */
   async #write(kind: AnyKind, proposal: Proposal, options: ChangeOptions): Promise<Changed | Undecided> {
     try {
@@ -415,8 +420,8 @@ export class ObjectStore {
   }
 
   /**
-   * Returns the object's namespace, reading it from the store if it is not cached. Throws if it is missing or
-   * terminating.
+   * Returns the Namespace that the object belongs to, and reads it from the store if it is not cached. Throws
+   * if the Namespace does not exist or is terminating.
    */
   async #openNamespace(
     kind: AnyKind,

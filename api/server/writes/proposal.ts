@@ -22,7 +22,10 @@ export type Decision = (current: CachedObject) => Change;
 /** A change that has been computed but not yet written. `current` is the object before the change. */
 export interface Proposal {
   current: CachedObject;
-  /** The new object; `value` is its serialized form. Both are unset for a removal. */
+  /**
+   * `object` is the object after the change, and `value` is its serialized form. Both are unset if the change
+   * removes the object.
+   */
   object?: AnyObject;
   value?: Buffer;
   old?: AnyObject | undefined;
@@ -49,7 +52,10 @@ export function proposeOnCached(...details: Parameters<typeof propose>): Proposa
   }
 }
 
-/** Returns whether the proposal equals the stored object, in which case no new revision is written. */
+/**
+ * Returns whether a proposed write would leave the stored object unchanged. In that case no new revision is
+ * written.
+ */
 export function isNoOp({ current, value }: Proposal): boolean {
   if (!value) return false;
   const wire = withRevision(value, current.revision);

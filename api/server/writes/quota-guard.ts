@@ -37,8 +37,9 @@ import type { Guard, GuardedWrite } from './disruption-guard.ts';
 import type { QuotaUsage } from './quota-usage.ts';
 
 /**
- * The TTL of the store key that records the last create under a namespace's ResourceQuotas. The key only has
- * to outlive the in-flight transactions that check it.
+ * The TTL of a store key that is written whenever an object is created under a namespace's ResourceQuotas.
+ * Transactions check this key to detect concurrent creates. The key therefore only has to outlive the
+ * transactions that are in flight.
  */
 const recordSeconds = 60;
 
@@ -80,9 +81,9 @@ export class QuotaGuard {
   }
 
   /**
-   * Calls `act`. If any ResourceQuota applies to the new object, `act` receives a guard: a function that
-   * checks the quotas. The guard returns revision checks and store operations. `act` must add them to the
-   * transaction that creates the object.
+   * Calls `act`, the callback that creates a new object. If any ResourceQuota applies to the object, `act`
+   * receives a guard: a function that checks the quotas. The guard returns revision checks and store
+   * operations. `act` must add both to the transaction that creates the object.
    */
   keep<T>(addition: Addition, act: (guard?: Guard) => Promise<T>): Promise<T> {
     const namespaces = this.#limitedNamespaces(addition);

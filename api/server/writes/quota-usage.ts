@@ -16,8 +16,8 @@ import type { WatchCache } from '../watch/watch-cache.ts';
 type Kind = ServedKind['kind'];
 
 /**
- * A quota can limit the number of objects of a kind. Objects of the kinds in this list also count against
- * other quota resources.
+ * A quota can limit the object count of any kind. The kinds in this list also consume other resources that a
+ * quota can limit, such as a task's CPU requests.
  */
 const withAmounts = [names.Task, names.PersistentVolumeClaim, names.Service].map(kindId);
 const hasAmounts = (kind: Kind): boolean => withAmounts.includes(kindId(kind));
@@ -55,8 +55,9 @@ export class QuotaUsage {
     const parsed = quota.parse<ResourceQuota>();
     const used: ResourceAmounts = {};
     const ends = this.#kindsOf(parsed).map((kind) => {
-      // Create this function only once per quota. Cached objects memoize its result by function identity, so
-      // a new function would recompute every result.
+      // Create the `usage` function only once per quota. Each cached object memoizes the result of `usage`,
+      // with the function itself as the cache key. A new function would therefore have to recompute the
+      // result for every object.
       const usage = (object: AnyObject): ResourceAmounts => usageIn(parsed, kind, object);
       // Also count Services in kube-system, because the Services that expose a namespace's Gateways are
       // created there but count against that namespace's quota.
@@ -85,7 +86,10 @@ export class QuotaUsage {
     };
   }
 
-  /** Returns the stored kinds that can count against the quota. */
+  /**
+   * Returns the kinds whose objects can count against the quota. Kinds that are only another view of a stored
+   * kind, as Pod is of Task, are omitted.
+   */
   #kindsOf({ spec }: ResourceQuota): Kind[] {
     const hard = Object.keys(spec?.hard ?? {});
     const stored = this.#kinds.all().flatMap(({ kind }) => (kind.namespaced && !kind.view ? [kind] : []));

@@ -27,9 +27,9 @@ interface Held {
 type Tasks = Readonly<Record<string, Held>>;
 
 /**
- * Accounts for tasks that run on a Reservation's capacity, by adding to `sum` what they still take from the
- * node itself. Each such task counts toward the node's pod limit. The tasks may also request more than the
- * Reservation holds for them. That excess counts against the node too.
+ * Adds to `sum` the node resources that are used by tasks running inside a Reservation. The Reservation's own
+ * capacity is not added here. Each of these tasks still counts toward the node's pod limit. If the tasks
+ * request more than the Reservation holds for them, the excess also counts against the node.
  */
 export function addTasksInUnits(sum: ResourceAmounts, tasks: Tasks, reservedTasks: readonly Held[]): void {
   for (const { requests } of reservedTasks) addAmounts(sum, requestsOutsideUnit(requests));
@@ -44,9 +44,9 @@ export function unitCapacityOf(tasks: Tasks, key: string): UnitCapacity {
 }
 
 /**
- * Chooses the reserved capacity that a task should use on this node. Returns the key of the placeholder task
- * that holds that capacity for a Reservation. The task must fit in the placeholder's free capacity, unless an
- * annotation on the task allows a partial fit.
+ * Chooses the reserved capacity that a task should use on a node. A Reservation holds capacity through
+ * placeholder tasks, and this function returns the key of the chosen placeholder. The task must fit in that
+ * placeholder's free capacity, unless an annotation on the task allows a partial fit.
  */
 export function unitFor(task: Task, tasks: Tasks, requests: ResourceAmounts): string | undefined {
   const reservation = reservationFor(task);
@@ -58,9 +58,9 @@ export function unitFor(task: Task, tasks: Tasks, requests: ResourceAmounts): st
 }
 
 /**
- * Returns the additional node resources that a task would use if it ran on a Reservation's capacity. The
- * result excludes resources that the Reservation already holds. `key` identifies the placeholder task through
- * which the Reservation holds that capacity.
+ * A Reservation holds node capacity through placeholder tasks, and `key` identifies one of them. Returns the
+ * additional node resources that a task would use if it ran on that placeholder's capacity. Resources that
+ * the placeholder already holds are not counted.
  */
 export function takenWithUnit(tasks: Tasks, key: string, requests: ResourceAmounts): ResourceAmounts {
   const before = unitCapacityOf(tasks, key);

@@ -46,28 +46,28 @@ export interface SizedWrite {
 }
 
 /**
- * Some categories of writes have their own size limit. That limit is the namespace's normal size limit
- * multiplied by the factor given here.
+ * Some categories of writes have their own limit on a namespace's total storage size. Each value here is the
+ * factor by which the namespace's normal limit is multiplied for that category.
  */
 const allowances = {
   /**
-   * Events have their own size limit, so that the Events of a failing job cannot fill the namespace and block
-   * the update that fixes the job.
+   * Events have their own size limit. Otherwise, the Events of a failing job could use up the namespace's
+   * storage limit, and an update that fixes the job would be rejected.
    */
   events: 0.25,
   /** Controllers may exceed the limit, so that they can replace failed tasks in a full namespace. */
   controllers: 1.25,
   /**
-   * Small updates may fill a namespace further than any other kind of write. Users can therefore still scale
-   * down a job after controllers have filled the namespace with objects.
+   * Small updates may exceed a namespace's storage limit by more than any other kind of write. Users can
+   * therefore still scale down a job after controllers have filled the namespace with objects.
    */
   smallUpdates: 1.5,
 };
 const smallUpdateBytes = 1024;
 
 /**
- * The size of the write burst that a namespace is allowed. A burst may write as much data as the sustained
- * rate permits in this many seconds.
+ * The size of the write burst that a namespace is allowed, in seconds. The burst size in bytes is this value
+ * multiplied by the namespace's sustained write rate limit.
  */
 const burstSeconds = 300;
 /**
@@ -119,8 +119,8 @@ export class StorageLimits {
     const { user, kind, current } = write;
     if (!kind.namespaced || isAdmin(user)) return;
     const isComponent = isSystemComponent(user);
-    // Never block updates by system components. Without status and finalizer updates, nothing in the
-    // namespace could terminate.
+    // Storage limits never block updates by system components. If these components could not update statuses
+    // and finalizers, nothing in the namespace could terminate.
     if (isComponent && current) return;
     const refusal =
       this.#sizeRefusal(write, isComponent) ?? (isComponent ? undefined : this.#rateRefusal(write));
@@ -133,9 +133,9 @@ export class StorageLimits {
     const { namespace = '' } = splitKey(key);
     const nowMs = this.#clock.monotonicMs();
     const fromMs = Math.max(nowMs, this.#busyUntilMs.get(namespace) ?? 0);
-    // Stop counting writes once the namespace has used up its burst allowance. Writes by cluster
-    // administrators are counted but never rejected. Without this cap, those writes could block the
-    // namespace's other users for a long time.
+    // Stop charging writes to the namespace's rate limit once its burst allowance is used up. Writes by
+    // cluster administrators are charged but never rejected. If there were no cap, they could exceed the
+    // allowance so far that the namespace's other users would be blocked for a long time.
     if (fromMs - nowMs > shrinkingBurstSeconds * 1000) return;
     this.#busyUntilMs.set(namespace, fromMs + (bytes / this.settings.writeBytesPerSecond) * 1000);
     if (nowMs - this.#sweptMs < burstSeconds * 1000) return;

@@ -106,8 +106,8 @@ export function deprovisionMachine({ machine: name }: MachineRequest, { home, cl
 }
 
 /**
- * Reads cluster.json, and throws if the cluster is not running. The check keeps this program from creating a
- * machine's resources again after `gantry down` has removed them.
+ * Reads the local cluster's cluster.json, and throws if the cluster is not running. Without this check, the
+ * machine provider could create a machine's resources again after `gantry down` has removed them.
  */
 async function runningRecord(home: ClusterHome): Promise<ClusterRecord> {
   const record = await readRecord(home);

@@ -13,7 +13,7 @@ export interface ObjectNotification {
 
 /** A single alert, as it appears in the JSON body of a webhook request. */
 export interface AlertPayload {
-  /** Stays the same when the alert is resent, so that receivers can deduplicate. */
+  /** The alert's ID. It stays the same when the alert is resent, so that receivers can detect duplicates. */
   id: string;
   on: string;
   kind: string;
@@ -33,7 +33,7 @@ export interface AlertPayload {
 
 export interface AlertMessage {
   id: string;
-  /** A one-line summary. */
+  /** A one-line summary of the alerts in the message. */
   title: string;
   text: string;
   alarms: AlertPayload[];

@@ -21,7 +21,10 @@ export interface Post {
 const reservedHeaders =
   /^(host|connection|content-length|content-type|transfer-encoding|upgrade|te|trailer|expect)$/i;
 
-/** Sends the request. If it was not delivered, throws an error that states the cause. */
+/**
+ * Sends an HTTP POST request to an alert receiver. If the request was not delivered, throws an error that
+ * states the cause.
+ */
 export async function post({ url, headers, body, outgoing, signal }: Post): Promise<void> {
   const problem = urlProblem(url);
   if (problem) throw new ApiError('BadRequest', `the receiver's URL ${problem}`);

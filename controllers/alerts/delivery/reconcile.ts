@@ -87,9 +87,9 @@ interface DeliveryDependencies {
   allowed: DeliveryOptions['allowed'];
   send: Send;
   /**
-   * The delivery attempts that are not yet recorded in the objects' statuses, keyed by receiver. An attempt
-   * stays here while the API server is unreachable. The controller then retries only the status write, and
-   * does not send the notifications twice.
+   * The attempts to deliver notifications whose results are not yet recorded in the statuses of the alerting
+   * objects. The key identifies the receiver. An attempt stays here while the API server is unreachable. The
+   * controller then retries only the status write, and does not send the notifications twice.
    */
   unwritten: Map<string, Attempt>;
 }
@@ -115,8 +115,9 @@ async function deliver(
         .flatMap((object) => notificationsFor(object, receiver)),
     );
     const { pending, waitMs } = decideDelivery(all, clock.now());
-    // Skip notifications whose object no longer lists this receiver. That can happen while the object is
-    // being deleted. Such notifications must not block those of other objects.
+    // Each notification belongs to an object, which lists its alert receivers. Skip a notification if its
+    // object no longer lists this receiver, which can happen while the object is being deleted. Otherwise it
+    // would block the notifications of other objects.
     const notifications = pending.filter(({ object }) => receiverIn(object, receiver));
     const known = notifications[0] && receiverIn(notifications[0].object, receiver);
     if (!known) return undefined;
@@ -132,14 +133,16 @@ async function deliver(
       (error) => ({ isSent: true, error }),
       (thrown: unknown) => ({ isSent: false, error: sanitizeOutput(messageOf(thrown)) }),
     );
-    // The reconcile was cancelled, so this does not count as a failed attempt.
+    // Sending was interrupted because the reconcile was cancelled. Do not count this as a failed delivery
+    // attempt.
     if (!outcome.isSent && signal.aborted) return undefined;
     unwritten.set(key, { notifications, outcome, atMs: clock.now() });
   }
   await recordAttempt(unwritten.get(key)!, client);
   unwritten.delete(key);
-  // If `before` is set, this reconcile sent nothing and only recorded the result of an earlier delivery
-  // attempt. Requeue, so that any newer notifications are sent.
+  // `before` is set if an earlier reconcile attempted a delivery but did not record its result. In that case,
+  // this reconcile only recorded that result and sent nothing. Requeue, so that any newer notifications are
+  // sent.
   return before && { requeueAfterMs: busyMs };
 }
 
@@ -164,8 +167,9 @@ async function recordAttempt(attempt: Attempt, client: Client): Promise<void> {
 }
 
 /**
- * Records the attempt in the object's status. Other controllers write the same status, so a conflict is
- * retried on the latest version until the write succeeds.
+ * Records a notification delivery attempt in the status of the object that the notification is about. Other
+ * controllers also write that status. After a conflict, the write is therefore retried on the object's latest
+ * version until it succeeds.
  */
 async function recordAttemptIn(
   object: AlertingObject,

@@ -81,8 +81,8 @@ function escapeForSlack(text: string): string {
 
 /**
  * How long an alert stays active in Alertmanager. Gantry sends each alert only once, and does not refresh it.
- * The alert needs an expiry because its object may be deleted before it recovers, and then nothing would
- * resolve the alert.
+ * An alert is normally resolved when the affected object recovers. If the object is deleted first, nothing
+ * resolves the alert, so the alert needs an expiry.
  */
 const alertMs = 24 * 3_600_000;
 
@@ -90,7 +90,8 @@ function alertsOf(
   { id, on, kind, namespace, name, reason, message, since, after, command }: AlertPayload,
   nowMs: number,
 ) {
-  // A recovery resolves one Alertmanager alert for each alert type that has cleared.
+  // A `Recovered` notification lists the alert types that have cleared. Resolve one Alertmanager alert for
+  // each of those types.
   const types = on === 'Recovered' ? (after ?? []) : [on];
   return types.map((type) => ({
     labels: { alertname: `${kind}${type}`, namespace, [kind.toLowerCase()]: name, severity: 'warning' },

@@ -73,8 +73,8 @@ export class AcmeClient {
   }
 
   /**
-   * Returns the account URL, creating the account if the server does not know the key. Throws AcmeError or
-   * ApiError.
+   * Returns the URL of the ACME account. Creates the account first if the ACME server has none for this
+   * client's account key. Throws AcmeError or ApiError.
    */
   async register({ email, agreesToTerms, binding }: Registration): Promise<string> {
     const { newAccount, meta = {} } = await this.#getDirectory();
@@ -96,7 +96,8 @@ export class AcmeClient {
     this.#account = undefined;
     const { location } = await this.#post(newAccount, wanted);
     this.#account = location;
-    // Update the contact explicitly, because an existing account would keep its old email address.
+    // Set the account's contact address in a separate request. If the ACME account already existed, the
+    // registration request above did not change its email address.
     await this.#post(location, { contact: wanted.contact });
     return location;
   }

@@ -90,7 +90,8 @@ export async function obtainByOrder(work: OrderOptions): Promise<string> {
 async function beginOrder(work: OrderOptions): Promise<{ url: string; order: Order }> {
   const { client, hosts, known, onOrder } = work;
   if (known) {
-    // If the old order is invalid or the server no longer has it, create a new one.
+    // Resume the ACME order from an earlier attempt. If that order is invalid or the ACME server no longer
+    // has it, create a new order.
     const order = await client.read<Order>(known).catch((error: unknown) => {
       if (!(error instanceof AcmeError)) throw error;
       return undefined;

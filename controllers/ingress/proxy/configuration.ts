@@ -23,8 +23,8 @@ export function certificateLines(path: string, hosts: readonly string[]): string
 }
 
 /**
- * Empty backends for Services that are added between reloads, because HAProxy cannot create a backend at
- * runtime.
+ * The names of spare, empty backends. HAProxy cannot create a backend at runtime, so a Service that is added
+ * between reloads uses one of these.
  */
 export const spareBackends: readonly string[] = Array.from({ length: 50 }, (_, index) => `spare-${index}`);
 
@@ -79,7 +79,8 @@ export function filesFor(
     // This file holds the CA that verifies the TLS certificates of backends. Until that CA is known, write
     // the proxy's own self-signed certificate instead, so that no backend is trusted.
     [paths.serviceAuthority, serviceAuthority ?? ownCertificate],
-    // The first entry is the default certificate, served when no other matches the SNI name.
+    // This file lists the TLS certificates. HAProxy treats the first entry as the default, and serves it when
+    // no other certificate matches the SNI name.
     [paths.certificates, `${usual ? paths.certificateOf(usual) : paths.ownCertificate}\n${list.join('')}`],
     [
       paths.configuration,
@@ -94,16 +95,17 @@ export function filesFor(
 }
 
 /**
- * Returns the entries of the HAProxy map that holds the request handling plans (see ../plans.ts). `nameOf`
- * maps a backend to its name in the running HAProxy process.
+ * Returns the entries of the HAProxy map that holds the plans. A plan tells the proxy how to match, modify
+ * and forward a request (see ../plans.ts). `nameOf` maps a backend to its name in the running HAProxy
+ * process.
  */
 export function planTexts(plans: Routes['plans'], nameOf?: (backend: string) => string): Map<string, string> {
   return new Map([...plans].map(([name, plan]) => [name, planText(plan, nameOf)]));
 }
 
 /**
- * Returns the entries of the exact-path and prefix maps. `nameOf` maps a backend to its name in the running
- * HAProxy process.
+ * Returns the entries of the two HAProxy maps that route requests by exact path and by path prefix. `nameOf`
+ * returns a backend's name in the running HAProxy process.
  */
 export function pathMapEntries(
   { exact, prefixes, rules }: Routes,
@@ -121,9 +123,9 @@ const timeoutDirective =
   '  http-request set-timeout server var(txn.timeout) if { var(txn.timeout) -m found }\n';
 
 /**
- * Returns a backend's timeout and retry directives. Only safe methods (GET, HEAD, OPTIONS) are retried unless
- * the rule configures retries. HAProxy can retry a request only if it was fully buffered before being
- * forwarded.
+ * Returns the HAProxy directives for a backend's timeout and retries. Unless the route rule configures
+ * retries, only requests with safe methods (GET, HEAD, OPTIONS) are retried. HAProxy can retry a request only
+ * if it buffered the whole request before forwarding it.
  */
 function httpBackendDirectives(retry?: Retry): string {
   if (!retry) return `${timeoutDirective}  http-request disable-l7-retry if !{ method GET HEAD OPTIONS }\n`;

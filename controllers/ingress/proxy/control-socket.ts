@@ -9,7 +9,10 @@ import type { Clock } from '../../../lib/clock.ts';
 export type SendCommand = (socket: string, command: string) => Promise<string>;
 
 const timeoutMs = 10_000;
-/** Keeps a command line well within HAProxy's 16 KiB buffer. */
+/**
+ * The maximum length of one line of commands sent to HAProxy's control socket. It is well below the size of
+ * HAProxy's 16 KiB buffer.
+ */
 const maxLineBytes = 12_000;
 
 /**

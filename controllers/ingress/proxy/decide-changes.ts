@@ -39,8 +39,9 @@ export interface RuntimeChanges {
 }
 
 /**
- * Enables connection pooling. Servers in the configuration file have it by default, but servers added at
- * runtime would otherwise open a connection per request.
+ * HAProxy server options that enable connection pooling. A backend server in the configuration file uses
+ * pooling by default. A server that is added at runtime needs these options, or HAProxy opens a new
+ * connection for each request.
  */
 const poolOptions = ' pool-max-conn -1 pool-purge-delay 5s';
 
@@ -54,7 +55,10 @@ export function stateAfterReload(routes: Routes, spares: readonly string[]): Run
   return { ...routes, aliases: new Map(), spares, leaving: new Map() };
 }
 
-/** Returns the commands to send and the resulting state, or undefined if the change requires a reload. */
+/**
+ * Computes the commands that apply new routes to the running HAProxy process. Returns the commands and
+ * HAProxy's resulting state. Returns undefined if the change requires a reload of HAProxy.
+ */
 export function decideChanges(
   running: RunningState,
   routes: Routes,
@@ -119,8 +123,9 @@ function backendCommands(
   for (const [name, servers] of routes.backends) {
     if (!running.backends.has(name)) {
       const spare = spares.shift();
-      // A new Service can use a spare backend, which is an empty, preconfigured HAProxy backend. Spare
-      // backends support only HTTP with the default retry policy.
+      // A new Service can take over a spare backend, which is an empty HAProxy backend that was configured in
+      // advance. This works only for HTTP with the default retry policy, because spare backends support
+      // nothing else.
       if (spare === undefined || name.endsWith(tcpBackendSuffix) || routes.retries?.has(name))
         return undefined;
       aliases.set(name, spare);
@@ -137,8 +142,8 @@ function backendCommands(
 }
 
 /**
- * Returns the commands that update a backend's servers, or undefined if a reload is needed. New servers are
- * added before old ones are drained.
+ * Returns the HAProxy commands that update a backend's servers at runtime, or undefined if the change
+ * requires a reload of HAProxy. The commands add new servers before they drain old ones.
  */
 function serverCommands(
   backend: string,

@@ -20,7 +20,7 @@ export interface DemandOptions {
 
 export class DemandReporter {
   readonly #options: DemandOptions;
-  /** The total request count of each backend at the last poll. */
+  /** The total request count of each HAProxy backend at the time when the counts were last polled. */
   #totals: ReadonlyMap<string, number> = new Map();
 
   constructor(options: DemandOptions) {
@@ -50,7 +50,7 @@ export class DemandReporter {
   }
 
   /**
-   * Tells the API server that clients are trying to reach the job. Ignores the error if the job has been
+   * Tells the API server that clients are trying to reach the job. Does not throw if the job has been
    * deleted.
    */
   async #report(job: string): Promise<void> {

@@ -29,7 +29,7 @@ export interface DriverOptions {
 /** The request counts of a backend. For a TCP backend, these count connections. */
 export interface Requests {
   open: number;
-  /** The number of requests since the last reload. */
+  /** The number of requests since HAProxy was last reloaded. */
   total: number;
 }
 

@@ -34,7 +34,10 @@ backend ${rulesTable}
 
 `;
 
-/** The counters at `/metrics/routes`. `column` is the stick table column that holds the value. */
+/**
+ * The counters that the proxy serves at `/metrics/routes`. HAProxy keeps the counts in a stick table (an
+ * in-memory table). `column` is the column of that table that holds the counter's value.
+ */
 export const routeCounters = [
   {
     name: 'gantry_route_requests_total',
@@ -58,7 +61,10 @@ export const routeCounters = [
   },
 ];
 
-/** The labels of each counter, in the order of the parts of a rule name. */
+/**
+ * The label names of the per-route Prometheus counters. The label values are extracted from a routing rule's
+ * name, whose parts appear in this same order.
+ */
 export const routeLabels = ['kind', 'route_namespace', 'route', 'rule'];
 
 const labelTemplate = routeLabels.map((label, index) => `${label}="%${index + 1}"`).join(',');

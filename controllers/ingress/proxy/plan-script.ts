@@ -7,8 +7,9 @@
  */
 
 /**
- * Returns the Lua script that HAProxy runs to apply request handling plans (see ../plans.ts). `plans` and
- * `hosts` are the paths of HAProxy maps, which can be updated at runtime.
+ * Returns the Lua script with which HAProxy executes plans. A plan describes how to handle a request that
+ * needs more than forwarding to one backend (see ../plans.ts). `plans` and `hosts` are the paths of HAProxy
+ * maps, which can be updated at runtime.
  */
 export const planScript = ({ plans, hosts }: { plans: string; hosts: string }): string => `
 local plans = Map.new("${plans}", Map._str)

@@ -6,8 +6,8 @@
  * values. Fields before the first backend apply to all backends. Fields after a backend apply only to that
  * backend.
  *
- * Invariant: values contain only letters, digits, `-._~` and percent escapes. A value therefore cannot be
- * misinterpreted by the script, in an HAProxy map file or on the control socket.
+ * Invariant: values contain only letters, digits, `-._~` and percent escapes. They therefore contain nothing
+ * that has a special meaning in the Lua script, in an HAProxy map file or on HAProxy's control socket.
  */
 import type {
   CorsPolicy,

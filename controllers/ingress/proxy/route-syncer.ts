@@ -25,7 +25,7 @@ export interface Backends {
   slices(key: string): readonly EndpointSlice[];
 }
 
-/** The part of an informer that does not depend on the object kind. */
+/** The informer methods whose signatures are the same for all object kinds. */
 interface AnyInformer {
   onChange(handler: (change: Change<KubeObject>) => void): unknown;
   start(): void;
@@ -51,7 +51,10 @@ export interface RouteSyncerOptions {
   source: RouteSource;
 }
 
-/** A short delay, so that the objects of one `gantry apply` are handled in one batch. */
+/**
+ * How long the proxy waits after a change before it updates its routes. This short delay lets it handle all
+ * objects from one `gantry apply` in one batch.
+ */
 const gatherMs = 20;
 const tidyMs = 5_000;
 /**

@@ -38,8 +38,9 @@ export class ProviderCalls {
   readonly #options: ProviderOptions;
   readonly #shared = new InFlightLimit(sharedCallsAtOnce);
   /**
-   * The concurrency limiters of each pool, keyed by pool name. They let each pool run one provision call and
-   * one release call even when the limit shared by all pools is reached.
+   * The concurrency limiters of each node pool, keyed by pool name. There is also one limit that all pools
+   * share. Even when the shared limit is reached, a pool's own limiters let it run one provider call to
+   * provision machines and one to release them.
    */
   readonly #own = new Map<string, Record<Verb, InFlightLimit>>();
   /** The latest call for each pool and machine. `result` is unset while the call is in flight. */
@@ -58,8 +59,8 @@ export class ProviderCalls {
   }
 
   /**
-   * Returns the reason why the pool's provider cannot be called at all, such as a missing executable, or
-   * undefined if it can.
+   * Checks whether the node pool's machine provider can be called at all. If it cannot, returns the reason,
+   * such as a missing executable. Otherwise returns undefined.
    */
   async problemOf({ spec }: NodePool): Promise<string | undefined> {
     const { directory } = this.#options;
@@ -85,9 +86,9 @@ export class ProviderCalls {
       call.result = result.ok ? result : { ok: false, message: `${failureOf[verb]}: ${result.message}` };
       this.#onEnd(name);
     };
-    // Queue the call in two concurrency limiters: the pool's own, and the one that all pools share. The call
-    // runs only once, in the limiter that has capacity first. A hung provider may fill the shared limiter,
-    // but other pools can still make calls through their own limiters.
+    // Queue the provider call in two concurrency limiters: one for this node pool, and one that all pools
+    // share. The call runs only once, in whichever limiter has capacity first. If one pool's provider hangs
+    // and fills the shared limiter, other pools can still make calls through their own limiters.
     void this.#ownOf(name)[verb].run(callOnce);
     void this.#shared.run(callOnce);
   }
@@ -112,7 +113,7 @@ export class ProviderCalls {
     return call?.about === phaseOf(machine) ? call.result : undefined;
   }
 
-  /** Discards the results for machines that are no longer in the pool's status. */
+  /** Discards the saved results of provider calls for machines that are no longer in the pool's status. */
   forget(pool: NodePool): void {
     const known = new Set((pool.status.machines ?? []).map((machine) => keyOf(pool, machine)));
     for (const [key, { result }] of this.#calls)

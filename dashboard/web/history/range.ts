@@ -22,7 +22,10 @@ export function afterKey(key: string, range: Range, whole: Range): Range | undef
   return key === '0' ? whole : undefined;
 }
 
-/** Shifts the range without changing its length, and keeps it within `whole`. */
+/**
+ * Shifts a time range by `byMs` without changing its length. The shift is limited so that the result stays
+ * inside the enclosing range `whole`.
+ */
 export function moved({ fromMs, toMs }: Range, byMs: number, whole: Range): Range {
   const ms = Math.max(whole.fromMs - fromMs, Math.min(byMs, whole.toMs - toMs));
   return { fromMs: fromMs + ms, toMs: toMs + ms };

@@ -10,7 +10,7 @@ const item = 'key';
 /** Whether an API server serves these pages, in which case users have to log in. */
 export const hasLogin = location.pathname.startsWith('/ui/');
 
-/** Returns the stored key, or an empty string if there is none. */
+/** Returns the dashboard key (a bearer token) from local storage, or an empty string if none is stored. */
 export function currentKey(): string {
   return localStorage.getItem(item) ?? '';
 }

@@ -22,8 +22,8 @@ export async function beginLogin(provider: string): Promise<void> {
 }
 
 /**
- * Completes the login if the provider has just redirected back, and returns to the page where the login
- * began. Otherwise does nothing.
+ * Completes the login if the identity provider has just redirected the browser back to the dashboard. It then
+ * navigates to the page where the login began. Does nothing if there was no such redirect.
  */
 export async function finishLogin(): Promise<void> {
   const { search: query, pathname } = location;
@@ -52,7 +52,8 @@ export function logOut(): void {
 
 async function renew(): Promise<void> {
   const renewal = take<{ provider: string; key: string }>(renewalItem);
-  // Another tab may have logged out, or logged in as a different user.
+  // Log out if the saved refresh token is missing or does not belong to the current login. Another browser
+  // tab may have logged out, or logged in as a different user.
   if (!renewal || renewal.key !== currentKey()) return logOut();
   const { key: _key, ...asked } = renewal;
   await step<Tokens>('renew', asked).then((tokens) => keep(renewal.provider, tokens), logOut);

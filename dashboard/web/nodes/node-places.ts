@@ -18,8 +18,8 @@ export function partOf(series: MeasuredSeries | undefined, fill: Fill): number |
   const capacity = series?.values[fill.startsWith('cpu') ? 'cpuRoom' : 'memoryRoom']?.at(-1);
   if (!series || !capacity) return undefined;
   const amount = series.values[fill]?.at(-1);
-  // A node without tasks has no sample for its resource requests, so treat a missing sample as zero
-  // requested.
+  // A node that has no tasks reports no metric sample for resource requests. Treat a missing sample as zero
+  // requests.
   if (typeof amount !== 'number') return fill.endsWith('Requests') ? 0 : undefined;
   return amount / capacity;
 }

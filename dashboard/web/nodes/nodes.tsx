@@ -9,7 +9,10 @@ import { addressOf } from '../routing.ts';
 import { NodeMap } from './node-map.tsx';
 import { placeLabels } from './node-places.ts';
 
-/** Above this number of nodes, the page shows a map of squares instead of tiles. */
+/**
+ * If the cluster has more nodes than this, the page shows a compact map with one square per node, instead of
+ * one tile per node.
+ */
 const mostTiles = 60;
 const everyMs = 10_000;
 const properties = [

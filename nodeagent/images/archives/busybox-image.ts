@@ -11,7 +11,7 @@ import { buildImage } from './image-build.ts';
 export interface BusyboxImageOptions {
   /** Path of a static busybox. */
   binary: string;
-  /** OCI archive (tar) to write. */
+  /** The path of the OCI archive (a tar file) to write. */
   archive: string;
   name?: string;
 }

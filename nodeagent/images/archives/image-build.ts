@@ -6,7 +6,7 @@ import { runCommand } from '../../command.ts';
 import { architecture } from '../../node/machine.ts';
 
 export interface BuildOptions {
-  /** The file to write. */
+  /** The path of the image archive to write. */
   archive: string;
   /** The name of the image inside the archive. */
   name: string;

@@ -19,8 +19,8 @@ export interface ExportOptions {
 }
 
 /**
- * Exports the named image to a temporary archive, calls `use` with its path and then deletes it. Throws
- * ApiError NotFound.
+ * Exports the named image to a temporary archive, and calls `use` with the archive's path. Deletes the
+ * archive afterwards. Throws ApiError NotFound if the image is not on the node.
  */
 export async function exportImage(
   directory: string,
@@ -34,8 +34,8 @@ export async function exportImage(
 }
 
 /**
- * Exports the image with this digest to a temporary archive, calls `use` with its path and then deletes it.
- * Throws ApiError Gone if the image's blobs are not stored.
+ * Exports the image with this digest to a temporary archive, calls `use` with the archive's path, and then
+ * deletes the archive. Throws ApiError Gone if the image's blobs are not stored on the node.
  */
 export async function withArchive(
   directory: string,

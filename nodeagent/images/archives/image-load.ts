@@ -87,7 +87,8 @@ async function linkLayers(directory: string, layout: string): Promise<void> {
   for (const hex of await readdir(from).catch(() => [])) {
     if (foreign.has(`sha256:${hex}`)) continue;
     const { size } = await stat(join(from, hex)).catch(() => ({ size: 0 }));
-    // If the blob has just been deleted, linking fails and skopeo copies the blob instead.
+    // Ignore link errors. Linking fails if the blob has just been deleted from the image store. In that case,
+    // skopeo copies the blob from the archive.
     if (size > maxManifestBytes) await link(join(from, hex), join(to, hex)).catch(() => {});
   }
 }

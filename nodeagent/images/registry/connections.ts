@@ -22,7 +22,7 @@ import { type HostSettings, type Registries, settingsFor } from './registries.ts
 export interface Exchange {
   method?: 'GET' | 'HEAD' | 'POST';
   headers?: Record<string, string>;
-  /** A URL-encoded form body. */
+  /** The request body, as URL-encoded form data. */
   body?: string;
   signal: AbortSignal;
   /**
@@ -32,7 +32,7 @@ export interface Exchange {
   namedBy?: string;
 }
 
-/** A connection that is idle for this long during a request times out. */
+/** A request times out if its connection is idle for this long. */
 const idleTimeoutMs = 60_000;
 /** Connections are kept alive for reuse, and close automatically when idle. */
 const idle = { keepAlive: true, timeout: 5000 };

@@ -31,8 +31,8 @@ export interface LoginFields {
 }
 
 /**
- * Parses a credential entry. Returns undefined if it has no credentials. Throws if it is invalid; the error
- * contains no secrets.
+ * Parses one registry's entry in a credentials file. Returns undefined if the entry has no credentials. If
+ * the entry is invalid, throws an error whose message contains no secrets.
  */
 export function credentialOf(server: string, fields: LoginFields): Credential | undefined {
   const { auth, username, password, identitytoken: identityToken, registrytoken: registryToken } = fields;
@@ -79,7 +79,11 @@ export function credentialsFor(
     .sort((one, other) => other.scope.length - one.scope.length);
 }
 
-/** Matches a scope as the kubelet does: the host by pattern, and the path as a prefix of the repository. */
+/**
+ * Returns whether a credential applies to an image. `scope` is the registry host and optional path that the
+ * credential is for. As in the kubelet, the host is matched as a pattern, and the path must be a prefix of
+ * the image's repository.
+ */
 function isFor(scope: string, { registry, repository }: Pick<ImageName, 'registry' | 'repository'>): boolean {
   const [host = '', ...path] = scope.split('/');
   return matchesHost(host, registry) && repository.startsWith(path.join('/'));

@@ -21,7 +21,8 @@ export interface DockerConfig {
 /** Parses a Docker config file. Throws if it is invalid; the error contains no secrets. */
 export function parseDockerConfig(text: string): DockerConfig {
   const config = asRecord(parsed(text), 'is not a valid Docker config file');
-  // The legacy .dockercfg format has the `auths` map at the top level.
+  // In the legacy .dockercfg format, the whole file is the map of credentials that newer files have under
+  // `auths`.
   const isOld = !['auths', 'credsStore', 'credHelpers'].some((field) => field in config);
   const auths = asRecord(
     isOld ? config : (config['auths'] ?? {}),

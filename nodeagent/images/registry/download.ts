@@ -11,7 +11,10 @@ import { hasCode } from '../../volumes/system-errors.ts';
 import type { Descriptor } from '../image-manifest.ts';
 
 export interface Download {
-  /** The file to write. Existing content is treated as the start of the blob. */
+  /**
+   * The file to write. If the file already has content, that content is treated as the first part of the
+   * blob, and the download resumes after it.
+   */
   path: string;
   signal: AbortSignal;
   /** Called with the total number of bytes downloaded so far. */

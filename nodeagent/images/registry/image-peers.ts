@@ -19,7 +19,10 @@ import { type Download, downloadBlob } from './download.ts';
 
 export interface ImagePeersOptions {
   client: Pick<Client, 'raw'>;
-  /** The node's client configuration. Other agents accept its client certificate for blob requests. */
+  /**
+   * This node's API client configuration. The agent presents the client certificate from it when it requests
+   * image blobs from other nodes' agents.
+   */
   config: ClusterConfig;
   node: string;
   logger: Logger;

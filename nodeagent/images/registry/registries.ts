@@ -18,7 +18,7 @@ import { type Credential, credentialOf } from './credentials.ts';
 export interface HostSettings {
   /** A CA bundle that is trusted for this host only, in addition to the system CAs. */
   caFile?: string;
-  /** The client certificate that the node presents to this host. */
+  /** The client certificate that the node presents to this registry host. */
   certFile?: string;
   keyFile?: string;
   /** Whether HTTPS with a valid certificate is required. Defaults to true, except for loopback hosts. */
@@ -44,7 +44,7 @@ interface Mirror {
 export interface Registries {
   mirrors: ReadonlyMap<string, Mirror>;
   hosts: ReadonlyMap<string, HostSettings & { login?: Credential }>;
-  /** Warnings about unknown fields in the file. */
+  /** Warnings about unknown fields in the registries configuration file. */
   warnings: readonly string[];
 }
 

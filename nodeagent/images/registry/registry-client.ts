@@ -19,7 +19,7 @@ import { answerChallenge } from './registry-login.ts';
 /** A repository on a registry or mirror, with the credentials to access it. */
 export interface Repository {
   endpoint: Endpoint;
-  /** If unset, requests are anonymous. */
+  /** The credentials for the registry. If unset, requests are anonymous. */
   login?: Credential;
 }
 
@@ -77,8 +77,8 @@ export class RegistryClient {
   }
 
   /**
-   * Requests a blob from byte `offset`. Status 206 means that the registry honored the range. Throws the same
-   * errors as `manifest`.
+   * Requests a blob, starting at byte `offset`. A response with status 206 means that the registry honored
+   * the offset. Throws the same errors as the `manifest` method.
    */
   blob(from: Repository, digest: string, offset: number, signal: AbortSignal): Promise<IncomingMessage> {
     const headers: Record<string, string> = { 'accept-encoding': 'identity' };
@@ -89,7 +89,8 @@ export class RegistryClient {
   async #request(from: Repository, path: string, exchange: Exchange): Promise<IncomingMessage> {
     const { endpoint } = from;
     let url = new URL(`${endpoint.url}/${endpoint.repository}/${path}`);
-    // The `ns` parameter identifies the upstream registry to a mirror that serves several.
+    // A mirror may serve several upstream registries. The `ns` query parameter tells the mirror which
+    // registry the request is for.
     if (endpoint.mirrorOf !== undefined) url.searchParams.set('ns', endpoint.mirrorOf);
     for (let hops = 0; hops <= maxRedirects; hops++) {
       const response = await this.#authorized(url, from, exchange);
@@ -138,9 +139,9 @@ export class RegistryClient {
         throw error;
       },
     );
-    // Do not retry if the new Authorization header is the one that the registry just rejected. Compare the
-    // new header with the header that this request sent. The cached header is not suitable for that, because
-    // a concurrent request may have updated it.
+    // Do not retry if the new Authorization header is the one that the registry just rejected. To detect
+    // this, compare the new header with the header that this request sent. Do not compare it with the
+    // client's cached header, because a concurrent request may have updated the cache.
     if (header === undefined || header === known) return response;
     response.resume();
     this.#headers.set(key, header);

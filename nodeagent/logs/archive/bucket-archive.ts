@@ -60,8 +60,8 @@ export class BucketArchive implements LogArchive {
   }
 
   /**
-   * Sends a signed request to the bucket. On failure, throws ApiError ServiceUnavailable with the store's
-   * error.
+   * Sends a signed request to the bucket. On failure, throws ApiError ServiceUnavailable, which includes the
+   * error message from the object storage service.
    */
   async #request(path: string, init: { method: string; body?: Uint8Array<ArrayBuffer> }): Promise<Response> {
     const { client, endpoint } = await this.#connect();

@@ -29,8 +29,9 @@ const maxCopyBytes = 64 * 1024 ** 2;
 const endings: Record<LogFormat, string> = { 'k8s-file': 'log', plain: 'txt' };
 
 /**
- * Returns the archive file name of a log chunk, such as
- * `shop/web-0-0/<uid>/main/0/00000003-1893456000000.log.gz`. Copying a chunk again gives the same name.
+ * Returns the file name under which a chunk of a log is archived, such as
+ * `shop/web-0-0/<uid>/main/0/00000003-1893456000000.log.gz`. A chunk that is archived a second time gets the
+ * same name.
  */
 export function copyName(
   owner: LogOwner,
@@ -53,7 +54,10 @@ function directoryOf({ namespace, task, uid, container }: LogOwner): string {
 
 export interface CopyQuery extends LogQuery {
   previous: boolean;
-  /** The number of bytes of formatted output to skip. */
+  /**
+   * The number of bytes to skip at the start of the log. The count refers to the output that the client
+   * receives, not to the stored log.
+   */
   offsetBytes?: number | undefined;
   /**
    * A log that started before this time is reported as not found. This option has no effect on tasks that run

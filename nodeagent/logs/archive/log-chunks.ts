@@ -29,7 +29,7 @@ export interface LogChunk {
   bytes: Buffer;
   /** The timestamp of the chunk's first line. 0 for plain-text logs. */
   fromMs: number;
-  /** The position just after this chunk. */
+  /** The position in the log just after this chunk. */
   next: LogCheckpoint;
 }
 
@@ -91,8 +91,9 @@ async function areStill(files: readonly FileHandle[], names: readonly string[]):
 }
 
 /**
- * Finds the log file that a checkpoint refers to, and returns its index or -1. That file is the newest one
- * that starts with the bytes in `head` and is at least `offset` bytes long.
+ * A checkpoint records how far a log has been copied. Returns the index of the file in `files` that the
+ * checkpoint refers to, or -1 if there is none. The match is the newest file that starts with the bytes in
+ * `head` and is at least `offset` bytes long.
  */
 async function findFile(files: readonly FileHandle[], { head, offset }: LogCheckpoint): Promise<number> {
   for (let index = files.length - 1; index >= 0; index--) {

@@ -56,7 +56,10 @@ export interface LogCopierOptions {
   logger: Logger;
 }
 
-/** The interval between copies, which bounds how much log output is lost if the node crashes. */
+/**
+ * The interval at which new log output is copied to the archive. It limits how much log output is lost if the
+ * node crashes.
+ */
 const intervalMs = 5000;
 
 export class LogCopier {
@@ -120,8 +123,9 @@ export class LogCopier {
 }
 
 /**
- * Reads a checkpoint. If it is unreadable, as after a power failure, copying starts over: lines may be
- * duplicated but are not lost.
+ * Reads the checkpoint file, which records how far a log has been copied. If the file is unreadable, for
+ * example after a power failure, copying restarts from the beginning of the log. Lines may then be
+ * duplicated, but none are lost.
  */
 async function positionIn(stateFile: string): Promise<LogCheckpoint> {
   try {

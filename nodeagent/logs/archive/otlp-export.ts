@@ -58,8 +58,8 @@ export class OtlpExport implements LogDestination {
   }
 
   /**
-   * Sends a chunk of a log. On a retryable failure, throws ApiError ServiceUnavailable with the receiver's
-   * response.
+   * Sends a chunk of a log to the OTLP endpoint. If the failure is retryable, throws ApiError
+   * ServiceUnavailable with the endpoint's response in the message.
    */
   async send(log: CopiedLog, piece: LogChunk): Promise<void> {
     const { url, headersFile, logger } = this.#options;

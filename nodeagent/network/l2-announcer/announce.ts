@@ -6,7 +6,7 @@ import { isIpAddress } from '../../../lib/ip-address.ts';
 import { tryCommand } from '../../command.ts';
 import { advertise, isAdvertised } from './neighbour-discovery.ts';
 
-/** The number of announcements to send, because a packet may be lost. */
+/** How many times to send each announcement. It is repeated because a packet may be lost. */
 const times = 3;
 
 /**

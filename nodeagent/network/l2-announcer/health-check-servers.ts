@@ -34,8 +34,8 @@ export class HealthCheckServers {
   }
 
   /**
-   * Opens and closes health check servers to match the Services. A port that is in use does not affect the
-   * others, and is retried on the next change.
+   * Starts and stops health check servers, so that each Service with a `healthCheckNodePort` has one. If a
+   * port is already in use, the other servers still start, and the port is tried again on the next change.
    */
   async follow(services: readonly Service[], slicesOf: SlicesOf): Promise<void> {
     const wanted = new Map(

@@ -33,7 +33,7 @@ export interface L2AnnouncerOptions {
 }
 
 const renewMs = (announcerTimeoutSeconds * 1000) / 4;
-/** How often to check the interfaces while the node announces no addresses. */
+/** How often to check the node's network interfaces while the node is not announcing any IP addresses. */
 const idleMs = 30_000;
 
 /**
@@ -94,7 +94,7 @@ export class L2Announcer {
   }
 
   async start(): Promise<void> {
-    // Ignore a failure here. The loop retries and logs the error.
+    // Ignore a failure of this first sync. The background loop retries the sync and logs the error.
     await this.#step().catch(() => {});
     this.#options.data.onChange(() => {
       if (this.isAnnouncing || this.#wanted().length > 0) this.#loop.wake();

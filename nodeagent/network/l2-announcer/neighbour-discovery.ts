@@ -13,8 +13,8 @@ const overrides = 0x20;
 const allNodes = 'ff02::1';
 
 /**
- * Sends unsolicited neighbor advertisements to all nodes, one second apart. Returns an error message on
- * failure.
+ * Sends `times` unsolicited neighbor advertisements, one second apart, to the IPv6 all-nodes multicast
+ * address. Returns an error message on failure.
  */
 export async function advertise(address: string, device: string, times: number): Promise<string | undefined> {
   const head = [types.advertisement, 0, 0, 0, overrides, 0, 0, 0];
@@ -62,8 +62,8 @@ const bytesOf = (address: string): Buffer =>
   Buffer.from(numberOf(address).toString(16).padStart(32, '0'), 'hex');
 
 /**
- * Returns the solicited-node multicast address, on which the address's owner listens (RFC 4291, section
- * 2.7.1).
+ * Returns the solicited-node multicast address for an IPv6 address (RFC 4291, section 2.7.1). The machine
+ * that owns the IPv6 address listens on this multicast address.
  */
 const solicitedGroup = (address: string): string =>
   addressText(numberOf('ff02::1:ff00:0') | (numberOf(address) & 0xff_ffffn));

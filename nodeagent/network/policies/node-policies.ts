@@ -44,7 +44,10 @@ export interface NodePoliciesOptions extends Omit<PolicyDataOptions, 'clock'> {
  * immediately.
  */
 const intervalMs = 60_000;
-/** How long a task's start waits for the network policies to load before it fails and is retried. */
+/**
+ * How long a starting task waits for the network policies to load. After this time the start fails, and the
+ * agent retries it.
+ */
 const loadTimeoutMs = 5_000;
 
 export class NodePolicies {
@@ -53,8 +56,8 @@ export class NodePolicies {
   readonly #data: PolicyData;
   readonly #loop: Loop;
   /**
-   * The pending IP addresses of tasks that are starting. The agent assigns these addresses to a task only
-   * after it has installed their network policy rules.
+   * The IP addresses that starting tasks are about to receive. The agent gives a task its addresses only
+   * after the network policy rules for those addresses are installed.
    */
   readonly #pendingAddresses = new WeakMap<Addressed, Addresses>();
   #started: Promise<void> | undefined;
@@ -84,7 +87,8 @@ export class NodePolicies {
   }
 
   /**
-   * Starts the sync loop. Call it after the agent has loaded existing tasks, or their rules would be removed.
+   * Starts the loop that syncs the network policy rules. Call it only after the agent has loaded its existing
+   * tasks. Otherwise the sync would remove the rules of those tasks.
    */
   start(): void {
     this.#data.onChange(() => this.#loop.wake());
@@ -103,10 +107,11 @@ export class NodePolicies {
   }
 
   /**
-   * Installs the network policy rules for these addresses, and then assigns the addresses to the task.
+   * Installs the network policy rules for these IP addresses, and then assigns the addresses to the task.
    *
-   * Throws ApiError ServiceUnavailable if the policies do not load in time. A task that already has these
-   * addresses also has its rules, so it does not need to wait for the policies.
+   * If the policies have not been loaded from the API server yet, waits for them. Throws ApiError
+   * ServiceUnavailable if they do not load in time. There is no wait if the task already has these addresses,
+   * because the rules for them are then already installed.
    */
   async protect(record: Addressed, addresses: Addresses): Promise<void> {
     await this.#startData();
@@ -218,8 +223,8 @@ export class NodePolicies {
   async #put(table: PolicyTable): Promise<void> {
     const { syntax } = table;
     const before = this.#tables.get(syntax);
-    // Forget the cached table until the update succeeds, because after a failure the kernel's state is
-    // unknown.
+    // Drop the cached copy of the nftables table until the update succeeds. If the update fails, the contents
+    // of the table in the kernel are unknown.
     this.#tables.delete(syntax);
     const changes = before && tableChanges(before, table);
     const isPut =

@@ -66,9 +66,9 @@ export class PolicyData {
   }
 
   /**
-   * Checks whether the API server supports network policies. Versions without that support respond with
-   * Forbidden, and the agent then assumes that there are no policies. The informer keeps retrying, because
-   * the API server may be upgraded at any time.
+   * Checks whether the API server supports network policies. An older API server without that support
+   * responds with Forbidden, and the agent then assumes that there are no policies. The NetworkPolicy
+   * informer still keeps retrying, because the API server may be upgraded at any time.
    */
   async #probePolicySupport(): Promise<void> {
     try {
@@ -82,7 +82,10 @@ export class PolicyData {
     await this.#policies.whenSynced();
   }
 
-  /** Whether the data is complete, either from the API server or from the on-disk copy. */
+  /**
+   * Whether all NetworkPolicies and the related Service data have been loaded, either from the API server or
+   * from the agent's on-disk copy.
+   */
   get isKnown(): boolean {
     return this.#services.isKnown && (this.#policies.hasSynced || this.#copied !== undefined);
   }

@@ -25,7 +25,7 @@ export interface KernelRoute {
   gateway?: string;
   /** The next hops of a multipath route, which has no single `gateway`. */
   nexthops?: readonly unknown[];
-  /** Set only for routes that discard packets: `blackhole`, `unreachable`, … */
+  /** The route type, such as `blackhole` or `unreachable`. Set only for routes that discard packets. */
   type?: string;
   dev?: string;
   protocol?: string;

@@ -57,7 +57,10 @@ export class NodeRoutes {
   readonly #settled = new Promise<void>((resolve) => {
     this.#settle = resolve;
   });
-  /** The text of the most recently installed rules, and the time they were installed. */
+  /**
+   * The text of the nftables rules that were installed most recently, and the time at which they were
+   * installed.
+   */
   #rules: { text: string; atMs: number } | undefined;
 
   constructor(options: NodeRoutesOptions) {
@@ -72,7 +75,10 @@ export class NodeRoutes {
     return this.#range;
   }
 
-  /** Whether the node-wide masquerade rule is installed. If not, each task needs its own rule. */
+  /**
+   * Whether the node-wide masquerade rule is installed. If it is not, each task needs its own masquerade
+   * rule.
+   */
   get masquerades(): boolean {
     return this.#rules !== undefined;
   }
@@ -92,7 +98,7 @@ export class NodeRoutes {
 
   /** Starts the sync loop. Resolves after the first attempt, even if it failed. */
   async start(): Promise<void> {
-    // Ignore a failure here. The loop retries and logs the error.
+    // Ignore a failure of the first sync. The sync loop retries the sync and logs any error.
     await this.#step().catch(() => {});
     this.#options.ranges.onChange(() => this.#loop.wake());
     this.#loop.start();
@@ -103,8 +109,8 @@ export class NodeRoutes {
   }
 
   /**
-   * Resolves when the CIDR has been read from the API server, or after a timeout if the API server is
-   * unreachable.
+   * Resolves when this node's task CIDR has been read from the API server. If the API server is unreachable,
+   * resolves after a timeout.
    */
   async whenSettled(): Promise<void> {
     await Promise.race([this.#settled, sleep(this.#options.clock, settlingMs)]);
@@ -146,7 +152,8 @@ export class NodeRoutes {
     try {
       if (straight.length < ways.length) await this.#ensureTunnel(own, ways);
     } catch (error) {
-      // If the tunnel fails, as on a kernel without VXLAN, still install the direct routes.
+      // Setting up the VXLAN tunnel failed, for example because the kernel lacks VXLAN support. Still install
+      // the direct routes, which do not use the tunnel.
       await this.#ipBatch(routeChanges(straight, routes));
       throw error;
     }
@@ -199,7 +206,7 @@ export class NodeRoutes {
   }
 }
 
-/** Returns the MTU of the interface that has the address. */
+/** Returns the MTU of the network interface that has the given IP address. */
 export async function linkMtu(address: string): Promise<number | undefined> {
   const links = await readJson<{ mtu?: number }>(
     'ip',
@@ -241,7 +248,8 @@ async function readTunnel(family: Family): Promise<TunnelLink[]> {
 
 async function readJson<T>(tool: string, ...args: string[]): Promise<T[]> {
   const text = await runCommand(tool, ['-json', ...args]);
-  // `ip` prints an empty object for each entry that a filter excludes.
+  // The result may contain empty objects. When `ip` is given a filter, it prints an empty object for each
+  // entry that does not match.
   return text.trim() === '' ? [] : (JSON.parse(text) as T[]);
 }
 

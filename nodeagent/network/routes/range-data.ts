@@ -1,7 +1,7 @@
 /**
- * The task CIDRs of all nodes, as the controllers record them (api/kinds/nodes/node-ranges.ts). They are
- * cached on disk, so that a machine that boots while the API server is unreachable still has its CIDR and
- * routes.
+ * Tracks the CIDR from which each node assigns IP addresses to its tasks. The controllers record these CIDRs
+ * in a ConfigMap (api/kinds/nodes/node-ranges.ts). The agent caches them on disk. A machine that boots while
+ * the API server is unreachable therefore still has its CIDR and routes.
  */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -69,7 +69,10 @@ export class RangeData {
     void this.#record.whenSynced().then(listener);
   }
 
-  /** Whether the data comes from the API server and not from the on-disk copy. */
+  /**
+   * Whether the node CIDRs have been loaded from the API server. Until then, they come from the agent's
+   * on-disk copy.
+   */
   get isLive(): boolean {
     return this.#record.hasSynced;
   }
@@ -103,7 +106,7 @@ export class RangeData {
     );
   }
 
-  /** Saves the CIDRs to disk if they have changed. */
+  /** Saves the task CIDRs of all nodes to disk, if they have changed since the last save. */
   async copy(): Promise<void> {
     const all = this.#all;
     if (isDeepStrictEqual(all, this.#copied)) return;

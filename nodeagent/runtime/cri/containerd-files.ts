@@ -6,7 +6,7 @@ import type { ProcessId } from '../process-id.ts';
 export interface ContainerdDirectories {
   rootDirectory: string;
   /**
-   * The directory for runtime state. It must be short, because Unix socket paths are limited to 108
+   * The directory for runtime state. Its path must be short, because Unix socket paths are limited to 108
    * characters.
    */
   runDirectory: string;

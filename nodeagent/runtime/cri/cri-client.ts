@@ -27,9 +27,9 @@ const maxResponseBytes = 32 * 1024 ** 2;
 const waitForEngineMs = 120_000;
 
 export interface CallOptions {
-  /** Cancels the call, which also makes the engine stop working on it. */
+  /** Cancels the call. The container engine then also stops working on the call. */
   signal?: AbortSignal;
-  /** Defaults to two minutes. 0 means no timeout. */
+  /** The timeout of the CRI call. Defaults to two minutes. 0 means no timeout. */
   timeoutMs?: number;
 }
 

@@ -22,7 +22,7 @@ import {
 export const labels = {
   /** The label that identifies the agent. Its value is the agent's root directory. */
   agent: 'gantry.dev/agent',
-  /** The UID of the task. */
+  /** The label that holds the UID of the task. */
   task: 'gantry.dev/task',
   /**
    * The ID that the agent assigned to the container. It differs from the ID that the container engine
@@ -89,7 +89,10 @@ export interface ContainerParts extends EngineFacts {
   image: string;
   /** The path of the seccomp profile. If unset, system calls are not filtered. */
   seccompFile?: string | undefined;
-  /** The engine's ID of the container whose PID namespace this container joins. */
+  /**
+   * The ID of another container, as assigned by the container engine. If set, this container joins that
+   * container's PID namespace.
+   */
   processesOf?: string | undefined;
 }
 

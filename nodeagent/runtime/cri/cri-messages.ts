@@ -230,7 +230,8 @@ export interface ListedSandbox {
 }
 
 /**
- * The request and response types of each method. Unset response fields are present with their default values.
+ * The request and response types of each CRI method. If the container engine omits a response field, the
+ * decoded response holds that field's default value.
  */
 export interface Calls {
   Version: [Nothing, { runtimeName: string; runtimeVersion: string }];

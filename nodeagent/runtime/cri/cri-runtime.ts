@@ -182,7 +182,8 @@ export class CriRuntime implements Runtime {
     try {
       const { id: containerId, labels: ownLabels } = await this.#engine.existing(cid);
       const group = ownLabels[labels.group] ?? '';
-      // Pass the current cpuset, or the engine would reset the container to the CPUs it was created with.
+      // Always include a cpuset in the update, using the container's current one by default. Otherwise the
+      // container engine would reset the container to the CPUs that it was created with.
       const cpus = limits.cpus ?? this.#options.cgroups.cpus(group);
       const wanted = { ...limits, ...(cpus === undefined ? {} : { cpus }) };
       const linux = linuxResources(wanted, await this.#hostFacts());
@@ -338,7 +339,7 @@ export class CriRuntime implements Runtime {
     await this.#engine.end();
   }
 
-  /** Returns the cgroup directory of the container with these labels. */
+  /** Returns a container's cgroup directory. The cgroup's path is read from the container's labels. */
   #groupOf(ownLabels: Record<string, string>): string {
     return this.#options.cgroups.directory(ownLabels[labels.group] ?? '');
   }
@@ -354,8 +355,8 @@ export class CriRuntime implements Runtime {
 }
 
 /**
- * Converts an engine error to a container failure. Rethrows if the engine is unavailable, so that the
- * operation is retried instead.
+ * Converts an error from the container engine to a container start failure. If the engine is unavailable,
+ * rethrows the error instead, so that the operation is retried.
  */
 function containerFailureOf(error: unknown, reason: string): ContainerStartFailure {
   if (hasReason(error, 'ServiceUnavailable', 'Timeout')) throw error;
@@ -367,8 +368,8 @@ function notRun(output: string): BoundedOutcome {
 }
 
 /**
- * Adds the submounts of each path. The engine leaves submounts of a read-only mount writable unless they are
- * listed separately.
+ * Returns the given paths, followed by all mount points below them. When the container engine makes a mount
+ * read-only, the mounts below it stay writable unless they are listed separately.
  */
 async function withMountsBelow(paths: readonly string[]): Promise<string[]> {
   return [...paths, ...(await Promise.all(paths.map(mountsBelow))).flat()];

@@ -42,7 +42,7 @@ export class EngineCommand implements Command {
     return new EngineCommand(await upgraded(url), streamOptions);
   }
 
-  /** A signal that aborts when the connection closes. */
+  /** An AbortSignal that aborts when the command's connection to the container engine closes. */
   get over(): AbortSignal {
     return this.#over.signal;
   }

@@ -51,8 +51,8 @@ export class EngineImages {
   }
 
   /**
-   * Imports an image if needed and returns its name in the engine. Throws ApiError Gone if its layers are not
-   * stored.
+   * Imports an image into the container engine, unless the engine already has it. Returns the image's name in
+   * the engine. Throws ApiError Gone if the image's layers are missing from the agent's image store.
    */
   async ensure(digest: string): Promise<string> {
     const { imageDirectory } = this.#options;

@@ -20,8 +20,9 @@ export async function writeEngineNetwork(
   const configurations = join(home, 'cni');
   const plugins = join(configurations, 'plugins');
   await mkdir(plugins, { recursive: true, mode: 0o711 });
-  // Install the generated script as the `loopback` plugin too. A pod sandbox may be removed while its task
-  // still exists, and the standard plugin would then bring down the task's loopback interface.
+  // Install Gantry's generated CNI script under the name `loopback` too, in place of the standard loopback
+  // plugin. A pod sandbox may be removed while its task still exists. The standard plugin would then bring
+  // down the task's loopback interface.
   for (const name of ['gantry', 'loopback'])
     await writeFile(join(plugins, name), plugin(networkDirectory(runDirectory)), { mode: 0o755 });
   const network = { cniVersion: '1.0.0', name: 'gantry', plugins: [{ type: 'gantry' }] };
@@ -30,8 +31,9 @@ export async function writeEngineNetwork(
 }
 
 /**
- * Returns the CNI plugin script. `CNI_ARGS` holds the sandbox UID, which is the task's UID; `CNI_NETNS` is
- * the sandbox's namespace file.
+ * Returns a shell script that acts as a CNI plugin. The script gets two inputs from its environment.
+ * `CNI_ARGS` holds the UID of the pod sandbox, which is the task's UID. `CNI_NETNS` is the path of the
+ * sandbox's network namespace file.
  */
 const plugin = (directory: string): string => `#!/bin/sh
 set -e

@@ -14,7 +14,10 @@ import type { Calls, ListedContainer, ListedSandbox, Method } from './cri-messag
 export interface EngineOptions {
   rootDirectory: string;
   runDirectory: string;
-  /** The socket of an existing engine, such as `unix:///run/containerd/containerd.sock`. */
+  /**
+   * The socket of a container engine that is already running, such as
+   * `unix:///run/containerd/containerd.sock`. If undefined, the agent runs its own containerd.
+   */
   endpoint: string | undefined;
   clock: Clock;
 }
@@ -71,8 +74,8 @@ export class Engine {
   }
 
   /**
-   * Closes the client and stops the agent's own containerd. Call only when tearing down a node with no
-   * containers left.
+   * Closes the CRI client. If the agent runs its own containerd process, also stops that process. Call this
+   * method only when tearing down a node that has no containers left.
    */
   async end(): Promise<void> {
     this.close();

@@ -30,14 +30,20 @@ export interface ExpectedExec {
   group: string;
   /** The PIDs that were in the container before the command was started. */
   known: readonly number[];
-  /** The command's arguments, which distinguish it from another command started at the same time. */
+  /**
+   * The command line of the exec command. Its arguments distinguish the command's process from that of
+   * another command started at the same time.
+   */
   command: readonly string[];
-  /** Aborts when the command has exited or failed to start. */
+  /** A signal that is aborted when the command has exited or has failed to start. */
   over: AbortSignal;
   clock: Clock;
 }
 
-/** Waits for the command's process to appear in the container. Returns undefined if it does not. */
+/**
+ * Waits for the process of an exec command to appear in the container. Returns undefined if the process does
+ * not appear.
+ */
 export async function findExecProcess({
   group,
   known,

@@ -11,7 +11,10 @@ import type { Engine } from './engine.ts';
 
 export class TaskSandboxes {
   readonly #engine: Engine;
-  /** The last queued sandbox operation of each task, used to serialize the operations. */
+  /**
+   * For each task, a promise for the most recently queued operation on its pod sandbox. The next operation
+   * waits for that promise, so that a task's operations run one at a time.
+   */
   readonly #queues = new Map<string, Promise<void>>();
 
   constructor(engine: Engine) {
@@ -24,9 +27,9 @@ export class TaskSandboxes {
   }
 
   /**
-   * Removes pod sandboxes that have no containers left. This checks the sandbox that was created for
-   * container `cid`. It also checks the sandboxes of `containers`, which are the containers that were just
-   * deleted. Other sandboxes are not checked.
+   * Removes pod sandboxes that have no containers left. Only two kinds of sandbox are checked: the one that
+   * was created for container `cid`, and those that held any of `containers`. `containers` lists the
+   * containers that were just deleted.
    */
   async removeEmpty(cid: string, containers: readonly ListedContainer[]): Promise<void> {
     for (const { id, labels: its } of await this.#engine.sandboxes()) {

@@ -6,8 +6,8 @@ import { toolEnvironment } from '../../command.ts';
 import type { Attachment } from '../command.ts';
 
 /**
- * Attaches to a container. `line` is a command that forwards its stdin to the container; if it is undefined,
- * stdin is not attached.
+ * Attaches to a container. `line` is a command line to run on the node. That command forwards its own stdin
+ * to the container. If `line` is undefined, the container's stdin is not attached.
  */
 export async function attachBy(
   line: { command: string; args: string[] } | undefined,
@@ -29,8 +29,9 @@ function startInput(
   const child = execa(command, args, {
     env: toolEnvironment,
     extendEnv: false,
-    // The process that supervises the container sends the container's output to this helper command. That
-    // output is already in the log. Discard it, so that the supervising process never blocks.
+    // Discard the output of this helper command. The process that supervises the container sends it the
+    // container's output, which is already in the container's log. Discarding the output ensures that the
+    // supervising process never blocks.
     stdio: ['pipe', 'ignore', 'ignore'],
     buffer: false,
     reject: false,

@@ -1,6 +1,6 @@
 /**
- * Builds a container's OCI runtime configuration (config.json) from its spec and the host facts. Pure
- * functions.
+ * Builds a container's OCI runtime configuration (config.json) from the container's spec and the host's
+ * limits and features. Pure functions.
  */
 import { containerSecurity } from '../../task/container-security.ts';
 import type { ContainerLimits } from '../../task/limits.ts';
@@ -12,7 +12,7 @@ import { userRangeSize } from './id-mapping.ts';
 import { isAtOrBelow } from './node-files.ts';
 import type { SeccompProfile } from './seccomp-profile.ts';
 
-/** The same masked and read-only paths as Docker uses. */
+/** The paths that are masked or made read-only in containers. They are the same as in Docker. */
 const maskedPaths = [
   '/proc/acpi',
   '/proc/asound',
@@ -191,7 +191,10 @@ function taskMount({ source, destination, readOnly }: BindMount): Mount {
   return { destination, type: 'bind', source, options };
 }
 
-/** Returns the host paths that are mounted into the container at the same location. */
+/**
+ * Returns the host paths to mount into the container. Each is mounted at the same path that it has on the
+ * host.
+ */
 export function nodeMounts(spec: ContainerSpec, { hostPaths }: HostFacts): string[] {
   return uncovered(spec, hostPaths);
 }

@@ -2,7 +2,8 @@
  * Runs conmon, the supervisor process of one container. conmon creates the container with runc, and writes
  * its log and exit file. It is reparented to PID 1, so it and the container outlive the agent.
  */
-// Uses child_process instead of execa, whose extra CPU cost would slow every task start (docs/design/0008).
+// This module uses child_process instead of the execa library. execa's extra CPU cost would slow down the
+// start of every task (docs/design/0008).
 import { spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import type { Readable } from 'node:stream';

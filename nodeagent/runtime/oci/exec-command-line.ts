@@ -21,12 +21,14 @@ export interface ExecCommandLine {
   args: string[];
   /** The file that receives the command's PID once it is running. */
   pidFile: string;
-  /** The file that receives JSON log lines explaining why the command could not be run. */
+  /**
+   * The path of an error log. If the command cannot be run, the reason is written to this file as JSON lines.
+   */
   errorFile: string;
   terminal?: ExecTerminal;
   /**
-   * The environment of the process that is started on the host. If that process runs the command inside a
-   * container, the command gets the container's environment instead.
+   * The environment of the process that is started on the host for an exec request. If that process runs the
+   * requested command inside a container, the command gets the container's environment instead.
    */
   env?: Record<string, string>;
   cwd?: string;
@@ -64,7 +66,8 @@ export function runcExec(
     ) as [string, string, string];
     const prepare = (size?: TerminalSize): void => {
       const consoleSize = size && { height: size.rows, width: size.columns };
-      // Restrict the file's mode, because the environment may contain secrets.
+      // Make the file readable only by its owner, because it contains environment variables, which may hold
+      // secrets.
       writeFileSync(processFile, JSON.stringify({ ...own, args, terminal, env, consoleSize }), {
         mode: 0o600,
       });

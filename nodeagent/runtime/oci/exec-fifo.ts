@@ -16,7 +16,10 @@ import { toolEnvironment } from '../../command.ts';
  * executes its command, because that closes the FIFO's write end.
  */
 const script = 'read -r go < "$0"; [ "$go" ] && exec rm "$0"';
-/** A timeout is needed because a dead init process never opens the FIFO's write end. */
+/**
+ * The timeout for reading runc's exec FIFO. If the container's init process has died, it never opens the FIFO
+ * for writing, and the read would block forever.
+ */
 const timeoutMs = 10_000;
 
 /**

@@ -52,8 +52,8 @@ export class ExecProcess implements Command {
   readonly #clock: Clock;
   readonly #wantsInput: boolean;
   /**
-   * The pipe from which the command reads its initial terminal size. Undefined after the size has been sent,
-   * and if the command has no terminal.
+   * The pipe from which the command reads its initial terminal size. Undefined if the command has no
+   * terminal, or if the size has already been sent.
    */
   #firstSize: Writable | undefined;
   #over = false;
@@ -149,8 +149,8 @@ export class ExecProcess implements Command {
   }
 
   /**
-   * Waits for the terminal's device path. Returns undefined if there is no terminal or the command has
-   * exited.
+   * Waits until the device path of the exec command's terminal is known, and returns the path. Returns
+   * undefined if the command has no terminal or has exited.
    */
   async #terminal(): Promise<string | undefined> {
     const { terminal } = this.#line;

@@ -6,7 +6,9 @@ import type { ContainerRoot } from '../runtime.ts';
 import { findPrivatePaths, hostMounts } from './node-files.ts';
 import type { PrivateFileScan } from './private-file-scan.ts';
 
-/** The host's limits and features. The driver reads them once. */
+/**
+ * The host's limits and features that affect containers. The container runtime driver reads them only once.
+ */
 export interface HostFacts {
   /** The agent's hard RLIMIT_NOFILE, which containers cannot exceed. */
   maxOpenFiles: number;

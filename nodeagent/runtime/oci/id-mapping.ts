@@ -29,8 +29,8 @@ export interface MappedMount {
 }
 
 /**
- * The Perl script that creates the mounts, and exits with an error message if one fails. Its syscall numbers
- * are the same on every architecture.
+ * The Perl script that creates the ID-mapped mounts. It exits with an error message if a mount fails. The
+ * syscall numbers in the script are the same on every CPU architecture.
  */
 const script = `
 use strict;
@@ -74,8 +74,8 @@ export async function idMappingProblem(directory: string): Promise<string | unde
   const places = names.map((name) => join(home, name));
   const [lower = '', mapped = '', upper, work, merged = '', memory = '', mappedMemory = ''] = places;
   try {
-    // Clean up the mounts that an earlier agent process left behind if it was killed while running this same
-    // check.
+    // An earlier agent process may have been killed while it was testing idmapped mounts in this directory.
+    // Clean up any mounts that it left behind.
     await removeTaskDirectory(home);
     for (const place of places) await mkdir(place, { recursive: true });
     await writeFile(join(lower, 'file'), '');

@@ -10,8 +10,8 @@ import { runStartCommand } from '../../start-command.ts';
 import type { BindMount, ContainerRoot } from '../runtime.ts';
 
 /**
- * Creates the image's volumes and returns their mounts. Skips paths that the task's own volume mounts already
- * cover.
+ * Creates the volumes that the container's image declares, and returns their mounts. Skips a volume if one of
+ * the task's own volume mounts already covers its path.
  */
 export async function imageVolumes(
   { root, mounts }: { root: ContainerRoot; mounts: readonly BindMount[] },

@@ -42,12 +42,12 @@ const searchRoots: readonly SearchRoot[] = [
 ];
 
 /**
- * Returns the private files and directories: those that an ordinary user of the node cannot read. A private
- * directory is listed without its contents. `scanned` holds the paths that an earlier background scan found.
- * Each of those is included if it is still private.
+ * Returns the node's private files and directories, which are those that an ordinary user of the node cannot
+ * read. A private directory is listed without its contents. `scanned` holds the private paths that an earlier
+ * background scan found. The result includes each of those paths that is still private.
  *
- * The function runs at each container start. It is synchronous, because its few hundred system calls cost
- * less than waiting for the thread pool.
+ * This function runs at each container start. It is synchronous, because making its few hundred system calls
+ * directly is faster than waiting for the Node.js thread pool.
  */
 export function findPrivatePaths(
   scanned: readonly string[],

@@ -112,7 +112,8 @@ export class OciRuntime implements Runtime {
     const needsIdMappings = await this.#runc.wantsJoinedIds();
     const surroundings = { ...files, host, devices, seccomp, needsIdMappings };
     const config = JSON.stringify(configJson({ ...spec, ...processes, mounts }, surroundings));
-    // Restrict the file's mode, because the environment may contain secrets.
+    // Make the container's config.json readable only by its owner, because the environment variables in it
+    // may contain secrets.
     writeFileSync(join(bundle, 'config.json'), config, { mode: 0o600 });
     const refusal = await createUnderConmon({
       conmon: this.#options.conmon,
@@ -131,7 +132,7 @@ export class OciRuntime implements Runtime {
     return refusal;
   }
 
-  /** Creates a container's directories on the node, starting with the bundle. */
+  /** Creates a container's directories on the node, starting with the container's OCI bundle directory. */
   #createDirectories({ cid, logPath, userRange, networkNamespace }: ContainerSpec): RootfsOptions {
     const [bundle, runDirectory] = [this.#bundle(cid), this.#runDirectory(cid)];
     const mounts = join(runDirectory, 'mounts');
@@ -189,7 +190,8 @@ export class OciRuntime implements Runtime {
         signal,
         maxBytes: maxOutputBytes,
         env: toolEnvironment,
-        // runc cannot forward SIGKILL, so kill the process in the container by its own PID.
+        // runc cannot forward SIGKILL to the command that it runs inside the container. Kill that command
+        // directly, by its own PID.
         kill: (pid) => killInside(cid, { pidFile, runc: identify(pid) }),
       });
     } finally {
@@ -250,7 +252,8 @@ export class OciRuntime implements Runtime {
   async exec(cid: string, request: ExecRequest): Promise<Command> {
     const { rootDirectory, runDirectory } = this.#options;
     const directory = join(runDirectory, 'x');
-    // On first use, delete exec files left by a previous agent process.
+    // On the first exec request, delete the files that a previous agent process left in the directory for
+    // exec commands.
     this.#execsReady ??= rm(directory, { recursive: true, force: true });
     await this.#execsReady;
     const prepare = runcExec(join(rootDirectory, 'c'), this.#runc);
@@ -258,8 +261,8 @@ export class OciRuntime implements Runtime {
   }
 
   /**
-   * Attaches through conmon's socket. It is a SOCK_SEQPACKET socket, which Node.js does not support, so socat
-   * connects to it.
+   * Attaches to a container through the socket of conmon, the process that supervises the container. Node.js
+   * does not support the socket's type (SOCK_SEQPACKET), so this method runs socat to connect to it.
    */
   async attach(cid: string, { stdin, tty }: AttachStreamOptions): Promise<Attachment> {
     const path = join(this.#socketDirectory, cid, 'attach').replaceAll(/[\\,:!]/g, '\\$&');
@@ -289,7 +292,8 @@ export class OciRuntime implements Runtime {
   }
 
   /**
-   * Gets the state from `runc state`. This slower path is used before `process.json` is written and after the
+   * Gets a container's state by running `runc state`. This is slower than reading `process.json`, the file in
+   * which the agent records the container's process. It is used before that file is written and after the
    * process exits.
    */
   async #stateFromRunc(cid: string, isWatched: boolean): Promise<ContainerState> {

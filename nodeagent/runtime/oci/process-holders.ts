@@ -28,8 +28,8 @@ const nobody = 65_534;
 export class ProcessHolders {
   readonly #options: ProcessHoldersOptions;
   /**
-   * A lock that serializes the creation and deletion of pause containers ("holders"), which own the shared
-   * PID namespaces of tasks.
+   * Serializes the creation and deletion of holder containers. A holder is a pause container that owns the
+   * PID namespace shared by a task's containers.
    */
   readonly #lock = new InFlightLimit(1);
 

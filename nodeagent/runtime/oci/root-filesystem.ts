@@ -14,7 +14,10 @@ import { type MappedMount, mountMapped } from './id-mapping.ts';
 export interface RootfsOptions {
   /** The container's bundle directory, on persistent disk. */
   bundle: string;
-  /** The directory for mount points. Its parent directories must be world-searchable. */
+  /**
+   * The directory in which the agent creates the mount points for the container's root and volumes. All users
+   * must have search (execute) permission on its parent directories.
+   */
   mounts: string;
   userRange: UserRange | undefined;
   /**
@@ -24,7 +27,10 @@ export interface RootfsOptions {
   needsSysfs: boolean;
 }
 
-/** The root path and the mounts for config.json. With a user namespace, the mount sources are idmapped. */
+/**
+ * The path of a container's root file system, and the container's mounts, for the OCI config.json. If the
+ * container has a user namespace, the mount sources are idmapped.
+ */
 export interface ContainerFiles {
   rootPath: string;
   mounts: BindMount[];

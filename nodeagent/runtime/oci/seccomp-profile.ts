@@ -1,7 +1,7 @@
 /**
- * The default seccomp profile, an allowlist under which other system calls fail with EPERM. It is based on
- * Docker's default profile but stricter: it blocks kernel keyrings (keyctl) and io_uring, and allows
- * namespaces and mounts only with CAP_SYS_ADMIN.
+ * The default seccomp profile. It lists the allowed system calls, and all other system calls fail with EPERM.
+ * The profile is based on Docker's default profile, but is stricter. It blocks kernel keyrings (keyctl) and
+ * io_uring, and it allows namespace and mount operations only with CAP_SYS_ADMIN.
  */
 import type { HostFacts } from './host-facts.ts';
 
@@ -120,8 +120,8 @@ export function defaultSeccomp(
     const args = [{ index: 0, value: namespaceFlags, valueTwo: 0, op: 'SCMP_CMP_MASKED_EQ' }];
     syscalls.push({ names: ['clone'], action: 'SCMP_ACT_ALLOW', args });
   }
-  // seccomp cannot inspect clone3's flags, which are passed in memory. ENOSYS makes libraries fall back to
-  // clone.
+  // seccomp cannot inspect the flags of the clone3 system call, because they are passed in memory. Make
+  // clone3 fail with ENOSYS, so that libraries fall back to clone.
   syscalls.push({ names: ['clone3'], action: 'SCMP_ACT_ERRNO', errnoRet: enosys });
   return {
     defaultAction: 'SCMP_ACT_ERRNO',

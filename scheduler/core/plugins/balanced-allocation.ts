@@ -38,7 +38,10 @@ function balanceOf({ cpu, memory }: ScoreState, slot: number): number {
   return one >= 1 || other >= 1 ? 0 : 100 * (1 - Math.abs(one - other));
 }
 
-/** Returns the utilization after placement as a fraction, or 1 if the node has none of the resource. */
+/**
+ * Returns the fraction of the node's resource that would be in use after the task is placed there. Returns 1
+ * if the node has none of the resource.
+ */
 function utilisation({ amount, columns }: ScoredResource, slot: number): number {
   const inverse = columns.inverse[slot]!;
   return inverse === 0 ? 1 : (columns.used[slot]! + amount) * inverse;

@@ -8,7 +8,10 @@ import type { Plugin } from '../plugin.ts';
 import type { SchedulingTask } from '../snapshot/scheduling-task.ts';
 import type { ResourceColumns, Snapshot } from '../snapshot/snapshot.ts';
 
-/** A resource that is scored, and the amount that the task requests. */
+/**
+ * A resource that the plugin includes in a node's score, and the amount of that resource that the task
+ * requests.
+ */
 export interface ScoredResource {
   resource: string;
   amount: number;

@@ -41,13 +41,13 @@ export const firstFit = {
 } satisfies Plugin<never, ScoredResource[]>;
 
 /**
- * The interval at which a running job's weight in the node score doubles. Older jobs weigh more because
- * long-running jobs tend to keep running.
+ * When a node is scored, each job that runs on it has a weight. The weight doubles each time the job has run
+ * for this much longer. Older jobs weigh more because long-running jobs tend to keep running.
  */
 const doublingMs = 30 * 60_000;
 /**
- * The number of extra jobs that a service task counts as when a machine is scored. Services never finish, so
- * they keep a machine in use.
+ * When a machine is scored, each service task on it counts as this many extra jobs. The reason is that
+ * services never finish, so they keep the machine in use.
  */
 const jobsPerService = 4;
 
@@ -77,9 +77,10 @@ function machineScore(snapshot: Snapshot, slot: number, joinedMs: number): numbe
   const firstMs = Math.min(...starts);
   let jobs = jobsPerService * snapshot.longLived[slot]!;
   for (const startMs of starts) jobs += 2 ** ((firstMs - startMs) / doublingMs);
-  // A job's weight doubles at a fixed interval as the job ages. Treat all of the machine's jobs as one
-  // imaginary job with the same total weight. Score the machine by that job's start time, where an earlier
-  // start scores higher. The resulting order of machines does not depend on the current time.
+  // Each job on the machine has a weight, which doubles at a fixed interval as the job ages. Add up the
+  // weights, and compute when a single job would have had to start to have that total weight. The earlier
+  // that start time, the higher the machine's score. The resulting order of machines does not depend on the
+  // current time.
   return 98 - lateness(firstMs - doublingMs * Math.log2(jobs));
 }
 
@@ -102,7 +103,7 @@ function jobStarts({ residents }: Snapshot, slot: number, joinedMs: number): num
     if (isReservation || startedMs === notStarted) continue;
     starts.set(job, Math.min(starts.get(job) ?? startedMs, startedMs));
   }
-  // Treat no job as having started before the machine joined the cluster. An earlier time is possible because
-  // a task that has not started yet is represented by its creation time.
+  // Clamp each job's start time to the time at which the machine joined the cluster. A start time can be
+  // earlier than that, because the creation time is used for a task that has not started yet.
   return Array.from(starts.values(), (startMs) => Math.max(startMs, joinedMs));
 }

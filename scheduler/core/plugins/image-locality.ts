@@ -1,8 +1,10 @@
 /**
- * Prefers nodes that already have the task's images, so that it starts sooner (kube-scheduler's
- * ImageLocality). The score grows with the size of the cached images, from 23 MB, which is quick to pull, up
- * to 1 GB per container. Unlike in kube-scheduler, it does not depend on how many other nodes have the image,
- * because then every pull would change it.
+ * Prefers nodes that already have the task's images, so that the task starts sooner (kube-scheduler's
+ * ImageLocality). The score grows with the size of those images on the node. It starts to grow at 23 MB,
+ * because smaller images are quick to pull, and reaches its maximum at 1 GB per container.
+ *
+ * Unlike in kube-scheduler, the score does not depend on how many other nodes have the image. If it did,
+ * every image pull would change the score.
  */
 import { formatMebibytes } from '../../../api/meta/quantity.ts';
 import type { Plugin } from '../plugin.ts';

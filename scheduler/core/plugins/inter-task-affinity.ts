@@ -148,9 +148,9 @@ function dimension(topologyKey: string, amountOf: Dimension['amountOf']): Dimens
 }
 
 /**
- * Returns one counter for each topology key in `terms`. A counter has a value per topology domain, computed
- * from the affinity terms of the tasks placed in that domain. Each of those affinity terms that is also in
- * `terms` adds `amount(term)` to the value.
+ * Returns one counter for each topology key in `terms`. A counter has one value per topology domain, which
+ * depends on the tasks that are already placed in that domain. For each affinity term of those tasks that
+ * also appears in `terms`, the value grows by `amount(term)`.
  */
 function heldDimensions(
   terms: readonly PlacedTaskTerm[],
@@ -205,8 +205,8 @@ function hasNoMatchingTasks(counts: DomainLedger['counts'], near: number): boole
 }
 
 /**
- * Reports whether placing another task could make this task schedulable, through required affinity or a hard
- * spread constraint.
+ * Reports whether this task could become schedulable when another task is placed. That is the case if this
+ * task has a required inter-task affinity or a hard topology spread constraint.
  */
 export function waitsForOthers({ relations }: SchedulingTask): boolean {
   return relations.near.length > 0 || relations.spread.some(({ isHard }) => isHard);

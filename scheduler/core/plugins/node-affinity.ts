@@ -22,7 +22,10 @@ type Preferences = NonNullable<
 
 interface ScoreState {
   preferences: Preferences;
-  /** The sum of all preference weights. A node that matches every preference scores 100. */
+  /**
+   * The sum of the weights of the task's preferred node affinity terms. A node that matches every term scores
+   * 100.
+   */
   sum: number;
   verdicts: Uint8Array;
 }

@@ -10,8 +10,8 @@ import type { ResourceColumns, Snapshot } from '../snapshot/snapshot.ts';
 export interface Need {
   resource: string;
   /**
-   * The requested amount, in millicores for CPU and whole units otherwise. Never 0, because a zero request
-   * cannot reject a node.
+   * The requested amount, in millicores for CPU and in whole units for other resources. Never 0: a request of
+   * zero fits on every node, so it is not checked.
    */
   amount: number;
   /** The resource's columns in the node table, or undefined if no node has the resource. */
@@ -41,7 +41,10 @@ export const nodeResourcesFit = {
 
   explain: (needs, _snapshot, slot) => needs.flatMap((need) => shortageOf(need, slot)),
 
-  /** Requeues the task only if it now fits on the affected node. */
+  /**
+   * After a cluster event on a node, the scheduler retries a pending task only if the task now fits on that
+   * node.
+   */
   hint: (event, task, snapshot) =>
     (event.type !== 'NodeChanged' || event.changes.has('allocatable')) &&
     isFree(needsOf(task.requests, snapshot), event.slot),
@@ -64,8 +67,8 @@ export function needsOf(requests: SchedulingTask['requests'], snapshot: Snapshot
 }
 
 /**
- * Rejects the nodes with less than `amount` free. A separate function, so that the JavaScript engine
- * optimizes one tight loop over two arrays.
+ * Rejects the nodes that have less than `amount` of a resource free. This is a separate function so that the
+ * JavaScript engine can optimize it as one tight loop over two arrays.
  */
 function refuseWhereShort(free: Float64Array, amount: number, verdicts: Uint8Array, mark: number): void {
   for (let slot = 0; slot < verdicts.length; slot++) {

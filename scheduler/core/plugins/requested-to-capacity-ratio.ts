@@ -71,8 +71,8 @@ export function requestedToCapacityRatio({ shape, resources = { cpu: 1, memory: 
 }
 
 /**
- * Returns the utilization after placement as a whole percentage, or 100 if the node has none or too little of
- * the resource.
+ * Returns the node's utilization of one resource if the task were placed there, as a whole percentage.
+ * Returns 100 if the node does not have the resource, or has too little of it.
  */
 function utilization(columns: ResourceColumns | undefined, amount: number, slot: number): number {
   const allocatable = columns?.allocatable[slot] ?? 0;
@@ -80,7 +80,10 @@ function utilization(columns: ResourceColumns | undefined, amount: number, slot:
   return Math.trunc(Math.min(100, (100 * (columns.used[slot]! + amount)) / allocatable));
 }
 
-/** Returns the score for a utilization, interpolating linearly between the points of the curve. */
+/**
+ * Returns the score for a resource utilization. `shape` is a list of points that map utilizations to scores.
+ * Between two points, the score is interpolated linearly.
+ */
 export function onCurve(shape: readonly ShapePoint[], at: number): number {
   const next = shape.findIndex(({ utilization }) => at <= utilization);
   const right = shape[next] ?? shape.at(-1);

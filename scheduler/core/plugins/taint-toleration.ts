@@ -41,7 +41,10 @@ export const taintToleration = {
 
   admits: ({ intolerable }, { taintSet }, slot) => intolerable[taintSet[slot]!] === 0,
 
-  /** Reports only the first untolerated taint, as kube-scheduler does, so that each node is counted once. */
+  /**
+   * Explains why the node was rejected. Like kube-scheduler, it reports only the first taint that the task
+   * does not tolerate. Each node is therefore counted under only one rejection reason.
+   */
   explain({ tolerations }, { taintSet, taintSets }, slot) {
     const taint = (taintSets[taintSet[slot]!] ?? []).find(
       (one) => isHard(one) && !tolerates(tolerations, one),

@@ -116,8 +116,8 @@ export const topologySpread = {
   },
 
   /**
-   * Gives the highest score to the node with the fewest matching tasks. A node that lacks one of the topology
-   * labels scores 0.
+   * Gives the highest score to the node whose topology domains contain the fewest tasks that match the spread
+   * constraints. A node that lacks one of the topology labels scores 0.
    */
   normalize: (raw, { least, most }) =>
     Number.isNaN(raw) ? 0 : most === 0 ? 100 : (100 * (most + least - raw)) / most,

@@ -13,7 +13,10 @@ import type { ResourceColumns, Snapshot } from '../snapshot/snapshot.ts';
 interface FilterState {
   /** The reason why one of the task's PersistentVolumeClaims currently cannot be used on any node. */
   problem: string | undefined;
-  /** The node of each existing volume, with the name of its claim. */
+  /**
+   * For each of the task's volumes that already exists, the node that holds the volume and the name of the
+   * volume's PersistentVolumeClaim.
+   */
   places: readonly { node: string; claim: string }[];
   /** Whether any volume must be provisioned. `bytes` is the disk space that the new volumes need. */
   needsProvisioning: boolean;

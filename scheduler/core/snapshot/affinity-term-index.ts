@@ -8,8 +8,8 @@ import { type PlacedTaskTerm, selects, type TaskIdentity } from './task-identity
 
 const none: readonly PlacedTaskTerm[] = [];
 /**
- * An affinity term is indexed by a label for which its selector requires one specific value. Terms that have
- * no such label are indexed under this key.
+ * The index key for affinity terms that cannot be indexed by a label. A term can be indexed by a label only
+ * if its selector requires that label to have one specific value.
  */
 const anyLabel = '';
 

@@ -25,8 +25,8 @@ export interface ClaimState {
   /** The disk space, in bytes, needed to provision a volume for the claim. */
   bytes?: number;
   /**
-   * The reason why no task can use the claim at the moment. The text is written to be appended to the claim's
-   * name in a message.
+   * The reason why no task can currently use the PersistentVolumeClaim. In messages, this text follows the
+   * claim's name, so it is a phrase such as `is being deleted`.
    */
   problem?: string;
 }
@@ -39,8 +39,8 @@ interface Use {
   claimUid: string | undefined;
   tasks: number;
   /**
-   * The disk space, in bytes, that is counted against the node for the claim's volume. It applies only until
-   * the scheduler receives the PersistentVolume object.
+   * The disk space, in bytes, that is counted against the node for the claim's volume. This amount is counted
+   * only until the scheduler receives the PersistentVolume object.
    */
   bytes: number;
 }
@@ -137,7 +137,10 @@ export class ClaimTable {
     this.#uses.set(key, use);
   }
 
-  /** Records that a task using the claim was removed or its placement was rolled back. */
+  /**
+   * Records that a task no longer uses the PersistentVolumeClaim, because the task was removed or its
+   * placement was rolled back.
+   */
   release(key: string): void {
     const use = this.#uses.get(key);
     if (!use || --use.tasks > 0) return;

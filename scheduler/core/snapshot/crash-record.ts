@@ -13,8 +13,8 @@ const maxWorks = 10_000;
 
 export class CrashRecord {
   /**
-   * The UIDs of failed attempts, by task index and node. Storing UIDs avoids counting a repeatedly reported
-   * failure twice.
+   * The UIDs of failed tasks, keyed by job and task index, and then by node name. The map stores UIDs instead
+   * of counts, so that a failure that is reported repeatedly counts only once.
    */
   readonly #nodes = new Map<string, Map<string, Set<string>>>();
 
@@ -25,7 +25,7 @@ export class CrashRecord {
     if (this.#nodes.size > maxWorks) this.#nodes.delete(this.#nodes.keys().next().value ?? '');
   }
 
-  /** Returns the number of failed attempts on each node. */
+  /** Returns, for each node, how many attempts of the given task have failed on that node. */
   of(work: string): Iterable<readonly [node: string, attempts: number]> {
     return [...(this.#nodes.get(work) ?? [])].map(([node, uids]) => [node, uids.size]);
   }

@@ -1,6 +1,7 @@
 /**
- * A rolling 32-bit FNV-1a hash of the scheduling decisions in order. Two runs with the same hash made the
- * same decisions, which verifies determinism and compares builds cheaply on a recorded log.
+ * A rolling 32-bit FNV-1a hash of the scheduling decisions, in the order in which they were made. Two runs
+ * with the same hash made the same decisions. The hash is a cheap way to verify that the scheduler is
+ * deterministic, or to compare two builds on the same recorded input.
  */
 export class DecisionHash {
   #state = 0x811c9dc5;

@@ -17,8 +17,9 @@ export interface TypicalTask {
   gpus: number;
   gpuMilli: number;
   /**
-   * The fraction of the workload's tasks that have these resource requests. When a node is evaluated, tasks
-   * that cannot use the node's GPUs are left out. The remaining fractions can therefore sum to less than 1.
+   * The fraction of the workload's tasks that have these resource requests. When the scheduler evaluates a
+   * node, it leaves out the tasks that cannot use the node's GPUs. The fractions of the remaining tasks can
+   * therefore sum to less than 1.
    */
   share: number;
 }
@@ -56,8 +57,8 @@ export class ExpectedFragmentation {
   readonly #typicals: readonly (TypicalTask & { size: number })[];
   readonly #useless: number;
   /**
-   * The distinct amounts that the workload's most common tasks request from a single GPU, in thousandths of a
-   * GPU.
+   * The distinct sizes of the GPU requests of the workload's most common tasks. A size is the amount that a
+   * task requests from a single GPU, in thousandths of a GPU.
    */
   readonly #sizes: readonly number[];
   /**
@@ -90,8 +91,9 @@ export class ExpectedFragmentation {
   }
 
   /**
-   * Computes, for each request size, the number of GPUs that fit the request (`#devices`) and the free
-   * capacity of those that do not (`#scraps`). Returns the total free capacity of all GPUs.
+   * Computes two values for each size of GPU request. `#devices` gets the number of GPUs that have enough
+   * free capacity for the request. `#scraps` gets the total free capacity of the other GPUs. Returns the
+   * total free capacity of all GPUs.
    */
   #countDevices(free: ArrayLike<number>): number {
     let all = 0;

@@ -23,7 +23,10 @@ export interface TaskChange {
  */
 export interface TasksWithIdentity {
   identity: TaskIdentity;
-  /** The number of tasks with this identity on each node, keyed by the node's row in the node table. */
+  /**
+   * For each node, the number of tasks that have this identity (the same namespace, labels and affinity
+   * terms). The key is the node's row in the scheduler's node table.
+   */
   places: ReadonlyMap<number, Presence>;
 }
 
@@ -39,9 +42,9 @@ export class PresenceTable {
   }
 
   /**
-   * Updates the number of tasks on the node that have the given identity (namespace, labels and affinity
-   * terms). Returns the same change, but with the canonical identity object that all tasks with this identity
-   * share.
+   * Applies `change` to the number of tasks on the node that have a given identity. An identity is a task's
+   * namespace, labels and affinity terms. All tasks with equal identities share one canonical identity
+   * object. The function returns `change` with its identity replaced by that canonical object.
    */
   change(slot: number, change: TaskChange): TaskChange {
     const { count, ending } = change;

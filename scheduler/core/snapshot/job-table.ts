@@ -11,8 +11,8 @@ import type { Topology } from './topology.ts';
 
 interface Counted {
   /**
-   * The node table's topology change counter (`topologyChanges`) when the counts were computed. If the
-   * counter has moved since, the counts are stale.
+   * The value of the node table's topology change counter (`topologyChanges`) when the job's task counts per
+   * topology domain were computed. If the counter has changed since then, those counts are stale.
    */
   asOf: number;
   byDomain: RunningTally;
@@ -20,8 +20,8 @@ interface Counted {
 
 export class JobTable {
   /**
-   * The jobs for which the cost of preempting their tasks has changed. The node table must mark each node
-   * that runs one of those tasks as changed. A job stays in this set until that has been done.
+   * The jobs whose preemption cost has changed. The node table must mark every node that runs a task of such
+   * a job as changed. A job stays in this set until its nodes have been marked.
    */
   readonly changed = new Set<string>();
   readonly #holders = new HolderTable();

@@ -308,8 +308,8 @@ export class NodeTable implements Snapshot {
   }
 
   /**
-   * Adds the node to the change log, so that cached results for it are recomputed. Used for changes to the
-   * node's tasks that modify no column of the table.
+   * Adds the node to the table's change log, so that the node's cached scheduling results are recomputed.
+   * Call this method when the node's tasks change in a way that does not modify any column of the table.
    */
   noteChange(name: string): void {
     const slot = this.#slots.get(name);

@@ -17,8 +17,9 @@ import {
 import { addAmounts, type ResourceAmounts } from '../../../api/meta/quantity.ts';
 
 /**
- * A reference to a placeholder task. A placeholder runs nothing, and only holds capacity for a Reservation.
- * The reference is set on the placeholder itself, and on each task that uses the placeholder's capacity.
+ * A reference to a placeholder task, which runs nothing and only holds capacity for a Reservation. Each task
+ * that uses the placeholder's capacity has this reference. The placeholder also has one, which points to
+ * itself.
  */
 export interface UnitUse {
   /** The `namespace/name` of the placeholder task that holds capacity for the Reservation. */
@@ -32,8 +33,9 @@ export interface UnitUse {
 
 interface Unit extends UnitCapacity {
   /**
-   * The Reservation for which the placeholder task holds capacity. Undefined if the placeholder task does not
-   * exist, and this entry exists only because other tasks refer to that placeholder.
+   * A placeholder task holds capacity for a Reservation, and this field identifies that Reservation. The
+   * field is undefined if the placeholder task does not exist. In that case, this table entry exists only
+   * because other tasks refer to the missing placeholder.
    */
   reservation: string | undefined;
 }

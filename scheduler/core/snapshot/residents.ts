@@ -1,6 +1,7 @@
 /**
- * Lists the tasks that hold resources on each node. Part of the node table, maintained by the cluster state.
- * Code that modifies an entry must call the table's `noteChange`.
+ * Lists the tasks that hold resources on each node. These lists are part of the scheduler's node table, and
+ * the ClusterState class keeps them up to date. Code that modifies a task's entry must call the table's
+ * `noteChange` method.
  */
 import type { Gang } from '../../../api/kinds/tasks/gang.ts';
 import type { Footprint } from './scheduling-task.ts';
@@ -24,8 +25,8 @@ export interface Resident {
   /** Whether the task is terminating, so that its resources will become free without preemption. */
   ending: boolean;
   /**
-   * Whether this entry represents capacity that is held for a pending task, instead of a running task.
-   * Releasing that capacity does not terminate any task.
+   * Whether this entry represents capacity that is held for a pending task. If false, the entry represents a
+   * running task. Releasing held capacity does not terminate any task.
    */
   readonly isReservation: boolean;
   /**

@@ -28,7 +28,10 @@ import { type TaskIdentity, type TaskRelations, taskIdentity, taskRelations } fr
 
 /** Everything that a task occupies on a node from its bind until it terminates. */
 export interface Footprint {
-  /** CPU is in millicores and everything else in whole units. Zero amounts are omitted. */
+  /**
+   * The task's resource requests. CPU is in millicores, and all other resources are in whole units. Zero
+   * amounts are omitted.
+   */
   requests: ResourceAmounts;
   /** The task's host ports, formatted by hostPortKey. */
   ports: readonly string[];
@@ -36,13 +39,16 @@ export interface Footprint {
   job?: string;
   /** Set if the task is gang-scheduled, which means that it cannot run without the job's other tasks. */
   gang?: Gang;
-  /** The share of each GPU that is assigned to the task, in thousandths of a GPU, keyed by device name. */
+  /**
+   * Maps the device name of each GPU assigned to the task to the task's share of that GPU, in thousandths.
+   */
   devices?: DeviceShares;
   /** The `namespace/name` of each PersistentVolumeClaim that the task mounts. */
   claims?: readonly string[];
   /**
-   * Set if this task uses capacity that a Reservation holds. It identifies the placeholder task that holds
-   * the capacity. On a placeholder task, it identifies the task itself.
+   * Set if this task uses capacity that a Reservation holds. A Reservation holds its capacity through
+   * placeholder tasks, and this field identifies the placeholder that the task uses. If the task is a
+   * placeholder, the field identifies the task itself.
    */
   unitUse?: UnitUse;
   /** The GPU task's requests and node constraints, which are used to forecast GPU demand. */
@@ -72,7 +78,10 @@ export interface SchedulingTask extends Footprint {
   nodeAffinity: NonNullable<Affinity['nodeAffinity']>;
   tolerations: readonly Toleration[];
   relations: TaskRelations;
-  /** Whether the task may run on reclaimed resources. `Never` forbids it. */
+  /**
+   * Whether the task may run on reclaimed resources, which other tasks have requested but are not using.
+   * `Never` forbids it.
+   */
   lentRoom?: 'Allowed' | 'Never';
   /** The normalized names of the task's container images. */
   images: readonly string[];

@@ -25,7 +25,8 @@ export interface ResourceColumns {
   /** The total requests of the tasks on each node. */
   readonly used: Float64Array;
   /**
-   * Equal to allocatable − used. Negative if the node's allocatable amount dropped below its tasks' requests.
+   * The free amount of the resource on each node: allocatable − used. It is negative if the node's
+   * allocatable amount has dropped below the total requests of its tasks.
    */
   readonly free: Float64Array;
   /**
@@ -45,11 +46,14 @@ export interface Snapshot {
   /** For each row of the node table, 1 if the row holds a node and 0 if it is unused. */
   readonly present: Uint8Array;
   readonly ready: Uint8Array;
-  /** 1 for each node that is cordoned. */
+  /** For each row of the node table, 1 if the node is cordoned and 0 otherwise. */
   readonly unschedulable: Uint8Array;
   /** For each node, 1 if the node can provision local volumes for PersistentVolumeClaims. */
   readonly provisionsVolumes: Uint8Array;
-  /** The number of service tasks on each node. `shortLived` counts batch tasks. */
+  /**
+   * The number of service tasks on each node. The next field, `shortLived`, is the number of batch tasks on
+   * each node.
+   */
   readonly longLived: Int32Array;
   readonly shortLived: Int32Array;
   /**
@@ -92,14 +96,21 @@ export interface Snapshot {
    * task counts. Returns undefined if no count changed, for example because only the Node object was updated.
    */
   taskChange(number: number): TaskChange | undefined;
-  /** The columns of every resource that any node offers or any task uses, by resource name. */
+  /**
+   * The amounts of each resource, by resource name. The amounts are stored in arrays (columns) with one entry
+   * per node. Includes every resource that any node offers or any task uses.
+   */
   readonly resources: ReadonlyMap<string, ResourceColumns>;
-  /** Returns the resource's columns, or undefined if no node offers it and no task uses it. */
+  /**
+   * Returns the amounts of one resource, as arrays (columns) with one entry per node. Returns undefined if no
+   * node offers the resource and no task uses it.
+   */
   resource(name: string): ResourceColumns | undefined;
   readonly units: Pick<UnitTable, 'choose'>;
   /**
-   * The autoscaled machines, and the times at which they joined the cluster. Adding the first such machine or
-   * removing the last one increments the `layout` version number, which invalidates cached plugin state.
+   * The machines that the cluster autoscaler added, and the times at which they joined the cluster. The
+   * snapshot's `layout` version number increases when the first of these machines is added or the last one is
+   * removed. A new version number invalidates the state that plugins have cached.
    */
   readonly machines: Pick<MachineTimes, 'count' | 'joinedMs'>;
   /** The tasks on each node, with their start times. */

@@ -44,18 +44,24 @@ export interface WeightedTerm extends AffinityTerm {
 /** An affinity term of a task that is already placed. The term affects where later tasks are scheduled. */
 export interface PlacedTaskTerm extends WeightedTerm {
   readonly key: string;
-  /** Whether this is required anti-affinity, which keeps matching tasks out of the topology domain. */
+  /**
+   * Whether this term is required anti-affinity. If so, tasks that match the term cannot be scheduled in the
+   * topology domain of the task that has the term.
+   */
   refuses: boolean;
 }
 
 /** A task's inter-task affinity, anti-affinity and topology spread rules. */
 export interface TaskRelations {
   /**
-   * The required affinity terms. The node belongs to one topology domain for each term's topology key. The
-   * node qualifies if each of those domains runs a task that matches all of the terms.
+   * The required affinity terms. For each term's topology key, a candidate node belongs to one topology
+   * domain. The node qualifies if each of those domains contains a task that matches all of the terms.
    */
   near: readonly AffinityTerm[];
-  /** Required anti-affinity: the node's domain for each term must contain no task that matches the term. */
+  /**
+   * The task's required anti-affinity terms. For each term, the node's topology domain must contain no task
+   * that matches the term.
+   */
   far: readonly AffinityTerm[];
   preferred: readonly WeightedTerm[];
   spread: readonly SpreadRule[];
@@ -94,7 +100,7 @@ export function selects(
   );
 }
 
-/** Reports whether the selector matches the task that declares it. */
+/** Reports whether a task's affinity or topology spread selector matches that task itself. */
 export function selectsItself(selector: TaskSelector, namespace: string, known: Namespaces): boolean {
   return selector.matchesOwnLabels && coversNamespace(selector, namespace, known);
 }

@@ -10,8 +10,8 @@ export const rackLabel = 'topology.kubernetes.io/rack';
 export class Topology {
   readonly key: string;
   /**
-   * The number of each node's topology domain, indexed by node table row. It is -1 if the row is unused or
-   * the node lacks the topology label.
+   * Maps each node to the numeric ID of its topology domain. The array is indexed by the node's row in the
+   * scheduler's node table. An entry is -1 if the row is unused or the node lacks the topology label.
    */
   domainOf: Int32Array;
   /** The nodes in each topology domain, as row numbers in the node table. */

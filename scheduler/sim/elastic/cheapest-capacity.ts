@@ -7,8 +7,8 @@ import { addAmounts, isWithin, type ResourceAmounts } from '../../../api/meta/qu
 import type { MachineKind } from '../../cluster-autoscaler/machine-cover.ts';
 
 /**
- * The maximum number of branch-and-bound iterations. Only large problems exceed it, and for those the
- * fractional solution is close enough.
+ * The maximum number of branch-and-bound iterations that the integer program solver runs. Only large problems
+ * need more iterations. For a large problem, a solution with fractional machine counts is close enough.
  */
 const maxIterations = 2000;
 /** The tolerance for floating-point error in sums of resource amounts. */
@@ -43,9 +43,9 @@ export class CheapestCapacity {
   }
 
   /**
-   * Returns the minimum cost of machines whose combined capacity covers `amounts`. The result may be
-   * approximate, but is never too high. If all available machines together are too small, returns their total
-   * cost.
+   * Returns the minimum cost of a set of machines whose combined capacity covers `amounts`. The result may be
+   * approximate, but never exceeds the true minimum. If all available machines together have too little
+   * capacity, returns their total cost.
    */
   costFor(amounts: ResourceAmounts): number {
     const needed = this.#inSteps(amounts);

@@ -38,11 +38,14 @@ export interface ElasticOptions {
    * permanent nodes rather than autoscaled nodes. This models the schedulers of other cluster managers.
    */
   areUnmarked?: boolean;
-  /** The trace time at which the simulation stops. Nothing after it is measured. */
+  /** The simulated time, in seconds, at which the simulation stops. Nothing after that time is measured. */
   untilSeconds: number;
-  /** The mean time for a machine to join. Each machine varies by up to 25%. */
+  /**
+   * The mean time that a new machine takes to join the cluster. The time for an individual machine differs
+   * from the mean by up to 25%.
+   */
   arrivalSeconds: number;
-  /** The fraction of machines that never join. Defaults to 0. */
+  /** The fraction of requested machines that never join the simulated cluster. Defaults to 0. */
   lostArrivals?: number;
   /** The mean time until a machine fails. If unset, machines never fail. */
   lifeSeconds?: number;
@@ -66,13 +69,16 @@ export interface ElasticResult {
 
 export interface Move {
   history: TaskHistory;
-  /** How long the task had been running. This work is lost for a batch task, but not for a service. */
+  /**
+   * How long the task had been running when it was interrupted. A batch task loses this much work, whereas a
+   * service task loses none.
+   */
   seconds: number;
 }
 
 /**
- * The interval between runs of the autoscaling policy, as in the real autoscaler. While nothing changes, the
- * simulation lengthens it up to `longestPauseSeconds`.
+ * The interval between runs of the autoscaling policy. It is the same as in the real autoscaler. While
+ * nothing changes, the simulation lengthens the interval, up to `longestPauseSeconds`.
  */
 const policyIntervalSeconds = 10;
 const longestPauseSeconds = 300;

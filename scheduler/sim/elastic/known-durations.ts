@@ -19,7 +19,7 @@ interface Run {
 
 interface Machine {
   since: number;
-  /** The time at which the machine's last task finishes. */
+  /** The time at which all tasks on this simulated machine will have finished. */
   until: number;
   free: ResourceAmounts;
   runs: Run[];

@@ -11,7 +11,7 @@ import type { SimTask } from '../trace.ts';
 
 export interface LoadOptions {
   hours: number;
-  /** The approximate mean number of CPU cores in use. */
+  /** The approximate average number of CPU cores that the generated load uses. */
   cores: number;
   seed: number;
 }

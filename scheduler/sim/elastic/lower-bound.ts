@@ -13,7 +13,10 @@ import type { SimTask } from '../trace.ts';
 import { CheapestCapacity } from './cheapest-capacity.ts';
 import type { SimPool } from './elastic-simulation.ts';
 
-/** Returns the lower bound in machine-seconds, weighted by machine cost. */
+/**
+ * Returns a lower bound on the total machine uptime that is needed to run the trace. The result is in
+ * machine-seconds, weighted by machine cost.
+ */
 export function leastMachineSeconds(
   trace: readonly SimTask[],
   pools: readonly SimPool[],
@@ -52,8 +55,8 @@ class RunningCosts {
   readonly #capacity: CheapestCapacity;
   readonly #used: ResourceAmounts = {};
   /**
-   * Maps a machine cost to a number of running tasks. Each task is counted under the cost of the cheapest
-   * machine that could run it.
+   * The number of running tasks for each machine cost. A task is counted under the cost of the cheapest
+   * machine type that could run the task.
    */
   readonly #singles = new Map<number, number>();
 

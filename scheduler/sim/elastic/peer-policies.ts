@@ -26,8 +26,8 @@ interface ScaleDownCandidate {
 }
 
 /**
- * The base class for modeled autoscalers. It scales up with Gantry's algorithm, and subclasses decide what to
- * scale down.
+ * The base class for simulation models of other autoscalers, such as Karpenter. Every model scales up with
+ * Gantry's algorithm. Each subclass decides which machines to remove.
  */
 abstract class PeerPolicy implements ScalingPolicy {
   protected readonly fork: ClusterCopy;
@@ -143,7 +143,10 @@ export class ClusterAutoscalerPolicy extends PeerPolicy {
 }
 
 export class KarpenterPolicy extends PeerPolicy {
-  /** `mayMove` selects the tasks that are not annotated with `karpenter.sh/do-not-disrupt`. */
+  /**
+   * `mayMove` returns whether a task may be moved. It returns false to model a task with the
+   * `karpenter.sh/do-not-disrupt` annotation.
+   */
   constructor(fork: ClusterCopy, profile: Profile, mayMove: (task: Task) => boolean = () => true) {
     super(fork, profile, { mayMove, maxFailures: 100 });
   }

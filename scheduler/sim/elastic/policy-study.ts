@@ -45,8 +45,8 @@ export interface LoadStudy {
   /** A lower bound on the machine-hours that the workload needs. No scaling policy can use fewer. */
   leastMachineHours: number;
   /**
-   * The machine-hours of an idealized scheduler that knows every task's duration and moves no tasks. Set only
-   * if there is a single machine type.
+   * The machine-hours that the workload would use with an idealized scheduler. That scheduler knows every
+   * task's duration in advance, and never moves a task. Set only if there is a single machine type.
    */
   knownEndsMachineHours?: number;
   rows: PolicyRow[];

@@ -20,9 +20,15 @@ export interface ConnectionEndpoint {
 
 export type SideVerdict = { direction: Direction } & (
   | { allowed: true; why: 'Rule'; by: Allowance }
-  /** `SharedNetwork`: the task has no address of its own, so policies cannot distinguish it from its node. */
+  /**
+   * The reason `SharedNetwork` means that the task has no IP address of its own. Network policies therefore
+   * cannot distinguish the task from its node.
+   */
   | { allowed: true; why: 'NotSelected' | 'SharedNetwork' | 'OwnNode' | 'Itself' | 'Outside' }
-  /** Denied: these policies select the task, and none of their rules allows the connection. */
+  /**
+   * The connection is denied. `policies` lists the network policies that select the task. None of their rules
+   * allows the connection.
+   */
   | { allowed: false; policies: string[] }
 );
 

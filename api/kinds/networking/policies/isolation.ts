@@ -27,8 +27,8 @@ export interface Allowance {
   /** The allowed peers. If unset, all peers are allowed. */
   peers?: Peer[];
   /**
-   * The allowed ports. If unset, all ports of all protocols are allowed. However, an entry of `peers` that
-   * has a named port allows only that port.
+   * The allowed ports. If unset, all ports of all protocols are allowed. The exception is an entry of `peers`
+   * that has a named port: for that peer, only the named port is allowed.
    */
   ports?: PortRange[];
 }

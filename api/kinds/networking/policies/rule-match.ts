@@ -10,12 +10,15 @@ import type { PeerGroup } from './peer-groups.ts';
 
 /** A connection attempt, from the point of view of the task that a network policy applies to. */
 export interface ConnectionAttempt {
-  /** The address of the peer. */
+  /**
+   * The IP address at the other end of the connection, as seen from the task that the network policy applies
+   * to.
+   */
   address: string;
   protocol: Protocol;
   /**
-   * The destination port of the connection. This is so whether the task that the network policy isolates is
-   * the client or the server.
+   * The destination port of the connection. The destination port is used regardless of whether the task that
+   * the network policy applies to is the client or the server.
    */
   port: number;
   /**

@@ -10,7 +10,10 @@ import { ApiError, type Cause } from '../../../meta/api-error.ts';
 import type { AnyObject } from '../../../meta/object-meta.ts';
 import { compileSchema } from '../../schema/schema.ts';
 
-/** The source of a user attribute: either a claim and a prefix, or a CEL expression over `claims`. */
+/**
+ * Specifies how a user attribute, such as the user name, is derived from a token. The source is either one
+ * claim of the token plus a prefix, or a CEL expression over `claims`.
+ */
 export interface ClaimSource {
   claim?: string;
   prefix?: string;

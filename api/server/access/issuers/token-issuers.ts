@@ -59,7 +59,10 @@ export class TokenIssuers {
   #issuers: ReadonlyMap<string, Issuer> = new Map();
   providers: readonly LoginProvider[] = [];
 
-  /** Throws ApiError BadRequest if a CEL expression does not compile. */
+  /**
+   * Sets up the trusted token issuers. Throws ApiError BadRequest if a CEL expression in an issuer's
+   * configuration does not compile.
+   */
   constructor(configs: readonly IssuerConfig[], options: IssuersOptions) {
     this.#options = options;
     this.replace(configs);

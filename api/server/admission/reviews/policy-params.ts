@@ -1,6 +1,6 @@
 /**
- * Resolves the parameter objects of an admission policy binding. The policy is evaluated once per object,
- * which it sees as `params`.
+ * Resolves the parameter objects of an admission policy binding. The policy is evaluated once for each
+ * parameter object. The policy's expressions access that object through the `params` variable.
  */
 import type { ValidatingAdmissionPolicy } from '../../../kinds/admission/validating-admission-policy.ts';
 import type { ParamRef } from '../../../kinds/admission/validating-admission-policy-binding.ts';
@@ -12,8 +12,9 @@ import type { Subject } from './subject.ts';
 type ParamKind = ValidatingAdmissionPolicy['spec']['paramKind'];
 
 /**
- * Returns the parameter objects of a binding, or an error message if required parameters cannot be found. For
- * a policy without parameters, returns `[null]` so that it is evaluated once.
+ * Returns the parameter objects of a ValidatingAdmissionPolicyBinding. Returns an error message if required
+ * parameters cannot be found. For a policy without parameters, returns `[null]`, so that the policy is
+ * evaluated once.
  */
 export async function paramsOf(
   paramKind: ParamKind,

@@ -27,9 +27,9 @@ export interface Matcher {
 }
 
 /**
- * Returns the kind and API version in which the webhook or policy receives the request's object, or undefined
- * if it does not match the request. For example, a webhook for pods receives a Gantry Task converted to a
- * Pod.
+ * Returns the kind and API version in which the webhook or policy receives the request's object. For example,
+ * a webhook for pods receives a Gantry Task converted to a Pod. Returns undefined if the webhook or policy
+ * does not match the request.
  */
 export function matchingForm(matcher: Matcher, subject: Subject, objects: Objects): Form | undefined {
   const form = formFor(matcher, subject);

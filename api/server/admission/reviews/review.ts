@@ -56,7 +56,8 @@ export class Review {
 interface Details {
   name?: string | undefined;
   /**
-   * The kind of the subresource's body, such as Eviction, if that body is not stored as part of the object.
+   * The kind of the request body, for a subresource whose body is not stored as part of the object. An
+   * example is Eviction.
    */
   part?: GroupVersionKind;
   /** Whether admission can only reject the request and not mutate it. */

@@ -39,8 +39,9 @@ export interface Form {
   kind: GroupVersionKind;
   resource: GroupVersionResource;
   /**
-   * Converts the objects to the API version that this `Form` stands for, by calling the CRD's conversion
-   * webhook. Callers must run this conversion before they pass an object to `show`.
+   * Calls the CRD's conversion webhook to convert the request's objects to the API version of this
+   * representation (`Form`). Callers must run this conversion before they pass an object to the `show`
+   * method.
    */
   convert?(objects: Objects): Promise<Objects>;
   show(object: AnyObject): AnyObject;
@@ -63,7 +64,10 @@ export interface Subject {
   namespace: string | undefined;
   options: object | null;
   dryRun: boolean;
-  /** True if mutating webhooks cannot modify an object in this request. An example is a delete request. */
+  /**
+   * True if the request has no object that mutating webhooks can modify. This is the case for a delete
+   * request, for example.
+   */
   isFixed: boolean;
 }
 
@@ -129,9 +133,10 @@ function viewForm({ served: { kind: own }, verb }: Call, served: ServedKind): Pi
     show: (object) => shownAs(other, stored(object)),
     take(changed, before) {
       if (!other.view) return shownAs(own, changed);
-      // Validate the mutated object while it still has the kind that the webhook received, such as Pod. The
-      // webhook may have set fields that exist only in that kind. Validation after the conversion back would
-      // not check those fields.
+      // The webhook may have received the object as a different kind, such as a Pod instead of a Task.
+      // Validate the mutated object before converting it back to its original kind. The webhook may have set
+      // fields that exist only in the kind that it received, and validation after the conversion would not
+      // check those fields.
       if (verb === 'create') validateObject(served, changed);
       return shownAs(own, other.view.store(changed, stored(before)));
     },
