@@ -13,7 +13,7 @@ export interface Caller {
   kubeconfigFiles: readonly string[];
 }
 
-/** Returns the user's home directory, and $GANTRY_HOME if it is set. */
+/** Returns two paths: `home` is the user's home directory, and `gantryHome` is $GANTRY_HOME, if set. */
 export function homesOf({ env }: Caller): { home: string; gantryHome?: string } {
   const gantryHome = env['GANTRY_HOME'];
   return { home: homedir(), ...(gantryHome ? { gantryHome } : {}) };

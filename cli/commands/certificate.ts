@@ -1,6 +1,6 @@
 /**
- * The `gantry certificate` commands. One command prints the CA certificate for Ingresses and Gateways. The
- * others are implemented in `cluster/credentials`.
+ * The `gantry certificate` commands. `root` prints the CA certificate for Ingresses and Gateways.
+ * `renew-admin`, `rotate-ca` and `rotate-sa-key` call their implementations in `cluster/credentials`.
  */
 import { ingressCaConfigMap } from '../../api/kinds/certificates/certificate-names.ts';
 import { ConfigMap } from '../../api/kinds/resources.ts';
