@@ -23,7 +23,7 @@ export const batch: Row[] = [
     act: async (k) => {
       await k.create(job('own'));
       await k.fails(
-        /jobs\.batch "own" not found; an object with this name exists in gantry\.dev: kubectl get gj own/,
+        /jobs\.batch "own" not found; an object with this name exists in API group gantry\.dev; to see it, run: kubectl get gj own/,
         'get job own',
       );
       await k.fails(/kubectl get gj own/, 'delete job own');
