@@ -78,7 +78,7 @@ export class DevicePool {
     { resources }: Container,
     { devices = {} }: Pick<TaskSpec, 'devices'>,
   ): Device[] | undefined {
-    if (!resourceAmounts({ ...resources.requests, ...resources.limits })[gpuMilli]) return [];
+    if (!amountsOf(resources)[gpuMilli]) return [];
     const names = Object.keys(devices);
     const found = named(this.#shared, names);
     return found.length === names.length ? found : undefined;
@@ -90,7 +90,7 @@ export class DevicePool {
    */
   #requested({ resources }: Container): Record<string, number> {
     const known = new Set(this.#whole.map(({ resource }) => resource));
-    const amounts = Object.entries(resourceAmounts({ ...resources.requests, ...resources.limits }));
+    const amounts = Object.entries(amountsOf(resources));
     return Object.fromEntries(amounts.filter(([name]) => known.has(name)));
   }
 
@@ -106,6 +106,11 @@ export class DevicePool {
     );
     return chosen.every((devices, index) => devices.length === wanted[index]![1]) ? chosen.flat() : undefined;
   }
+}
+
+/** Returns the container's limit for each resource, or its request if it has no limit for that resource. */
+function amountsOf({ requests, limits }: Container['resources']): Record<string, number> {
+  return resourceAmounts({ ...requests, ...limits });
 }
 
 function named(devices: readonly Device[], names: readonly string[]): Device[] {

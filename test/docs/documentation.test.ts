@@ -6,6 +6,7 @@ import { benchmarks } from '../../bench/catalogue.ts';
 import type { CommandRow } from '../../cli/command.ts';
 import { commandTable } from '../../cli/command-table.ts';
 import { globalFlags } from '../../cli/program.ts';
+import { anchor } from '../../docs/generator/markdown.ts';
 import { parseManifests } from '../../operations/apply/manifest.ts';
 import { root, textOf } from '../structure/source-tree.ts';
 import { documents, headingsIn, withoutCodeBlocks } from './manual.ts';
@@ -55,20 +56,10 @@ function linksIn(text: string): string[] {
 
 function isValidLink(target: string, document: string): boolean {
   if (/^https?:/.test(target)) return true;
-  const [path = '', anchor] = target.split('#');
+  const [path = '', fragment] = target.split('#');
   const file = path === '' ? document : join(dirname(document), path);
   if (!existsSync(join(root, file))) return false;
-  return anchor === undefined || anchorsOf(textOf(file)).includes(anchor);
-}
-
-/** Returns the anchors that GitHub generates from the headings. */
-function anchorsOf(text: string): string[] {
-  return headingsIn(text).map((title) =>
-    title
-      .toLowerCase()
-      .replace(/[^\w\- ]/g, '')
-      .replaceAll(' ', '-'),
-  );
+  return fragment === undefined || headingsIn(textOf(file)).map(anchor).includes(`#${fragment}`);
 }
 
 /** Extracts `gantry …` commands from code lines and inline code, without trailing comments. */

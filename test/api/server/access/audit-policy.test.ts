@@ -10,6 +10,7 @@ import {
   parseAuditPolicy,
 } from '../../../../api/server/access/audit-policy.ts';
 import type { ApiRequest } from '../../../../api/server/http/request.ts';
+import { codeBlocksIn } from '../../../docs/manual.ts';
 import { configMapDraft, configMaps, TestServer, take, tasks } from '../test-server.ts';
 
 const secrets = '/api/v1/namespaces/default/secrets';
@@ -122,9 +123,9 @@ describe('the default policy', () => {
 
   it('is the one that the documentation prints', async () => {
     const page = readFileSync(new URL('../../../../docs/security/audit.md', import.meta.url), 'utf8');
-    const printed = [...page.matchAll(/```yaml\n(.*?)```/gs)].map(([, yaml]) =>
-      parseAuditPolicy(yaml!, 'docs'),
-    );
+    const printed = codeBlocksIn(page)
+      .filter(({ language }) => language === 'yaml')
+      .map(({ code }) => parseAuditPolicy(code, 'docs'));
     const header = { apiVersion: 'audit.k8s.io/v1', kind: 'Policy' };
     expect(await Promise.all(printed)).toContainEqual({ ...header, ...defaultAuditPolicy });
   });
