@@ -64,8 +64,8 @@ export class Registration {
 
   start(): void {
     let isFromRestore = false;
-    // A Node object can disappear because the cluster was restored from an older backup. In that case nobody
-    // deleted the Node on purpose, so the agent registers it again.
+    // A Node object can disappear because the cluster was restored from an older backup. In that case the
+    // Node was not deleted on purpose, so the agent registers it again.
     this.#node.onList((isRestored) => {
       isFromRestore = isRestored;
       queueMicrotask(() => {
