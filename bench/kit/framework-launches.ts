@@ -71,7 +71,6 @@ export async function launches(nodes: number): Promise<Table> {
       rows: [row('direct create and bind', plans), row('through a framework', offers)],
       notes: [
         `Framework rate relative to direct create and bind: ${median(ratios).toFixed(2)}; per round: ${ratios.map((ratio) => ratio.toFixed(2)).join(', ')}.`,
-        'Goal: at least 0.8.',
         'On a shared machine, compare CPU time: rates vary with background load.',
       ],
     };
@@ -219,7 +218,6 @@ export function startTimes(): Promise<Table> {
         title: `Task start latency in ms on a real node (${starts} tasks, one at a time)`,
         columns: ['', 'p50', 'p99'],
         rows: [row('created → Running', ordinary), row('offer accepted → TASK_RUNNING', accepted)],
-        notes: ['Goal: a framework adds at most 50 ms.'],
       };
     } finally {
       master.kill();

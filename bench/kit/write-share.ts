@@ -24,7 +24,6 @@ export async function shareOfWrites(): Promise<Table> {
     title: 'Share of API server CPU time spent on the journal and object versions during writes',
     columns: ['', '%'],
     rows,
-    notes: ['Goal: at most 3 % of the write path.'],
   };
 }
 

@@ -290,10 +290,10 @@ async function changesAmongMany(client: HttpClient, proxy: string): Promise<numb
 function changeTable(delays: number[]): Table {
   return {
     title: `Time until a new Ingress serves requests, with ${ingresses} existing Ingresses`,
-    columns: ['', 'ms', 'goal'],
+    columns: ['', 'ms'],
     rows: [
-      ['median', percentile(delays, 0.5), '≤ 1000'],
-      ['longest', Math.max(...delays), ''],
+      ['median', percentile(delays, 0.5)],
+      ['longest', Math.max(...delays)],
     ],
   };
 }

@@ -95,7 +95,7 @@ export async function run(): Promise<Table> {
       title: '200 requests per second through each of Gateway and Ingress, one connection per request',
       columns: ['disruption', 'path', 'requests', 'failed', 'slowest, s'],
       rows,
-      notes: ['Requests that started before the node was disconnected are not counted. Goal: no failures.'],
+      notes: ['Requests that started before the node was disconnected are not counted.'],
     };
   } finally {
     for (const machine of Object.values(machines)) await machine.plug('up');

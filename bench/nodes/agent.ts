@@ -41,20 +41,16 @@ async function measure({ client, home }: LocalCluster): Promise<Table> {
     const disturbed = [...before].filter(([name, was]) => after.get(name) !== was).length;
     return {
       title: `One agent, ${tasks} tasks`,
-      columns: ['', 'measured', 'goal'],
+      columns: ['', 'measured'],
       rows: [
-        [`create → all ${tasks} Running, s`, started.wallMs / 1000, '≤ 5'],
-        ['CPU ms per task start: agent and its subprocesses', started.cpuMs.agent / tasks, ''],
-        [
-          'CPU ms per task start: CPU ms per task start: API server, controllers, scheduler',
-          started.cpuMs.others / tasks,
-          '',
-        ],
-        ['CPU ms per task start: whole machine', started.cpuMs.machine / tasks, ''],
-        ['agent memory, MiB', memory, '≤ 120'],
-        ['agent memory after the kills, MiB', residentBytes(agent) / 2 ** 20, '≤ 120'],
-        ['idle agent CPU, % of a core', idle, '≤ 2'],
-        [`tasks disrupted by ${kills} agent kills`, disturbed, '0'],
+        [`create → all ${tasks} Running, s`, started.wallMs / 1000],
+        ['CPU ms per task start: agent and its subprocesses', started.cpuMs.agent / tasks],
+        ['CPU ms per task start: API server, controllers, scheduler', started.cpuMs.others / tasks],
+        ['CPU ms per task start: whole machine', started.cpuMs.machine / tasks],
+        ['agent memory, MiB', memory],
+        ['agent memory after the kills, MiB', residentBytes(agent) / 2 ** 20],
+        ['idle agent CPU, % of a core', idle],
+        [`tasks disrupted by ${kills} agent kills`, disturbed],
       ],
     };
   } finally {

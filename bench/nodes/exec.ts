@@ -45,7 +45,6 @@ export function run(): Promise<Table> {
         title: `Exec latency in ms, from request to exit code (${rounds} runs)`,
         columns: ['', 'p50', 'p99'],
         rows: [row('runc exec', raw), row('through the API', through)],
-        notes: ['Goal: 100 ms through the API.'],
       };
     },
     ['--nodes', '1'],

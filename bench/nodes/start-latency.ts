@@ -32,7 +32,6 @@ export function run(): Promise<Table> {
       title: `Task start latency in ms, from create until a watch sees Running (${tasks} tasks, three nodes)`,
       columns: ['', 'p50', 'p99', 'worst'],
       rows,
-      notes: ['Goal: p50 ≤ 300 ms, p99 ≤ 1,000 ms.'],
     };
   });
 }

@@ -24,7 +24,6 @@ export async function run(): Promise<Table> {
     title: `Seconds from gantry up until all three nodes are Ready (${runs} runs)`,
     columns: ['store', 'best', 'median', 'worst'],
     rows,
-    notes: ['Goal: ≤ 3 s.'],
   };
 }
 

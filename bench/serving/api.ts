@@ -46,20 +46,19 @@ export async function run(): Promise<Table[]> {
   const row = (
     what: string,
     key: Exclude<keyof Figures, 'createCpu' | 'endToEndCpu' | 'jobCpu'>,
-    goal = '',
-  ): (string | number)[] => [what, embedded[key], etcd[key], goal];
+  ): (string | number)[] => [what, embedded[key], etcd[key]];
   const rates = {
     title: `API at ${nodeCount} simulated nodes, ${taskCount} tasks, ${inFlight} in flight`,
-    columns: ['', 'embedded', 'etcd', 'goal with etcd'],
+    columns: ['', 'embedded', 'etcd'],
     rows: [
-      row('create, tasks/s, with the SDK', 'create', '≥ 2,000'),
+      row('create, tasks/s, with the SDK', 'create'),
       row('create p99, ms, with the SDK', 'createP99Ms'),
       row('create, tasks/s, responses not parsed', 'rawCreate'),
       row('bind (bulk of 100), tasks/s', 'bind'),
       row('GET one task, /s, with the SDK', 'get'),
-      row('GET one task, /s, responses not parsed', 'rawGet', '≥ 10,000'),
+      row('GET one task, /s, responses not parsed', 'rawGet'),
       row('create → bound, tasks/s, cold', 'firstEndToEnd'),
-      row('create → bound, tasks/s, warm', 'endToEnd', '≥ 1,500'),
+      row('create → bound, tasks/s, warm', 'endToEnd'),
       row('create job → all tasks bound, tasks/s, cold', 'firstJob'),
       row('create job → all tasks bound, tasks/s, warm', 'job'),
     ],

@@ -108,7 +108,7 @@ async function measure(
       ],
       rows,
       notes: [
-        'Each load uses a browser profile that has opened one page before. Goals: ≤ 1 s, ≤ 1 % of a core.',
+        'Each load uses a browser profile that has opened one page before.',
         'Viewer cost: one viewer for one minute, sharing no cached responses, while the displayed job is scaled every five seconds.',
         `To exclude the API server's other work, its share is the sum of the CPU times of the viewer's requests when replayed (p50 of ${repeats}).`,
       ],

@@ -14,30 +14,13 @@ const inFlight = 64;
 
 type Figures = Map<string, string | number>;
 
-/**
- * Reference values, matched by row name: the result of kube-apiserver 1.20 with etcd 3.4 on a similar
- * machine, and Gantry's goal.
- */
-const beside: readonly [row: RegExp, peer: string, goal: string][] = [
-  [/^create, tasks/, '555–691', '≥ 2,000'],
-  [/^API server resident at/, '557–615', '≤ 256'],
-  [/^list of/, '0.1–0.33 (5,000 pods)', ''],
-  [/^… MB/, '8.1 (5,000 pods)', ''],
-  [/^create at 100\/s, p99/, '', '≤ 50'],
-];
-
-function peerAndGoal(what: string): [peer: string, goal: string] {
-  const [, peer = '', goal = ''] = beside.find(([row]) => row.test(what)) ?? [];
-  return [peer, goal];
-}
-
 export async function run(): Promise<Table> {
   const embedded = await measure('embedded');
   const etcd = await measure('etcd');
   return {
     title: `Lists: ${taskCount} tasks, ${nodeCount} nodes`,
-    columns: ['', 'embedded', 'etcd', 'kube 1.20 on etcd', 'goal with etcd'],
-    rows: [...embedded].map(([what, figure]) => [what, figure, etcd.get(what) ?? '', ...peerAndGoal(what)]),
+    columns: ['', 'embedded', 'etcd'],
+    rows: [...embedded].map(([what, figure]) => [what, figure, etcd.get(what) ?? '']),
   };
 }
 

@@ -40,21 +40,21 @@ function questions(): Promise<Table> {
     await endOne(client);
     await fillJournal(storeUrl, { days, jobs, endsPerDay });
     const { journalBytes, journalDays, versions, versionBytes } = await storedHistory(storeUrl);
-    const asked: [question: string, goalMs: number | '', args: string[]][] = [
-      ['gantry version --client (baseline, no API request)', '', ['version', '--client']],
-      ['history of a job, 50 versions', 300, ['history', 'job/web-7']],
-      ['first log line of a deleted task, logs --since 24h', 500, ['logs', 'job/over', '--since', '24h']],
-      ['timeline of half an hour, three weeks ago', '', ['timeline', ...halfAnHour(21)]],
+    const asked: [question: string, args: string[]][] = [
+      ['gantry version --client (baseline, no API request)', ['version', '--client']],
+      ['history of a job, 50 versions', ['history', 'job/web-7']],
+      ['first log line of a deleted task, logs --since 24h', ['logs', 'job/over', '--since', '24h']],
+      ['timeline of half an hour, three weeks ago', ['timeline', ...halfAnHour(21)]],
     ];
     const rows = [];
-    for (const [question, goalMs, words] of asked) {
+    for (const [question, words] of asked) {
       const samples = [];
       for (let at = 0; at < runs; at++) samples.push(await firstLineMs(words, env));
-      rows.push([question, percentile(samples, 0.5), percentile(samples, 0.9), goalMs]);
+      rows.push([question, percentile(samples, 0.5), percentile(samples, 0.9)]);
     }
     return {
       title: `Time in ms to a command's first output line, with ${days} days of history for ${nodes} nodes and ${endsPerDay} tasks`,
-      columns: ['', 'p50', 'p90', 'goal'],
+      columns: ['', 'p50', 'p90'],
       rows,
       notes: [
         `Journal: ${mebibytes(journalBytes)} for ${journalDays.toFixed(1)} days (limit 64 MiB); ${versions.toLocaleString('en-US')} versions: ${mebibytes(versionBytes)} (limit 256 MiB).`,

@@ -18,26 +18,13 @@ const rates = [10, 100, fullRate];
 
 type Figures = Map<string, number>;
 
-/**
- * Reference values, matched by row name: the result of kube-apiserver 1.20 with etcd 3.4 on a similar
- * machine, and Gantry's goal.
- */
-const beside: readonly [row: RegExp, peer: string, goal: string][] = [
-  [/^1000 changes\/s: made/, '182 (200 watchers)', '1,000'],
-  [/^1000 changes\/s: delivered/, '60,000 (200 watchers)', '1,000,000'],
-  [/^1000 changes\/s: latency, p99/, '', '≤ 100'],
-];
-
 export async function run(): Promise<Table> {
   const embedded = await measure('embedded');
   const etcd = await measure('etcd');
   return {
     title: `Watch fan-out: ${watcherCount} watchers over TLS, ${objectCount} objects`,
-    columns: ['target rate', 'embedded', 'etcd', 'kube 1.20 on etcd', 'goal with etcd'],
-    rows: [...embedded].map(([what, figure]) => {
-      const [, peer = '', goal = ''] = beside.find(([row]) => row.test(what)) ?? [];
-      return [what, figure, etcd.get(what) ?? '', peer, goal];
-    }),
+    columns: ['target rate', 'embedded', 'etcd'],
+    rows: [...embedded].map(([what, figure]) => [what, figure, etcd.get(what) ?? '']),
     notes: [
       'A change is a PATCH of a ConfigMap by one client. Latency is the time from sending the PATCH until a watcher receives the event.',
       'Each watcher has its own TLS connection. The watcher process, the writer, the API server and the store share the cores.',
