@@ -200,9 +200,9 @@ function servePerUserRoutes(
       throw new ApiError('BadRequest', 'target: must have the form TYPE/NAME, such as job/web');
     return JSON.stringify(await allowedActions({ ...about, target }));
   });
-  const serveWhy = (path: string, { kind }: { kind: string }) =>
+  const serveWhy = (path: string, { group, kind }: { group: string; kind: string }) =>
     serve<Record<'namespace' | 'name', string>>(path, async ({ params: { namespace, name } }, { client }) => {
-      const object = { kind, name, text: `${kind.toLowerCase()}/${name}` };
+      const object = { group, kind, name, text: `${kind.toLowerCase()}/${name}` };
       const warnings: string[] = [];
       const onWarning = (message: string): void => void warnings.push(message);
       return explanationJson(await explain(object, { client, clock, namespace, onWarning }), warnings);

@@ -100,10 +100,11 @@ export async function taskNamed(
  * tasks, preferring ready tasks and skipping terminating ones. `phases` lists the acceptable task phases in
  * order of preference.
  *
- * Throws UsageError for a kind that has no tasks, and ApiError NotFound if no task matches.
+ * Throws UsageError for a kind that has no tasks, and ApiError NotFound if the object does not exist or no
+ * task matches.
  */
 export async function findTask(
-  { kind, name, text }: ObjectReference,
+  { group, kind, name, text }: ObjectReference,
   scope: NamespaceScope,
   phases: readonly TaskPhase[],
 ): Promise<string> {
@@ -111,13 +112,15 @@ export async function findTask(
     // If the name matches neither a task nor a job, return it unchanged. The caller then reports that no task
     // has this name.
     if (await isTask(name, scope)) return name;
-    return (await firstTask(`${jobNameLabel}=${name}`, scope, phases)) ?? name;
+    return firstTask(await listTasks(`${jobNameLabel}=${name}`, scope), phases) ?? name;
   }
   if (isTaskKind(kind)) return name;
   const labelSelector = await tasksSelector(kind, name, scope);
   if (labelSelector === undefined) throw new UsageError(expectedForms);
-  const found = await firstTask(labelSelector, scope, phases);
+  const tasks = await listTasks(labelSelector, scope);
+  const found = firstTask(tasks, phases);
   if (found !== undefined) return found;
+  if (tasks.length === 0 && group === Job.group && kind === Job.kind) await checkJobExists(name, scope);
   const wanted = phases.length > 1 ? '' : ` that is ${phases}`;
   throw new ApiError('NotFound', `${text} has no task${wanted} in namespace ${scope.namespace}`);
 }
@@ -132,13 +135,21 @@ function isTask(name: string, { client, namespace }: NamespaceScope): Promise<bo
   );
 }
 
-async function firstTask(
-  labelSelector: string,
-  { client, namespace }: NamespaceScope,
-  phases: readonly TaskPhase[],
-): Promise<string | undefined> {
-  const { items } = await client.list(Task, { namespace, labelSelector });
-  const tasks = items.filter(({ metadata }) => metadata.deletionTimestamp === undefined).sort(byName);
+/** Throws ApiError NotFound if the job does not exist. Skips the check if the user may not read jobs. */
+async function checkJobExists(name: string, { client, namespace }: NamespaceScope): Promise<void> {
+  try {
+    await client.get(Job, { namespace, name });
+  } catch (error) {
+    if (!hasReason(error, 'Forbidden')) throw error;
+  }
+}
+
+async function listTasks(labelSelector: string, { client, namespace }: NamespaceScope): Promise<Task[]> {
+  return (await client.list(Task, { namespace, labelSelector })).items;
+}
+
+function firstTask(candidates: readonly Task[], phases: readonly TaskPhase[]): string | undefined {
+  const tasks = candidates.filter(({ metadata }) => metadata.deletionTimestamp === undefined).sort(byName);
   for (const phase of phases) {
     const found = tasks.filter(({ status }) => status.phase === phase);
     const [first] = found;

@@ -437,11 +437,23 @@ describe('resolving a task argument', () => {
   });
 
   it('why and exec report that a job has no matching task', async () => {
-    expect((await line.gantry('why job/nope')).err).toBe(
-      'error: job/nope has no task in namespace default\n',
+    const template = { spec: { containers: [{ name: 'main', command: ['ls'] }] } };
+    await line.cluster.client.create(Job, {
+      metadata: { namespace: 'default', name: 'idle' },
+      spec: { type: 'Service', replicas: 0, template },
+    });
+    expect((await line.gantry('why job/idle')).err).toBe(
+      'error: job/idle has no task in namespace default\n',
     );
-    expect((await line.gantry('exec job/nope -- ls')).err).toContain('has no task that is Running');
+    expect((await line.gantry('exec job/idle -- ls')).err).toContain('has no task that is Running');
   });
+
+  it.each(['why job/nope', 'exec job/nope -- ls'])(
+    '%s reports that the job does not exist',
+    async (words) => {
+      expect((await line.gantry(words)).err).toMatch(/"nope" not found/);
+    },
+  );
 
   it('why starts with the waiting message of a task that its node cannot start', async () => {
     const { client } = line.cluster;
