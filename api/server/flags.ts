@@ -1,5 +1,6 @@
 /** The command line of the API server. limit-flags.ts adds the flags for limits. */
 import { Command, Option } from 'commander';
+import { defaultServerPort } from '../kinds/control-plane/control-plane.ts';
 import type { OidcFlags } from './access/issuers/issuer-config.ts';
 import { defaultServiceCidr } from './reconcilers/kubernetes-service-names.ts';
 
@@ -35,7 +36,7 @@ export function apiServerCommand(): Command {
       ).env('GANTRY_ETCD_DATA_DIR'),
     )
     .option('--bind <ip>', 'address to listen on; may be repeated (default: 127.0.0.1)', append)
-    .option('--port <n>', 'port to listen on; 0 picks a free port', '6443')
+    .option('--port <n>', 'port to listen on; 0 picks a free port', String(defaultServerPort))
     .option(
       '--advertise-address <ip>',
       'IP address at which nodes and tasks reach this server; the "kubernetes" Service routes to it',

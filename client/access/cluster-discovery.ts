@@ -5,14 +5,13 @@
 
 import { isIPv6 } from 'node:net';
 import { caFromClusterInfo, clusterInfo, publicNamespace } from '../../api/kinds/access/cluster-info.ts';
+import { defaultServerPort } from '../../api/kinds/control-plane/control-plane.ts';
 import { defaultNamespace } from '../../api/kinds/names.ts';
 import { ConfigMap } from '../../api/kinds/resources.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { certificatesPinnedBy, type JoinToken } from '../../api/meta/certificates/join-token.ts';
 import { connect } from '../http-client.ts';
 import type { ClusterConfig } from './cluster-config.ts';
-
-const defaultPort = 6443;
 
 /**
  * Converts an address (`10.0.0.10`, `api.example.com:7443`, `fd00::1` or a full URL) to an https URL with a
@@ -29,7 +28,7 @@ export function serverUrlOf(text: string): string {
   const path = pathname === '/' ? '' : (pathname ?? '');
   // The URL parser omits the default HTTPS port, so check whether the original text ends in `:443`. Also use
   // port 443 if the text is a full URL that has no port.
-  const given = port || (text.includes('://') || text.endsWith(':443') ? '443' : String(defaultPort));
+  const given = port || (text.includes('://') || text.endsWith(':443') ? '443' : String(defaultServerPort));
   return `https://${hostname}:${given}${path}`;
 }
 

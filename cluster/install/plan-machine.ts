@@ -5,6 +5,7 @@
 
 import { isIP } from 'node:net';
 import { isDeepStrictEqual } from 'node:util';
+import { defaultServerPort } from '../../api/kinds/control-plane/control-plane.ts';
 import type { Service } from '../../api/kinds/resources.ts';
 import { ipv6RangeAnnotation, serviceRangeAnnotation } from '../../api/kinds/services/service-labels.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
@@ -27,8 +28,6 @@ export interface MachineFacts {
   /** Whether the machine can run an etcd member, because etcd is installed or can be installed. */
   canHaveMember?: boolean;
 }
-
-export const defaultServerPort = 6443;
 
 /**
  * Returns the configuration for `gantry server`. Throws ApiError BadRequest or Conflict for an invalid flag.

@@ -7,7 +7,7 @@
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { recoverCommand } from '../../api/kinds/control-plane/control-plane.ts';
+import { defaultServerPort, recoverCommand } from '../../api/kinds/control-plane/control-plane.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { diskShortage } from '../../api/store/etcd-disk.ts';
 import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
@@ -40,7 +40,7 @@ import {
   readMachine,
 } from './machine-home.ts';
 import { announceMember, explainFailure, withCurrentPeers } from './own-member.ts';
-import { defaultServerPort, planServer } from './plan-machine.ts';
+import { planServer } from './plan-machine.ts';
 import { finishRecovery, isRecovering, type Recovery, recoverQuorum } from './recover-quorum.ts';
 import { reregisterNode } from './reregister-node.ts';
 import { checkMembership, removedError } from './saved-members.ts';

@@ -1,11 +1,11 @@
 /** Generates ports.md. The numbers come from the constants and flag defaults that the components use. */
 import { readFileSync } from 'node:fs';
 import type { Command } from 'commander';
+import { defaultServerPort } from '../../api/kinds/control-plane/control-plane.ts';
 import type { Job } from '../../api/kinds/resources.ts';
 import { firstNodePort, lastNodePort } from '../../api/kinds/services/node-ports.ts';
 import { dynamicHostPorts } from '../../api/kinds/tasks/task-request.ts';
 import { agentPort, etcdClientPort, etcdPeerPort, localPorts } from '../../cluster/default-ports.ts';
-import { defaultServerPort } from '../../cluster/install/plan-machine.ts';
 import { lockPort } from '../../cluster/local/machine-lock.ts';
 import { proxyPorts } from '../../controllers/ingress/proxy-job.ts';
 import { mesosCommand } from '../../mesos/flags.ts';

@@ -51,5 +51,8 @@ export interface MemberReport {
   problem?: string;
 }
 
+/** The port of the API server, unless `--port` sets another. */
+export const defaultServerPort = 6443;
+
 export const recoverCommand = 'gantry server --recover-quorum';
 export const recoveryAdvice = `if a majority of the servers is lost for good, run '${recoverCommand}' on a surviving one`;
