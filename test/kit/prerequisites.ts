@@ -41,6 +41,11 @@ export const linux: Prerequisite = {
   reason: 'this system is not Linux',
 };
 
+export const root: Prerequisite = {
+  isMet: process.getuid?.() === 0,
+  reason: 'the tests do not run as root',
+};
+
 /**
  * Returns an optional prerequisite that is met when the environment variable is set. Use it for tests that
  * are too slow for every run.

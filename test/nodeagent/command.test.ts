@@ -5,6 +5,7 @@ import { boundedCommand } from '../../nodeagent/bounded-command.ts';
 import { runCommand, toolEnvironment, tryCommand } from '../../nodeagent/command.ts';
 import { dial } from '../../nodeagent/probes/dial.ts';
 import { runStartCommand, tryStartCommand } from '../../nodeagent/start-command.ts';
+import { linux, needs, root } from '../kit/prerequisites.ts';
 
 describe.each([
   { name: 'tryCommand', attempt: tryCommand, run: runCommand },
@@ -69,20 +70,17 @@ describe('boundedCommand', () => {
   });
 });
 
-it.runIf(process.platform === 'linux' && process.getuid?.() === 0)(
-  'dial relays both directions through a network namespace',
-  async () => {
-    const server = createServer((socket) => {
-      socket.write('hello ');
-      socket.once('data', (data) => socket.end(data));
-    }).listen(0, '127.0.0.1');
-    await once(server, 'listening');
-    const peer = { host: '127.0.0.1', port: (server.address() as AddressInfo).port };
-    const connect = () => dial(peer, new AbortController().signal, `/proc/${process.pid}/ns/net`);
-    const stream = await connect();
-    stream.end('again');
-    expect(Buffer.concat(await stream.toArray()).toString()).toBe('hello again');
-    await once(server.close(), 'close');
-    await expect(connect()).rejects.toThrow(/ECONNREFUSED/);
-  },
-);
+it('dial relays both directions through a network namespace', needs(linux, root), async () => {
+  const server = createServer((socket) => {
+    socket.write('hello ');
+    socket.once('data', (data) => socket.end(data));
+  }).listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  const peer = { host: '127.0.0.1', port: (server.address() as AddressInfo).port };
+  const connect = () => dial(peer, new AbortController().signal, `/proc/${process.pid}/ns/net`);
+  const stream = await connect();
+  stream.end('again');
+  expect(Buffer.concat(await stream.toArray()).toString()).toBe('hello again');
+  await once(server.close(), 'close');
+  await expect(connect()).rejects.toThrow(/ECONNREFUSED/);
+});

@@ -8,9 +8,10 @@ import { openEmbeddedStore } from '../../../api/store/embedded-store.ts';
 import type { Store } from '../../../api/store/store.ts';
 import { systemClock } from '../../../lib/clock.ts';
 import { silentLogger } from '../../../lib/logger.ts';
+import { needs, root } from '../../kit/prerequisites.ts';
 import { put, remove, write } from './backend.ts';
 
-const isRoot = process.getuid?.() === 0;
+const isRoot = root.isMet;
 
 describe('the embedded store on a full disk', () => {
   let mountPoint: string;
@@ -64,8 +65,9 @@ describe('the embedded store on a full disk', () => {
     return open(reserveBytes);
   };
 
-  test.runIf(isRoot)(
+  test(
     'rejects all writes after ENOSPC, requests a reopen once space is free, and retains exactly the acknowledged writes',
+    needs(root),
     async () => {
       await mount('12m');
       const store = await open(0);

@@ -7,6 +7,7 @@ import { execa } from 'execa';
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { type AuditRecord, fileAuditLog } from '../../../../api/server/access/audit.ts';
 import { patience } from '../../../kit/eventually.ts';
+import { needs, root } from '../../../kit/prerequisites.ts';
 
 let directory: string;
 let file: string;
@@ -80,7 +81,7 @@ test('keeps the lines of an earlier server and counts them towards the size limi
   );
 });
 
-test.runIf(process.getuid?.() === 0)('the log continues on a new line after the disk was full', async () => {
+test('the log continues on a new line after the disk was full', needs(root), async () => {
   const disk = mkdtempSync(join(tmpdir(), 'gantry-full-'));
   await execa('mount', ['-t', 'tmpfs', '-o', 'size=8k', 'tmpfs', disk]);
   onTestFinished(async () => {

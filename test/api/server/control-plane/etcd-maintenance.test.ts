@@ -13,6 +13,7 @@ import { systemClock } from '../../../../lib/clock.ts';
 import { silentLogger } from '../../../../lib/logger.ts';
 import { TestEtcd } from '../../../kit/etcd.ts';
 import { eventually } from '../../../kit/eventually.ts';
+import { needs, root } from '../../../kit/prerequisites.ts';
 import { put, write } from '../../store/backend.ts';
 import { TestServer } from '../test-server.ts';
 
@@ -115,32 +116,29 @@ test('objects can be deleted through the API during a NOSPACE alarm, which frees
   expect((await api.delete(`${core}/secrets/held`)).status).toBe(200);
 });
 
-test.runIf(process.getuid?.() === 0)(
-  'errors report a full disk, both before and after etcd exits',
-  async () => {
-    const disk = mkdtempSync(join(tmpdir(), 'gantry-full-'));
-    await execa('mount', ['-t', 'tmpfs', '-o', 'size=65m', 'tmpfs', disk]);
-    onTestFinished(async () => {
-      await execa('umount', [disk]);
-      rmSync(disk, { recursive: true });
-    });
-    const { members, store } = await start(1, { dataDirectory: disk });
-    await write(store, put('a', '1'), put('b', '1'));
-    const ballast = join(disk, 'ballast');
-    writeFileSync(ballast, Buffer.alloc(2 * MiB));
-    const message = `disk full: ${disk} has 63 MiB free`;
-    await expect(write(store, put('a', '2'))).rejects.toThrow(message);
-    expect(await store.shortage()).toContain(message);
-    await write(store, { type: 'delete', key: 'b' });
-    await members[0]!.kill();
-    await expect(store.get('a')).rejects.toThrow(message);
-    await members[0]!.launch();
-    rmSync(ballast);
-    await eventually('writes are accepted again', () =>
-      write(store, put('a', '3')).then(
-        () => true,
-        () => false,
-      ),
-    );
-  },
-);
+test('errors report a full disk, both before and after etcd exits', needs(root), async () => {
+  const disk = mkdtempSync(join(tmpdir(), 'gantry-full-'));
+  await execa('mount', ['-t', 'tmpfs', '-o', 'size=65m', 'tmpfs', disk]);
+  onTestFinished(async () => {
+    await execa('umount', [disk]);
+    rmSync(disk, { recursive: true });
+  });
+  const { members, store } = await start(1, { dataDirectory: disk });
+  await write(store, put('a', '1'), put('b', '1'));
+  const ballast = join(disk, 'ballast');
+  writeFileSync(ballast, Buffer.alloc(2 * MiB));
+  const message = `disk full: ${disk} has 63 MiB free`;
+  await expect(write(store, put('a', '2'))).rejects.toThrow(message);
+  expect(await store.shortage()).toContain(message);
+  await write(store, { type: 'delete', key: 'b' });
+  await members[0]!.kill();
+  await expect(store.get('a')).rejects.toThrow(message);
+  await members[0]!.launch();
+  rmSync(ballast);
+  await eventually('writes are accepted again', () =>
+    write(store, put('a', '3')).then(
+      () => true,
+      () => false,
+    ),
+  );
+});
