@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { execa, type ResultPromise } from 'execa';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { codeBlocksIn } from '../docs/manual.ts';
 import { eventually } from '../kit/eventually.ts';
 import { restoreExtraCaCerts } from '../kit/extra-authorities.ts';
 import { root, textOf } from '../structure/source-tree.ts';
@@ -105,9 +106,9 @@ describe.each([
 });
 
 /** The first two TypeScript code blocks of the SDK page are a controller and the program that runs it. */
-const [source = '', program = ''] = [
-  ...textOf('docs/extending/sdk.md').matchAll(/```ts\n(import [\s\S]*?)```/g),
-].map(([, code]) => code);
+const [source = '', program = ''] = codeBlocksIn(textOf('docs/extending/sdk.md'))
+  .filter(({ language, code }) => language === 'ts' && code.startsWith('import '))
+  .map(({ code }) => code);
 
 const testOfController = `
 import { ConfigMap, ControllerRuntime, Job } from 'gantry';
