@@ -1,4 +1,7 @@
-/** Command table rows for backups, encryption keys, certificates and login. */
+/**
+ * Defines the names, arguments and flags of the commands for backups, encryption keys, certificates and
+ * login.
+ */
 import type { CommandRow } from './command.ts';
 import { directoryFlags } from './local-cluster-rows.ts';
 

@@ -1,6 +1,9 @@
 /** Flags shared by several commands. */
 
-/** A command-line flag. `flags` uses commander's syntax. An option with a default is always set. */
+/**
+ * A command-line flag. `flags` is its syntax in the format of the commander library, such as `-l, --selector
+ * <labels>`. A flag with a default always has a value after parsing.
+ */
 export interface CommandFlag {
   flags: string;
   description: string;

@@ -5,7 +5,10 @@
 
 const onlyInKubectl = ['run', 'edit', 'replace', 'debug', 'taint', 'events', 'auth', 'proxy'];
 
-/** Global flags that take a value. The value must not be mistaken for a command name. */
+/**
+ * Matches the global flags that take a value. The word after such a flag is skipped when looking for the
+ * command name.
+ */
 const flagsWithValue = /^(--kubeconfig|--context|--name|--namespace|-n)$/;
 
 /** Returns an error message that points to kubectl, or undefined if the command is not kubectl-only. */

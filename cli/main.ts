@@ -29,7 +29,7 @@ const interrupted = new AbortController();
 // Many concurrent requests listen to this AbortSignal, so remove Node.js's limit on the number of its
 // listeners.
 setMaxListeners(0, interrupted.signal);
-// The handler runs only once, so a second Ctrl-C terminates the process immediately.
+// Register the signal handler with `once`, so that a second Ctrl-C terminates the process immediately.
 for (const signal of ['SIGINT', 'SIGTERM'])
   process.once(signal, () => {
     interrupted.abort();

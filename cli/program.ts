@@ -118,8 +118,8 @@ function addCommand(
   command.action(async () => {
     const options = command.optsWithGlobals<GlobalOptions>();
     const run = await row.load();
-    // The compiler does not check this cast. Each row of the command table must declare the flags that the
-    // row's command function expects.
+    // The cast to `never` turns off type checking of the options. Each entry in the command table must
+    // therefore declare exactly the flags that its handler expects.
     done(await run(commandContext(world, options), command.args, options as never));
   });
 }
@@ -156,9 +156,9 @@ function optionOf({ flags, description, default: value, choices, repeatable }: C
 }
 
 /**
- * Rewrites kubectl-style flags that the `commander` library does not support, such as `--wait=false`,
- * `--watch=true` and `-o=yaml`. A boolean flag with a value is replaced by the plain flag or its `--no-…`
- * form, or is removed. The `=` after a short flag is dropped.
+ * Rewrites kubectl-style flags that the `commander` library cannot parse. For example, `--watch=true` becomes
+ * `--watch`, `--wait=false` becomes `--no-wait`, and `-o=yaml` loses its `=`. If the command has no such
+ * plain or `--no-…` flag, the boolean flag is removed.
  */
 function plainFlags(words: readonly string[], rows: readonly CommandRow[]): string[] {
   const flags = rows.flatMap((row) => row.flags ?? []).map((flag) => flag.flags);

@@ -48,8 +48,8 @@ export function wireObject(resource: Resource<KubeObject>, value: unknown): Kube
 }
 
 /**
- * The names of fields whose values are user data. When this file converts client-node's field names to the
- * API's field names, it leaves the keys inside these values unchanged.
+ * Fields whose values are arbitrary user data. @kubernetes/client-node renames some API fields, such as
+ * `from` to `_from`, and this file restores the API names. Keys inside user data must not be renamed.
  */
 const userData = new Set(['default', 'enum', 'example']);
 

@@ -44,8 +44,8 @@ export interface ListParameters {
   resourceVersion?: string | undefined;
   resourceVersionMatch?: 'Exact' | 'NotOlderThan' | undefined;
   /**
-   * Lists the objects as they were at this time (Unix milliseconds), using the API server's object history.
-   * That history is retained for weeks. It is recorded for the kinds that users create and edit.
+   * If set, lists the objects as they were at this time (Unix milliseconds). The data comes from the API
+   * server's object history, which covers the kinds that users create and edit, and is retained for weeks.
    */
   at?: number | undefined;
   signal?: AbortSignal | undefined;
@@ -59,9 +59,8 @@ export interface WatchParameters
    */
   resourceVersion?: string | undefined;
   /**
-   * The time that has passed since the caller received `resourceVersion`. The server uses this time to detect
-   * a resourceVersion that was issued before the store was restored from a backup. The server rejects such a
-   * resourceVersion.
+   * How long ago the caller received `resourceVersion`. The server uses this to detect and reject a
+   * resourceVersion from before the store was restored from a backup.
    */
   heldMs?: number | undefined;
   /**
@@ -156,9 +155,9 @@ export interface Plan {
    */
   mode: 'AllOrNothing' | 'Incremental';
   /**
-   * The resourceVersion of the cluster state on which the plan is based. If this is set, the API server
-   * rejects a bind when the resources allocated on the target node have changed since this version. The bind
-   * is rejected even if the task would still fit.
+   * The resourceVersion of the cluster state that the scheduler used to choose nodes for these tasks. If this
+   * is set, the API server checks each target node. It rejects a bind if the node's allocated resources have
+   * changed since this version, even if the task would still fit.
    */
   revision?: string;
   binds: readonly Bind[];
@@ -171,9 +170,8 @@ export interface Plan {
 }
 
 /**
- * The result of one bind request in a scheduler's plan, which binds many tasks in one API call. The result is
- * an error if the bind failed. It is `undefined` if the task was bound to its node, or was nominated for that
- * node.
+ * The result of binding one task, in an API call that binds many tasks at once (a scheduler's plan). It is an
+ * Error on failure. It is `undefined` if the task was bound to its node or nominated for it.
  */
 export type BindResult = Error | undefined;
 
@@ -261,8 +259,9 @@ export interface Client {
    */
   transact(writes: readonly Write[], parameters?: WriteParameters): Promise<KubeObject[]>;
   /**
-   * Commits a plan, which binds many tasks to nodes in one request. Returns one result per bind, in order.
-   * Throws if the plan is invalid, or if the plan is all-or-nothing and its evictions fail.
+   * Commits a scheduler plan, which binds many tasks to nodes in one request. Returns one result per bind, in
+   * order. Throws if the plan is invalid. A plan may also evict tasks. If an eviction fails in an
+   * all-or-nothing plan, this method throws too.
    */
   commit(plan: Plan): Promise<BindResult[]>;
   /**

@@ -94,8 +94,8 @@ export class ControllerLoop {
 
   #onSuccess(key: string, result: Result | undefined): void {
     if (result && result.requeueAfterMs <= 0) {
-      // The reconcile asked to run again without delay. Apply backoff anyway, so that a key that does this
-      // every time cannot starve other keys.
+      // The reconcile function asked to be requeued immediately. Apply backoff anyway. Otherwise a key that
+      // is always requeued immediately could starve the other keys.
       this.#queue.retry(key);
       return;
     }
@@ -138,7 +138,8 @@ export class ControllerLoop {
     const { signal } = limit;
     const client = fencedClient(this.#context.client, () => signal.throwIfAborted());
     try {
-      // A reconcile that keeps running after its timeout is harmless, because its client rejects writes.
+      // A reconcile function may keep running after its timeout. That is harmless, because the API client
+      // that it was given rejects all writes after the timeout.
       const work = this.#definition.reconcile(key, { ...this.#context, key, client, signal });
       return (await Promise.race([work, rejectOnAbort(signal)])) ?? undefined;
     } finally {

@@ -152,7 +152,10 @@ export class ControllerBuilder<T extends KubeObject> {
     return this.watches(owned, (object) => ownerKeys(object, this.#resource), predicate);
   }
 
-  /** Reconciles the keys that `map` returns when an object of another kind changes. */
+  /**
+   * Watches objects of another kind. When one of them changes, `map` is called with it and returns the keys
+   * of the objects to reconcile.
+   */
   watches<O extends KubeObject>(
     resource: Resource<O>,
     map: KeyMapping<O>,
@@ -172,7 +175,8 @@ export class ControllerBuilder<T extends KubeObject> {
   }
 
   /**
-   * Lets the reconcile function read the cache of this kind. Changes to the kind do not trigger a reconcile.
+   * Lets the reconcile function read objects of the given kind from the cache. Changes to those objects do
+   * not trigger a reconcile.
    */
   reads<O extends KubeObject>(resource: Resource<O>): this {
     this.#resources.push(resource);

@@ -251,8 +251,7 @@ export class EventRecorder {
   }
 
   /**
-   * Creates the Event, and returns the number of occurrences that the Event on the server now shows. The
-   * recorder may have counted more occurrences locally.
+   * Creates the Event and returns its `count` on the server. The recorder's own count may already be higher.
    */
   async #create(entry: Entry): Promise<number> {
     const { count } = entry;

@@ -21,8 +21,8 @@ export interface EvictionOptions extends Pick<DeleteParameters, 'gracePeriodSeco
 /**
  * Evicts a task, and returns one of two results:
  * - `ending`: the task is terminating.
- * - `leaving`: a new task is being started to replace it. The old task keeps running until the new task is
- *   ready or the wait times out. The caller may then evict the old task again.
+ * - `leaving`: the task keeps running while its replacement starts. It runs until the replacement is ready,
+ *   or until the wait for the replacement times out. The caller may then evict the task again.
  *
  * Throws ApiError TooManyRequests if a disruption budget forbids the eviction. May also throw NotFound or
  * Conflict.

@@ -248,7 +248,10 @@ export class HttpClient implements Client {
   }
 }
 
-/** The HTTP form of a write, which is sent as a separate request or as one operation of a transaction. */
+/**
+ * A write expressed as an HTTP method, path and body. It is sent either as its own request or as one
+ * operation of a transaction.
+ */
 interface Operation extends Pick<Call, 'method' | 'body' | 'contentType'> {
   path: string;
 }

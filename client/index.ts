@@ -5,8 +5,8 @@
  */
 export { defaultNamespace, nodeLeaseNamespace, systemNamespace } from '../api/kinds/names.ts';
 /**
- * `Job`, `Queue` and all other kinds. Each name is both a resource descriptor to pass to a client and the
- * type of its objects.
+ * Exports `Job`, `Queue` and all other kinds. Each name is both a value and a type. The value identifies the
+ * resource in client calls, such as `client.list(Job)`. The type describes the objects of that kind.
  */
 export * from '../api/kinds/resources.ts';
 export {

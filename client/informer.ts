@@ -24,7 +24,10 @@ import { type ObjectEvent, Reflector, type ReflectorState, type Scope } from './
 export type Change<T extends KubeObject> =
   | { type: 'added'; object: T }
   | { type: 'updated'; object: T; old: T }
-  /** `object` is the final state, or the last cached state if the watch missed the deletion. */
+  /**
+   * For a deletion, `object` is the object's final state. If the watch missed the deletion, it is the last
+   * cached state.
+   */
   | { type: 'deleted'; object: T };
 
 export type ChangeHandler<T extends KubeObject> = (change: Change<T>) => void;

@@ -47,8 +47,9 @@ export interface LeaderElectionOptions {
   /** Called after leadership has ended and `onStarted` has returned. */
   onStopped?: () => void;
   /**
-   * How long candidates wait before they take over a lease that has not been renewed. Defaults to 15 s. Of
-   * the related options below, `renewDeadlineMs` defaults to 10 s and `retryPeriodMs` defaults to 2 s.
+   * How long candidates wait before they take over a lease that has not been renewed. Defaults to 15 s.
+   *
+   * The defaults of the next two options are 10 s (`renewDeadlineMs`) and 2 s (`retryPeriodMs`).
    */
   leaseDurationMs?: number;
   renewDeadlineMs?: number;

@@ -179,7 +179,8 @@ export class Reflector<T extends KubeObject> {
       this.#isRestored = isRestoreError(error);
       if (this.#isRestored || !isResumable(error)) this.#version = undefined;
       // If the watch failed without receiving any data, rethrow the error so that the reflector backs off. Do
-      // this even if the watch lasted a long time, because that time may have been spent connecting.
+      // this even if the failure came long after the watch started, because the client may have spent all
+      // that time trying to connect.
       const isUnanswered = this.#versionMs <= startMs && !connection.signal.aborted;
       if (isUnanswered || this.#clock.monotonicMs() - startMs < healthyMs) throw error;
     } finally {

@@ -30,7 +30,7 @@ export interface RuntimeOptions {
   client: Client;
   /** The component name to report in events and logs. */
   component: string;
-  /** Options that apply to all informers of the runtime. */
+  /** Options for all informers that the ControllerRuntime creates. */
   informers?: Pick<InformerOptions<KubeObject>, 'transform' | 'pageSize' | 'stallMs'>;
   /**
    * A set of existing informers for the runtime to use. They keep running after the runtime stops. By
@@ -158,8 +158,8 @@ export class ControllerRuntime {
   }
 
   /**
-   * Runs until `signal` aborts. Running reconciles are then aborted immediately, because another process may
-   * already be the leader.
+   * Runs the controllers until `signal` aborts. Reconciles that are in progress are then aborted immediately,
+   * because another process may already have become the leader.
    */
   async run(signal: AbortSignal): Promise<void> {
     const cutOff = (): void => this.#abort.abort(signal.reason);

@@ -12,14 +12,14 @@ export interface SchedulerPlugin {
   /** The integer weight of this plugin's score relative to other scores. Defaults to 1. */
   weight?: number;
   /**
-   * Whether the plugin reads `node.free`. If so, it is called again whenever a task is added to or removed
-   * from the node, which is slower.
+   * Whether the plugin reads `node.free`. If true, the scheduler calls the plugin again whenever a task is
+   * added to or removed from a node. This makes scheduling slower.
    */
   readsFree?: boolean;
   /**
-   * Returns undefined if the task can run on the node. Otherwise returns the reason why it cannot. Messages
-   * print the reason after the number of rejected nodes. For example, the reason "without a licence" is
-   * printed as "3 without a licence".
+   * Returns undefined if the task can run on the node. Otherwise returns the reason why it cannot. Word the
+   * reason so that it can follow a count of nodes. For example, if three nodes are rejected with "without a
+   * licence", users see "3 without a licence".
    */
   filter?(task: PluginTask, node: PluginNode): string | undefined;
   /** Scores a feasible node from 0 (worst) to 100 (best). */

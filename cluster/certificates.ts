@@ -50,8 +50,8 @@ export interface ServerNames {
 }
 
 /**
- * Creates the files that the API server needs in --pki-dir besides the CA: its serving and client
- * certificates, and the token signing key.
+ * Creates the API server's serving certificate, client certificate and token signing key in --pki-dir. Does
+ * not create the CA.
  */
 export async function ensureServerCertificates(
   pki: string,

@@ -17,8 +17,8 @@ export interface ClusterNames {
    */
   machineName: string;
   /**
-   * The kubeconfig context name: `gantry-<name>`, or `gantry-<machineName>` if the cluster is not under
-   * ~/.gantry.
+   * The name of the cluster's kubeconfig context: `gantry-<name>`. If the cluster's directory is not under
+   * ~/.gantry, a hash of the directory is appended: `gantry-<name>-<hash>`.
    */
   contextName: string;
 }

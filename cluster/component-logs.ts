@@ -27,8 +27,8 @@ export function boundLogs(
 }
 
 /**
- * If the file is larger than `maxBytes`, copies it to `<file>.1` (overwriting the previous copy) and
- * truncates it.
+ * Rotates a log file that is larger than `maxBytes`: copies it to `<file>.1`, then truncates the original. An
+ * existing `<file>.1` is overwritten.
  */
 export async function boundLog(file: string, maxBytes: number): Promise<void> {
   const size = await stat(file).then(
@@ -41,7 +41,7 @@ export async function boundLog(file: string, maxBytes: number): Promise<void> {
     // than keeping old log lines.
     if (error.code !== 'ENOSPC') throw error;
   });
-  // Components open their log files in append mode. After the truncation, they therefore continue writing at
-  // the start of the file.
+  // Truncating is safe while a component has the file open. Components open their logs in append mode, so the
+  // next write goes to the start of the emptied file.
   await truncate(file);
 }

@@ -13,9 +13,8 @@ export interface Component {
   /** The component's log file. If unset, the component inherits the supervisor's output. */
   logFile?: string;
   /**
-   * The API server's port. Set this field for components that read the port from their kubeconfig. The
-   * supervisor then treats a change of the port as a change of the component's configuration, and restarts
-   * the component.
+   * The API server's port. Set this for a component that reads the port from its kubeconfig, so that the
+   * supervisor restarts the component when the port changes.
    */
   apiPort?: number;
 }
@@ -56,13 +55,13 @@ export function processOf(
   };
 }
 
-/** The paths used by the supervisor and by commands that wait for its components. */
+/** The paths used by the supervisor, and by CLI commands that wait for the supervised components to start. */
 export interface SupervisedHome {
   /** The cluster name. */
   name: string;
   /**
-   * The path of the file that holds the saved configuration: cluster.json or machine.json. As long as this
-   * file exists, the cluster is meant to run on this machine.
+   * The path of the cluster's saved configuration: cluster.json or machine.json. While this file exists, the
+   * cluster's components should be running on this machine.
    */
   recordFile: string;
   partsFile: string;

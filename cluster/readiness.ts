@@ -57,10 +57,7 @@ export async function waitForApiServer(
   }
 }
 
-/**
- * Describes the node agent that `gantry server` or `gantry join` expects to become ready. Both commands wait
- * for that agent.
- */
+/** Describes the node agent that `gantry server` and `gantry join` wait for until it is ready. */
 export interface ExpectedAgent {
   address: string;
   /**
@@ -82,8 +79,9 @@ export function isReadyNow(
 ): boolean {
   const ready = conditionOf(status.conditions, 'Ready');
   if (ready?.status !== 'True') return false;
-  // There is no local agent process for this node. If the caller expects an agent, the node is not ready yet.
-  // Otherwise the node is assumed to be simulated, and its Ready condition is enough.
+  // No agent process for this node runs on this machine. If the caller is waiting for one to start
+  // (`expected`), the node is not ready yet. Otherwise, assume that the node is simulated, and trust its
+  // Ready condition.
   if (!agent) return expected === undefined;
   if (!isAlive(agent) || agent.pid === expected?.replaces?.pid) return false;
   if (expected && !status.addresses?.some(({ address }) => address === expected.address)) return false;
@@ -201,8 +199,8 @@ export async function waitFor(
 }
 
 /**
- * Returns the name of a crash-looping component, if there is one. Such a component is not running, and has
- * restarted more than twice since the snapshot `before` was taken.
+ * Returns the name of a crash-looping component, if there is one. A component is crash-looping if it is not
+ * running, and its restart count is more than 2 above its count in `before`.
  */
 async function crashLoopingComponent(
   home: SupervisedHome,

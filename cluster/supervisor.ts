@@ -27,15 +27,15 @@ import {
 
 export interface SupervisorIdentity extends ProcessIdentity {
   /**
-   * Whether the supervisor runs inside a `gantry` command that was started with `--foreground`. If so, the
-   * supervisor exits with that command.
+   * Whether the supervisor (the process that starts and restarts Gantry's components) was started with
+   * `--foreground`. If so, it runs inside the user's `gantry` command and exits with that command.
    */
   inForeground?: boolean;
 }
 
 /**
- * The contents of parts.json, the file that records the running processes of the supervisor and of the
- * components that it manages.
+ * The contents of parts.json. This file records the running processes: the supervisor and each component that
+ * it manages.
  */
 export interface ComponentsRecord {
   supervisor?: SupervisorIdentity;
@@ -59,7 +59,8 @@ const restartBackoff = { baseMs: 200, maxMs: 10_000 };
 /** A component's restart backoff resets after it has run for this long. */
 const healthyAfterMs = 10_000;
 /**
- * A suspended (SIGSTOP) component is killed and restarted after this long. The delay leaves time to debug it.
+ * How long a component may stay suspended (SIGSTOP) before the supervisor kills and restarts it. The delay
+ * leaves time to debug the component.
  */
 const frozenForMs = 60_000;
 /** The grace period between SIGTERM and SIGKILL when a component is reconfigured or removed. */

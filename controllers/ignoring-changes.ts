@@ -9,8 +9,8 @@ export async function ignoringChanges(write: () => Promise<unknown>): Promise<un
 }
 
 /**
- * Runs the write and returns whether it succeeded. As in `ignoringChanges`, a Conflict or NotFound error is
- * not rethrown.
+ * Runs the write and returns whether it succeeded. Returns false on a Conflict or NotFound error, and
+ * rethrows any other error.
  */
 export async function isWritten(write: () => Promise<unknown>): Promise<boolean> {
   try {

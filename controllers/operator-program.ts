@@ -38,8 +38,8 @@ const outputDrainMs = 500;
 const path = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
 
 /**
- * Checks that a program supplied by the cluster operator can be run. If it cannot, returns a message that
- * tells the operator how to fix the problem. `flag` is the command line flag that sets the directory for such
+ * Checks that a program supplied by the cluster administrator can be run. If it cannot, returns a message
+ * that explains how to fix the problem. `flag` is the command line flag that sets the directory for such
  * programs.
  */
 export async function programProblem(

@@ -143,7 +143,8 @@ export interface RunOptions {
   /** Options for automatic Ingress certificates. */
   certificates?: CertificateOptions;
   /**
-   * The CA that signs approved CertificateSigningRequests. If unset, requests that need it are not signed.
+   * The CA that signs approved CertificateSigningRequests. If it is unset, requests for a certificate from
+   * this CA stay unsigned.
    */
   signing?: SignerConfig | undefined;
   /** The cluster CIDRs that task addresses are allocated from. */
@@ -157,15 +158,18 @@ export interface RunOptions {
   isChosen?: ControllerFilter;
   /** Options for alert delivery, including the addresses to which alerts may be sent. */
   alerts?: DeliveryOptions;
-  /** The directory of the provider programs that node pools may use. If unset, no program is run. */
+  /**
+   * The directory of machine providers: the programs that node pools run to provision and deprovision
+   * machines. If unset, no provider is run.
+   */
   machineProviders?: string | undefined;
 }
 
 /** Runs the controllers. Resolves once `signal` has aborted and all of them have stopped. */
 export async function runControllers(options: RunOptions): Promise<void> {
   const { clock, random, logger, signal, machineProviders: directory } = options;
-  // Create the object that calls machine providers only once, outside the loop that restarts the controllers.
-  // A restart of the controllers then does not interrupt machine provisioning.
+  // Create ProviderCalls, which provisions machines for node pools, outside the loop that restarts the
+  // controllers. A restart then does not interrupt provisioning.
   const calls = new ProviderCalls({ directory, signal });
   const restartLoop = new Loop({
     name: 'controllers',

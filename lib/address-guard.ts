@@ -39,11 +39,14 @@ export type Lookup = (host: string) => Promise<readonly LookupAddress[]>;
 export interface AddressGuardOptions {
   /** Ranges that are always allowed, even if otherwise blocked. Create them with `addressRanges`. */
   allowed?: BlockList | undefined;
-  /** Returns additional addresses to block. */
+  /**
+   * Returns addresses to block in addition to the built-in ranges, such as the addresses of the cluster's
+   * machines.
+   */
   own?: () => Iterable<string>;
   /**
-   * Returns true if requests may reach the address even though it is among the blocked addresses that the
-   * `own` option returns.
+   * Defines exceptions to the `own` option, which lists additional addresses to block. Return true to allow
+   * requests to such an address anyway.
    */
   isOffered?: (address: string) => boolean;
   /** The DNS resolver. Defaults to the system's resolver. */

@@ -13,8 +13,8 @@ export class InFlightLimit {
     try {
       return await call();
     } finally {
-      // If a call is waiting, start it now and leave the count of free slots unchanged. If the count were
-      // incremented, a new caller could take the slot ahead of the waiting call.
+      // Hand this call's slot directly to the next waiting call, if there is one. If the slot were marked
+      // free first, a new caller could take it ahead of the waiting call.
       const next = this.#waiting.shift();
       if (next) next();
       else this.#free++;

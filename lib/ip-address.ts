@@ -15,8 +15,8 @@ export const familyNames: Readonly<Record<Family, FamilyName>> = { 4: 'IPv4', 6:
 const addressBits: Readonly<Record<Family, number>> = { 4: 32, 6: 128 };
 
 /**
- * The bigint that represents the IPv4 address 0.0.0.0. It is well above the value of the last IPv6 address,
- * so that an IPv6 range and an IPv4 range are never adjacent.
+ * Addresses of both IP families are represented as bigints, and IPv4 addresses start at this value (0.0.0.0).
+ * It is well above the last IPv6 address, so that an IPv6 range and an IPv4 range are never adjacent.
  */
 const firstIpv4 = 1n << 129n;
 

@@ -7,11 +7,11 @@ import type { Clock } from './clock.ts';
 const pingMs = 5000;
 
 /**
- * Pings the peer repeatedly until the socket closes. One ping is not enough to detect a dead peer: the first
- * write still succeeds, and only the next write fails.
+ * Pings the peer repeatedly until the socket closes. One ping is not enough to detect a dead peer, because
+ * the first write to a dead peer still succeeds. Only the next write fails.
  *
- * The interval doubles while pings go unanswered. Otherwise pings would pile up at a peer that reads slowly.
- * The `ws` library would treat them as an attack and drop the connection.
+ * The interval doubles while pings go unanswered. Otherwise, pings would pile up at a peer that reads slowly,
+ * and the peer's `ws` library would treat them as an attack and drop the connection.
  */
 export function keepAlive(socket: WebSocket, clock: Clock): void {
   let pauseMs = pingMs;

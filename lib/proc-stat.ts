@@ -18,8 +18,8 @@ export interface ProcStat {
 }
 
 /**
- * Reads a process's stat file, or returns undefined if the process or /proc does not exist. Several times
- * cheaper than the asynchronous read.
+ * Reads /proc/PID/stat synchronously. Returns undefined if the process or /proc does not exist. This is
+ * several times cheaper than the asynchronous `procStat`.
  */
 export function procStatSync(pid: number): ProcStat | undefined {
   try {

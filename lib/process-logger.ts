@@ -10,8 +10,8 @@ import { ignore } from './logger.ts';
 
 export function processLogger(name: string, fd = 1): Logger {
   if (!fstatSync(fd).isFile()) return pino({ name }, pino.destination(fd).on('error', ignore));
-  // Ignore write errors on stderr too. Node.js and libraries print warnings to stderr, and the supervisor
-  // redirects stderr to the same log file as stdout.
+  // Ignore write errors on stderr too. The supervisor redirects stderr to the same log file as stdout, so
+  // writes to both can fail. Node.js and libraries write their warnings to stderr.
   if (fd === 1) process.stderr.on('error', ignore);
   return pino({ name }, fileDestination(name, fd));
 }

@@ -1,4 +1,7 @@
-/** Writes the Prometheus text exposition format. Every returned text is empty or ends with a newline. */
+/**
+ * Formats metrics in the Prometheus text exposition format. The returned strings are either empty or end with
+ * a newline.
+ */
 
 /** The labels of a sample. An undefined value is written as the empty string. */
 export type Labels = Readonly<Record<string, string | number | undefined>>;

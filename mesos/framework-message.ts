@@ -3,8 +3,8 @@ import type { Framework } from '../api/kinds/resources.ts';
 import type { FrameworkInfo } from '../client/mesos/messages.ts';
 
 /**
- * Returns the FrameworkInfo. `checkpoint` is always true, because executors survive an agent restart
- * regardless of what the framework requested.
+ * Converts a Framework object to a Mesos FrameworkInfo message. `checkpoint` is always true, whatever the
+ * framework requested, because in Gantry executors always survive an agent restart.
  */
 export function frameworkInfo({ metadata, spec }: Framework): FrameworkInfo {
   const { user = '', principal, hostname, webUrl } = spec;

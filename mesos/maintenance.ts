@@ -12,7 +12,10 @@ export interface MachineId {
 }
 
 export interface Maintenance {
-  /** The machine ID as the operator specified it. */
+  /**
+   * The host name and IP address of the machine, as the operator specified them when scheduling the
+   * maintenance.
+   */
   id: MachineId;
   unavailability: Unavailability;
   /** Whether maintenance has started (Mesos' DOWN mode). */

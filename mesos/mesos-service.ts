@@ -147,9 +147,9 @@ export class MesosService {
   }
 
   /**
-   * The address of the leader, or undefined if no leader can serve requests. It is also undefined if the
-   * Lease names this replica's own address but this replica is not leading. In that case, either this replica
-   * is still starting, or a dead process with the same address holds the Lease.
+   * The address of the leader, or undefined if no leader can serve requests. The Lease may name this
+   * replica's address while this replica is not leading. The result is then undefined too: either this
+   * replica is still starting, or a dead process with the same address holds the Lease.
    */
   get #leaderAddress(): string | undefined {
     const { hostname, port } = this.#options.address;

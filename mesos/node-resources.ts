@@ -76,7 +76,7 @@ const needs = new WeakMap<Task['spec'], Need>();
 function needOf(task: Task): Need {
   let need = needs.get(task.spec);
   if (!need) {
-    // Drop the host IP, because Mesos port resources cannot express one.
+    // Keep only the number of each host port, because Mesos port resources cannot specify a host IP.
     const ports = taskHostPorts(task.spec).map((key) => Number(withoutAddress(key).split('/')[1]));
     needs.set(task.spec, (need = { room: accountedRequests(task), ports }));
   }
@@ -96,8 +96,8 @@ function unitsOf(tasks: readonly Task[]): Map<string, UnitCapacity> {
 }
 
 /**
- * For a task that runs inside a Reservation, returns the `namespace/name` of the Reservation's placeholder
- * task. The placeholder only holds capacity on the node, and this task uses that capacity.
+ * A Reservation holds capacity on a node with a placeholder task, which runs nothing. Returns the
+ * `namespace/name` of the placeholder whose capacity the given task uses.
  */
 function unitKey({ metadata, spec }: Task): string {
   return `${metadata.namespace}/${spec.unit}`;

@@ -26,9 +26,8 @@ export interface MesosFlags {
   tlsKey?: string;
   credentials?: string;
   /**
-   * Applies to a Mesos master that has no credentials configured. If true, the master serves every process
-   * that can connect to the master's loopback address. These processes include tasks and the processes of
-   * other users.
+   * If true, the Mesos master serves every process that can connect to its loopback address, including tasks
+   * and other users' processes. This option applies only if the master has no credentials configured.
    */
   trustLoopback?: boolean;
   /**

@@ -48,8 +48,8 @@ const parallelStarts = 4;
 /** The retry interval for a task resize that is deferred until the node has enough free resources. */
 const retryResizesMs = 10_000;
 /**
- * The backoff for repeating the check that the API server belongs to this node's cluster. The agent repeats
- * the check if the server belongs to a different cluster.
+ * The agent checks that the API server belongs to this node's cluster. If the check fails, the agent retries
+ * it with this backoff.
  */
 const confirmMs = { baseMs: 1000, maxMs: 30_000 };
 /** How often the agent looks for orphaned containers and files. Failed removals are retried with backoff. */
@@ -200,8 +200,8 @@ export class NodeAgent {
   }
 
   /**
-   * Stops every task with runPolicy AtMostOnce because the node's lease has expired. Resolves when the stop
-   * is recorded on disk.
+   * Called when the node's lease has expired. Stops every task that has runPolicy AtMostOnce. Resolves once
+   * the agent has recorded on disk that these tasks are stopped.
    */
   async fence(message: string): Promise<void> {
     await this.#adopt();

@@ -1,7 +1,7 @@
 /**
- * Runs system tools (runc, mount, umoci, …) with argument arrays, never through a shell. They get a fixed
- * environment, so that the agent's variables do not leak into them. Starting a task uses start-command.ts
- * instead.
+ * Runs system tools (runc, mount, umoci, …) with argument arrays, never through a shell. The tools get a
+ * fixed environment, so that the agent's variables do not leak into them. The commands that start a task are
+ * run by start-command.ts instead.
  */
 import { ApiError } from '../api/meta/api-error.ts';
 import { systemClock } from '../lib/clock.ts';

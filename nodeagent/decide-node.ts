@@ -8,7 +8,7 @@ import type { TaskRecord } from './task/task-record.ts';
 
 export type Action =
   | { do: 'run'; task: Task }
-  /** The Task object changed, so the agent's task runner must switch to the new version of the object. */
+  /** The Task object changed. The agent must continue running the task with the new version of the object. */
   | { do: 'update'; task: Task }
   | { do: 'stop'; uid: string; graceSeconds: number }
   /**
@@ -40,8 +40,8 @@ function decideDesired(task: Task, record: LocalTask | undefined): Action[] {
   const isOver = isTerminal(task.status.phase);
   if (!record) {
     if (deletionTimestamp) return [{ do: 'confirm', task }];
-    // Do not run a task that has finished. Also do not run a task that only holds capacity for a Reservation,
-    // because it has no containers to start.
+    // Do not run a task that has finished. Do not run a placeholder task either: it holds capacity for a
+    // Reservation and has no containers to start.
     return isOver || task.spec.reservation !== undefined ? [] : [{ do: 'run', task }];
   }
   const actions: Action[] = record.task === task ? [] : [{ do: 'update', task }];

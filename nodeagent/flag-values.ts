@@ -114,7 +114,10 @@ export function addresses(given: string, name: string): string[] {
   );
 }
 
-/** Parses one CIDR (`10.1.0.0/16`), one per IP family, or `auto`. Returns CIDRs in canonical form. */
+/**
+ * Parses a flag value that is a CIDR (`10.1.0.0/16`), an IPv4 and an IPv6 CIDR, or `auto`. Returns the CIDRs
+ * in canonical form, and `auto` unchanged.
+ */
 export function taskRange(given: string, name: string): string {
   if (given === automatic) return given;
   try {

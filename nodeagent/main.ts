@@ -94,7 +94,8 @@ async function main(): Promise<void> {
     logger.info({ ...place, driver: parts.setup.driver }, 'started');
     otherAgent = await Promise.race([lease.taken, terminated()]);
   }
-  // Another agent has taken over this node and now runs its tasks, so stop the local copies.
+  // If another agent has taken over this node, that agent runs the node's tasks. Stop the copies that this
+  // agent is running.
   if (otherAgent !== undefined) await agent.endTasks();
   await shutdown.whenDone();
   const stopping = [lease, ...loops, registration, agent, images, events, network].map((part) => part.stop());
@@ -317,9 +318,9 @@ async function createRegistration(
 }
 
 /**
- * Called just before the node sends a lease renewal. Records the current time, and returns a callback to run
- * when the renewal succeeds. If renewals stop, tasks with runPolicy AtMostOnce are killed at a deadline. The
- * callback extends that deadline, counting from the recorded time.
+ * Tasks with runPolicy AtMostOnce are killed if the node does not renew its lease by a deadline. Call this
+ * function just before sending a renewal, and call the returned function when the renewal succeeds. That
+ * extends the deadline, counting from the time at which the renewal was sent.
  */
 function renewal(fence: Fence, agent: NodeAgent): () => Promise<void> {
   const sentAtSeconds = fence.now();

@@ -24,8 +24,8 @@ export interface ReleaseOutcome {
 
 export interface ReleaseRequestsOptions {
   /**
-   * The directories of a `gantry server` or `gantry join` installation: /etc/gantry, /var/lib/gantry and
-   * /run/gantry. Unset if the agent is managed in another way.
+   * The directories that `gantry server` or `gantry join` set up on this machine: /etc/gantry,
+   * /var/lib/gantry and /run/gantry. Unset if the agent was not installed by one of these commands.
    */
   machine?: readonly string[];
   programs: { node: string; directory: string };

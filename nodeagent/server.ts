@@ -1,7 +1,7 @@
 /**
  * The agent's HTTPS server, for the API server and administrators. It uses mutual TLS and checks the caller's
- * certificate before handling any request. The API server calls on behalf of users, so it may not use /images
- * or /release.
+ * certificate before handling any request. The API server may not use /images or /release, because it
+ * forwards requests from ordinary users.
  *
  *   GET /healthz, /metrics
  *   GET /stats/summary, /metrics/resource, /metrics/cadvisor   resource usage (stats/usage-sampler.ts)
@@ -77,7 +77,10 @@ export class AgentServer {
       });
   }
 
-  /** Rejects the revoked certificates from now on, and closes their open connections. */
+  /**
+   * Replaces the list of revoked client certificates. The server rejects these certificates, and closes any
+   * open connections that use them.
+   */
   revoke(revocations: Revocations): void {
     this.#revocations = revocations;
     this.#connections.closeWhere((certificate) => revocations.of(certificate) !== undefined);

@@ -122,7 +122,8 @@ async function settingsOf(client: Client, schedulerName: string): Promise<Profil
     const { metadata } = await client.get(Lease, key);
     return JSON.parse(metadata.annotations?.[profileAnnotation] ?? '{}') as ProfileSettings;
   } catch (error) {
-    // Fall back to the default profile if the lease is missing or the user may not read it.
+    // The scheduler publishes its profile on its Lease. Use the default profile if the Lease is missing or
+    // the user may not read it.
     if (hasReason(error, 'NotFound', 'Forbidden')) return {};
     throw error;
   }

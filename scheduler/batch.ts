@@ -24,15 +24,15 @@ export interface UnschedulableTask {
 }
 
 /**
- * A preemption that the scheduler has decided on. Capacity is already held for the preempting task. The code
- * that processes the batch must evict the victims.
+ * A preemption that the scheduler has decided on but not carried out. Capacity is already held for the
+ * preempting task. The receiver of the scheduling decisions (`Batch`) must still evict the victims.
  */
 export interface Displacement {
   queued: QueuedTask;
   preemption: Preemption;
   /**
-   * The job of the preempting task, if that task is a gang member. Either all preemptions for a gang are
-   * carried out, or none is.
+   * If the preempting task belongs to a gang, this is the gang's job. The preemptions for one gang are
+   * carried out either all together or not at all.
    */
   gang?: string;
 }

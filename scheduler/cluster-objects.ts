@@ -58,7 +58,7 @@ export const observedKinds: readonly ObservedKind[] = [
 
 const observers = new Map(observedKinds.map(({ resource, observe }) => [resource.kind, observe]));
 
-/** Applies an object from the API server, or its deletion, to the cluster state. */
+/** Updates the scheduler's cluster state after an API object was added, changed or deleted. */
 export function observe(state: ClusterState, object: KubeObject, isDeleted = false): void {
   observers.get(object.kind)?.(state, object, isDeleted);
 }

@@ -63,8 +63,9 @@ export class ClusterState {
 
   /**
    * `onEvent` is called for every change that may let a pending task fit.
-   * `onHoldChange` concerns pending tasks for which capacity is held on a node. It is called with the task's key
-   * when that capacity becomes usable or is lost.
+   *
+   * The scheduler can hold capacity on a node for a pending task. `onHoldChange` is called with the task's
+   * key when that capacity becomes usable or is lost.
    */
   constructor(
     onEvent: (event: ClusterEvent) => void,
@@ -87,8 +88,9 @@ export class ClusterState {
   }
 
   /**
-   * Runs the callback `act` as a transaction. The callback can assume tasks on nodes, and can hold or release
-   * capacity. If it does not return true, all of its changes are rolled back and no events are emitted.
+   * Runs `act` as a transaction on the scheduler's in-memory cluster state. For example, `act` can
+   * tentatively place tasks on nodes, and hold or release capacity for pending tasks. Unless `act` returns
+   * true, its changes are rolled back and no events are emitted.
    */
   attempt(act: () => boolean): boolean {
     const outer = this.#attempt;
@@ -100,8 +102,8 @@ export class ClusterState {
       isCommitted = act();
     } finally {
       if (!isCommitted) {
-        // Roll back the transaction by running its undo steps. Running a step can record further undo steps
-        // and events. Those are discarded together with the transaction.
+        // Roll back the transaction by running its undo steps. An undo step may itself record new undo steps
+        // and events, which are discarded with the transaction.
         for (const undo of attempt.undo.splice(0).reverse()) undo();
         this.#table.capacityGeneration = capacityGeneration;
       }
@@ -170,8 +172,9 @@ export class ClusterState {
   }
 
   /**
-   * Invalidates the cached preemption results that depend on a job whose gang or disruption budget has
-   * changed. The results are invalidated for every node that runs a task of such a job.
+   * A change to a job's gang or disruption budget affects which of its tasks may be preempted. For each job
+   * with such a change, this method invalidates the cached preemption results of the nodes that run its
+   * tasks.
    */
   settleJobs(): void {
     this.#table.settleJobs();
@@ -211,7 +214,7 @@ export class ClusterState {
   }
 
   /**
-   * Temporarily removes a task from its node, inside a transaction that the `attempt` method started. Rolling
+   * Temporarily removes a task from its node. Call this only inside a transaction (see `attempt`). Rolling
    * back the transaction puts the task back.
    */
   setAside(uid: string): void {
@@ -309,8 +312,9 @@ export class ClusterState {
   }
 
   /**
-   * Releases the capacity that the scheduler holds on a node for a pending task. Does not emit the event that
-   * announces free capacity. Returns a record of the held capacity, so that the caller can restore it.
+   * Releases the node capacity that the scheduler has set aside for a pending task. Returns the released
+   * hold, so that the caller can restore it. Emits no TaskReleased event, so the rest of the scheduler is not
+   * notified of the free capacity.
    */
   takeHold(uid: string): CapacityHold | undefined {
     const hold = this.holds.get(uid);
@@ -377,10 +381,10 @@ export class ClusterState {
   }
 
   /**
-   * Recomputes the resources that would be freed by evicting each task of a Reservation.
-   * A Reservation holds capacity on a node through a placeholder task, and real tasks run on that capacity.
-   * Evicting the placeholder frees only the unused part of the capacity. Evicting a real task frees only what
-   * it uses beyond the reserved capacity.
+   * A Reservation holds capacity on a node with a placeholder task, and real tasks run on that capacity. For
+   * each of these tasks, this method recomputes how much an eviction would free:
+   * - Evicting the placeholder frees only the unused part of the reserved capacity.
+   * - Evicting a real task frees only what it uses beyond the reserved capacity.
    */
   #settleUnit(slot: number, { footprint: { unitUse } }: PlacedTask): void {
     if (!unitUse) return;

@@ -1,9 +1,11 @@
 /**
- * The scheduler's plain HTTP debug endpoints: /healthz, /metrics (Prometheus) and
- * /decisions[?task=namespace/name], which lists recent placements with their scores.
+ * The scheduler's debug endpoints, served over plain HTTP:
+ * - /healthz
+ * - /metrics, in Prometheus format
+ * - /decisions[?task=namespace/name], which lists recent placements with their scores
  *
- * /decisions reveals task names from all namespaces, so it is served only to the operator's processes on the
- * same machine.
+ * /decisions reveals task names from all namespaces. It is therefore served only to processes that the
+ * cluster operator runs on the same machine.
  */
 import { ApiError } from '../api/meta/api-error.ts';
 import { httpServer, listenOn, queryOf } from '../client/transport/http-server.ts';

@@ -39,13 +39,16 @@ import { RejectionCache } from './rejection-cache.ts';
 
 interface ParkRequest {
   explanation: Explanation;
-  /** The node capacity that the scheduler was holding for the tasks before it found them unschedulable. */
+  /**
+   * The node capacity that the scheduler had set aside for the unschedulable tasks before this scheduling
+   * attempt.
+   */
   holds: readonly CapacityHold[];
   /** If the unschedulable tasks form a gang, this field identifies the gang's job. */
   gang?: string;
   /**
-   * An optional extra grouping key. The scheduling queue groups equivalent unschedulable tasks and retries
-   * each group together. Tasks are put in the same group only if they also have the same value in this field.
+   * An optional value that splits up a group of equivalent unschedulable tasks. The scheduling queue retries
+   * the tasks of a group together. Tasks with different values are put in separate groups.
    */
   need?: string | number;
   /**
@@ -54,8 +57,8 @@ interface ParkRequest {
    */
   isReused?: boolean;
   /**
-   * The reason why the task also does not fit on reclaimed resources (capacity that other tasks request but
-   * do not use).
+   * Explains why the task does not fit on reclaimed resources either. Reclaimed resources are capacity that
+   * other tasks request but do not use.
    */
   reclaimedExplanation?: Explanation;
 }
@@ -114,9 +117,9 @@ export class Decider {
   }
 
   /**
-   * Schedules up to `max` tasks from the queue. A placed task counts against its node before the bind is
-   * confirmed. An unschedulable task waits for a cluster event, and a task that hit an error goes into
-   * backoff.
+   * Schedules up to `max` tasks from the queue. A placed task's resources count as used immediately, before
+   * the API server confirms the bind. An unschedulable task is retried after a cluster event. A task whose
+   * scheduling failed with an error is retried with backoff.
    */
   decideBatch(max: number): Batch {
     const batch: Batch = { placed: [], refused: [], displacements: [], failed: [] };
@@ -167,8 +170,8 @@ export class Decider {
     }
     const { assumed, bound, succeeded } = this.#state.gangs.count(job);
     if (assumed > 0) {
-      // The binds of other members of this gang are still in flight. Retry the pending members later, when
-      // the outcome of those binds is known.
+      // Other members of this gang are still being bound to nodes. Retry the pending members later, when it
+      // is known whether those binds succeeded.
       for (const queued of together) this.#queue.retry(queued);
       return;
     }
@@ -225,9 +228,9 @@ export class Decider {
   }
 
   /**
-   * Marks the tasks as unschedulable (parked) in the queue. An earlier scheduling attempt may have set aside
-   * capacity on nodes for these tasks, to be used once it becomes free. If that capacity can still become
-   * free, the tasks keep it. Otherwise this method calls `tryPreemption` to attempt preemption.
+   * Marks the tasks as unschedulable in the scheduling queue. An earlier attempt may have earmarked capacity
+   * for these tasks that running tasks still occupy. If that capacity can still become free, the tasks keep
+   * waiting for it. Otherwise this method calls `tryPreemption`.
    */
   #parkUnschedulable(
     together: readonly QueuedTask[],
@@ -290,8 +293,9 @@ export class Decider {
     const key = classKeyOf(task, this.#state.snapshot);
     const known = this.#refusals.of(task, key);
     const own = this.#choose(task, known);
-    // If capacity is already being held for the task, let the task wait for it. Do not place the task on
-    // reclaimed resources, which other tasks have requested but are not using.
+    // A task that fits on no node may run on overcommitted resources, which other tasks have requested but
+    // are not using. Skip this option if a node is already holding capacity for the task. The task waits for
+    // that capacity instead.
     const reclaimedTask = own.node === undefined && !hold ? this.#reclaimedFormOf(task) : undefined;
     const reclaimedDecision = reclaimedTask && this.#decideOnReclaimed(reclaimedTask);
     const decision = reclaimedDecision?.node === undefined ? own : reclaimedDecision;
@@ -350,9 +354,9 @@ export class Decider {
   }
 
   /**
-   * Releases the capacity that the scheduler holds on a node for this pending task, so that the task can be
-   * placed on that node. The node may also hold capacity for lower-priority pending tasks. That capacity is
-   * released too if it is the only reason why this task does not fit.
+   * The scheduler can hold capacity on a node for a pending task. This method releases the task's own hold,
+   * so that the task can be placed on that node. If the task then fits only without the holds of
+   * lower-priority pending tasks, those holds are released too.
    */
   #takeHold({ uid }: SchedulingTask): CapacityHold | undefined {
     const inTheWay = this.#state.holds.isReady(uid) ? this.#state.holds.lowerPriorityThan(uid) : [];
@@ -362,8 +366,8 @@ export class Decider {
   }
 
   /**
-   * Releases the capacity that was held for the given pending tasks, and requeues those tasks. For each
-   * affected node, also emits an event that signals that the node has free capacity.
+   * Releases the node capacity that the scheduler had set aside for these pending tasks, and requeues the
+   * tasks. Also emits a cluster event for each affected node, to signal that the node has free capacity.
    */
   #displaceHolds(holds: readonly Resident[]): void {
     for (const { uid, key } of holds) {

@@ -20,8 +20,8 @@ interface Trial {
   slot: number;
   leaving: readonly PlacedTask[];
   /**
-   * `leaving` lists the tasks that the simulation removes from the node. This field lists those of them that
-   * must be rescheduled. The simulation succeeds only if each task in this list fits on another node.
+   * The tasks in `leaving` that must be rescheduled after the simulation removes them from the node. The
+   * simulation succeeds only if each of them fits on another node.
    */
   moving?: readonly PlacedTask[];
 }

@@ -45,8 +45,8 @@ interface PlacementAttempt {
 }
 
 /**
- * The maximum number of gang members that are bound in one transaction. The limit keeps the transaction
- * small. If the gang's minimum size exceeds the limit, the minimum size is used as the limit instead.
+ * The maximum number of gang members to bind in one store transaction, which keeps the transaction small. The
+ * limit is exceeded only if a gang needs more members than this to start.
  */
 const maxMembersPerBind = 250;
 
@@ -114,9 +114,9 @@ function explained(
 }
 
 /**
- * Builds the rejection reasons for a gang whose members fit individually, but not together in one topology
- * domain. Each reason names a filter plugin. Those plugins determine which cluster events cause the gang to
- * be retried.
+ * Builds the rejection reasons for a gang whose members each fit on some node, but do not all fit in one
+ * topology domain. Each reason names a filter plugin, because the scheduler uses those plugins to decide
+ * which cluster events trigger a retry of the gang.
  */
 function togetherRejections(snapshot: Snapshot, topologyKey = ''): RejectedNodes[] {
   let outside = 0;

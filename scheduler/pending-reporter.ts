@@ -35,8 +35,9 @@ interface Report {
   explanation: Explanation;
   writtenMs: number;
   /**
-   * Set if the cached copy of the task is known to be stale. `version` is the stale resourceVersion. The
-   * status write waits for a newer version until `untilMs`, which is a monotonic time.
+   * Set if the scheduler's cached copy of the task is known to be stale. `version` is the stale
+   * resourceVersion. The scheduler delays writing the task's status until the cache has a newer version, but
+   * no later than `untilMs` (a monotonic time).
    */
   outdated?: { version: string | undefined; untilMs: number };
 }
@@ -59,7 +60,9 @@ const longestLagMs = 10_000;
 export class PendingReporter {
   readonly #options: PendingReporterOptions;
   readonly #queue: WorkQueue;
-  /** The latest explanation for each pending task, by `namespace/name`. */
+  /**
+   * The latest explanation of why each pending task is not scheduled, keyed by the task's `namespace/name`.
+   */
   readonly #reports = new Map<string, Report>();
   #work: Promise<unknown> = Promise.resolve();
 

@@ -1,4 +1,6 @@
-/** Builds the status of a pending task from the scheduler's explanation. Pure functions. */
+/**
+ * Builds a pending task's status, which tells the user why the task could not be scheduled. Pure functions.
+ */
 import type { Pending, Task } from '../api/kinds/tasks/task.ts';
 import { withCondition } from '../api/meta/conditions.ts';
 import { timestamp } from '../api/meta/object-meta.ts';

@@ -23,15 +23,15 @@ export interface PlacedTask extends Resident {
   /** The latest version of the task from the API server. Undefined until the bind is confirmed. */
   task: Task | undefined;
   /**
-   * The version of the task's spec from which the scheduler computed the task's resource usage. Undefined
-   * until the API server confirms the binding.
+   * The version of the task's spec (see `specVersionOf`) on which the scheduler's resource accounting is
+   * based. Undefined until the API server confirms the bind.
    */
   specVersion: string | undefined;
   /** Whether the scheduler has placed the task but the API server has not confirmed the bind yet. */
   assumed: boolean;
   /**
-   * Whether the API server reports the task as serving. A serving task counts as available for disruption
-   * budgets until the task starts terminating.
+   * Whether the task is running and ready, according to the API server. Such a task counts as available for
+   * disruption budgets until it starts terminating.
    */
   serving: boolean;
 }
@@ -84,9 +84,9 @@ export function boundTo(node: string, task: Task): PlacedTask {
 }
 
 /**
- * Creates an entry for the scheduler's list of tasks on a node. The entry represents capacity that the
- * scheduler holds on that node for a pending task. Its `job` and `gang` are unset, because releasing the held
- * capacity terminates no task and so cannot break up a gang.
+ * Creates an entry that holds capacity on a node for a pending task. The scheduler lists the entry among the
+ * node's tasks. Its `job` and `gang` are unset, because removing it terminates no task and cannot break up a
+ * gang.
  */
 export function holdEntryFor({
   key,
@@ -114,10 +114,12 @@ export function holdEntryFor({
 }
 
 /**
- * Returns the resources that terminating a task would free, taking Reservations into account. A Reservation
- * holds capacity through placeholder tasks. The given task is either such a placeholder, or a task that runs
- * in a placeholder's capacity. `left` is the placeholder's unused capacity, or undefined if the placeholder
- * does not exist.
+ * Returns the resources that terminating a task would free on its node. A Reservation holds capacity with
+ * placeholder tasks, and other tasks can run inside that capacity. `left` is the unused capacity of the
+ * placeholder, or undefined if there is no placeholder.
+ * - Without a placeholder, the task frees everything that it requests.
+ * - A placeholder frees only its unused capacity.
+ * - A task inside a placeholder frees only its `pods` resource. The rest stays reserved.
  */
 export function freedBy({ requests, unitUse }: Footprint, left: Footprint['requests'] | undefined) {
   if (!left) return requests;
@@ -129,9 +131,9 @@ export function startedMsOf({ metadata, status }: Task): number {
 }
 
 /**
- * Returns a version string that changes whenever the resources that the task occupies may have changed. An
- * in-place resize changes the string twice: when the spec is updated, and when the resize is admitted. The
- * second change is needed because the new requests count only after admission.
+ * Returns a version string for the task's resource requests. If the string is unchanged, so are the resources
+ * that the task occupies. An in-place resize changes the string twice: when the spec is updated, and again
+ * when the resize is admitted. The new requests count only from admission.
  */
 export function specVersionOf(task: Task): string {
   return `${task.metadata.generation ?? 0}${isAdmitted(task) ? '' : ' resizing'}`;

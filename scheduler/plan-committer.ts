@@ -83,8 +83,8 @@ export class PlanCommitter {
   }
 
   /**
-   * Submits the binds and evictions. Each gang gets its own all-or-nothing plan. Other tasks succeed or fail
-   * individually, in as few requests as possible.
+   * Sends the binds and evictions to the API server. Each gang gets its own all-or-nothing request. Other
+   * tasks share as few requests as possible, and succeed or fail individually.
    */
   commit(placed: readonly Placed[], displacements: readonly Displacement[]): void {
     for (const [gang, members] of byGang(placed)) this.#start(() => this.#bind(members, modeOf(gang)));
@@ -178,9 +178,9 @@ function bindOf({ queued, node, lent }: Placed): Bind {
 }
 
 /**
- * Returns the evictions to request for a preemption. Some of the preemption's victims may not be running
- * tasks, but capacity that was set aside for another pending task. Those victims are skipped, because there
- * is nothing to evict.
+ * Returns the evictions to request for a preemption. A victim is usually a running task, but it can also be
+ * capacity that was set aside for another pending task. Victims of the second kind need no eviction, so they
+ * are skipped.
  */
 function evictionsOf({ queued, preemption }: Displacement): Eviction[] {
   const { node, victims, overridesBudgets, byMoves = false } = preemption;

@@ -57,9 +57,8 @@ export async function chooseProfile({ profile = 'pack' }: ProfileFlags): Promise
 }
 
 /**
- * Builds a scheduler profile from its settings. The path in `settings.plugins` is used as given, without
- * being resolved against the profile file's directory. Throws ApiError Invalid with the name of the invalid
- * field.
+ * Builds a scheduler profile from its settings. If `settings.plugins` is a path relative to a profile file,
+ * the caller must resolve it first. Throws ApiError Invalid with the name of the invalid field.
  */
 export async function profileOf(settings: ProfileSettings): Promise<ProfileChoice> {
   const { extends: base = 'pack', weights = {}, requestedToCapacityRatio: ratio, plugins } = settings;

@@ -1,6 +1,6 @@
 /**
- * The queue of pending tasks (kube-scheduler's PriorityQueue). An unschedulable task is called parked. A task
- * moves between these states:
+ * The queue of pending tasks (kube-scheduler's PriorityQueue). A task that was found unschedulable is
+ * "parked". A task moves between these states:
  *
  *    add ──▶ active ──take──▶ deciding ──remove──▶ bound
  *    deciding ──retry──▶ backoff (1, 2, 4, 8, 10, 10… seconds) ──flush──▶ active
@@ -11,10 +11,9 @@
  * immediately moves the task from parked or backoff to active.
  *
  * The scheduler spends no time on parked tasks until a cluster event may help them. Equivalent parked tasks
- * form a group, which records the filters that rejected its tasks. Each filter has a queueing hint, a
- * function that decides whether an event may change the filter's result. An event causes a group to be
- * retried only if the hint of one of the recorded filters accepts it. A hint can miss an event, so parked
- * tasks are also retried after five minutes.
+ * form a group, and the group records which filters rejected them. On each event, the queue asks those
+ * filters whether the event may change their result (a queueing hint). The group is retried only if one of
+ * them says yes. A hint can be wrong, so parked tasks are also retried after five minutes.
  *
  * At first, only a few tasks of a group are retried. Each task that is placed causes more to be retried. If
  * none can be placed, a group of a million tasks therefore costs no more than a group of a few.
@@ -43,7 +42,10 @@ export interface QueuedTask {
    */
   refusedMs: number;
   dueMs: number;
-  /** The key of the group of equivalent tasks that this task joined when it was last found unschedulable. */
+  /**
+   * The queue keeps unschedulable tasks in groups of equivalent tasks. This is the key of the group that this
+   * task was last put in.
+   */
   parkedAs?: string;
   place: 'active' | 'deciding' | 'backoff' | 'parked' | 'gone';
 }
@@ -198,9 +200,9 @@ export class SchedulingQueue {
   }
 
   /**
-   * Takes all pending members of a gang from the queue, so that they can be scheduled together. Members are
-   * taken whatever their state in the queue, and are returned in queue order. As with `take`, the caller must
-   * later pass each member to `park`, `retry` or `remove`.
+   * Takes all pending tasks of a gang from the scheduling queue, so that they can be scheduled together. This
+   * includes tasks that are backing off or marked as unschedulable. Returns the tasks in queue order. As with
+   * `take`, the caller must later pass each task to `park`, `retry` or `remove`.
    */
   takeGang(job: string): QueuedTask[] {
     const members = [...(this.#gangs.get(job) ?? [])];
@@ -212,17 +214,17 @@ export class SchedulingQueue {
   }
 
   /**
-   * Marks a task as unschedulable (parked), and adds it to the group of equivalent tasks with this `key`.
-   * `alike` means that the scheduler reused the result of an equivalent task. In that case, the task's count
-   * of failed attempts does not increase.
+   * Marks a task as unschedulable, which the code calls parking it. Equivalent tasks are parked in one group,
+   * identified by `key`. The task's count of failed attempts increases, unless `alike` is true. `alike` means
+   * that the scheduler did not try this task, but reused the result of an equivalent task.
    */
   park(queued: QueuedTask, { key, filters }: ParkingReason, { alike = false } = {}): void {
     if (queued.place !== 'deciding') return;
     if (!alike) this.#countFailure(queued);
     queued.refusedMs = this.#clock.monotonicMs();
-    // Unschedulable tasks are grouped by equivalence class. This task's class may have changed since the task
-    // was last found unschedulable. If so, the tasks in its previous group may also no longer be equivalent
-    // to each other, so retry all of them.
+    // Unschedulable tasks are grouped by equivalence class. If this task's class has changed since its last
+    // failed attempt, the classes of the other tasks in its old group may have changed too. Retry all tasks
+    // in that group.
     if (queued.parkedAs !== undefined && queued.parkedAs !== key)
       this.#wakeClass(queued.parkedAs, Number.POSITIVE_INFINITY);
     const parked = this.#parked.get(key) ?? { filters: new Set(), tasks: new Set() };
@@ -264,9 +266,11 @@ export class SchedulingQueue {
   }
 
   /**
-   * Retries a few of the unschedulable tasks that have the same scheduling requirements as the given task.
-   * Call this method when the given task has been placed or has started a preemption. Also call it if the
-   * given task leaves the queue before the scheduler could retry it.
+   * Retries a few unschedulable tasks that have the same scheduling requirements as the given task. Call this
+   * method in these cases:
+   * - The given task has been placed.
+   * - It has started a preemption.
+   * - It leaves the scheduling queue before the scheduler could retry it.
    */
   wakeEquivalent({ parkedAs }: QueuedTask): void {
     if (parkedAs !== undefined) this.#wakeClass(parkedAs, wokenByOne);
@@ -325,8 +329,8 @@ export class SchedulingQueue {
   }
 
   /**
-   * Retries the first task in a group of equivalent unschedulable tasks, if `longWaitMs` has passed since
-   * that task's last periodic retry.
+   * Periodically retries a group of equivalent unschedulable tasks. Only the group's first task is retried,
+   * and at most once every `longWaitMs`.
    */
   #retryLongWaiting(tasks: ReadonlySet<QueuedTask>): void {
     const [first] = tasks;

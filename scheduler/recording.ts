@@ -67,8 +67,9 @@ function placesOf({ placed }: Batch): Places {
 export interface Replay {
   placed: number;
   /**
-   * The tasks that the replay placed differently from the recording. Only the first difference is listed for
-   * each task. `recorded` and `now` are node names, or undefined if the task was not placed.
+   * The tasks that the replay placed differently from the recording, with only the first difference for each
+   * task. `recorded` is the task's node in the recording, and `now` is its node in the replay. Either is
+   * undefined if the task was not placed.
    */
   differences: { task: string; recorded: string | undefined; now: string | undefined }[];
   decisionHash: string;

@@ -1,7 +1,9 @@
 /**
- * Caches why each class of equivalent tasks is unschedulable, and whether preemption can help. An entry is
- * valid until something frees capacity, which increments `snapshot.reliefs`. If the tasks depend on where
- * other tasks are placed, any change to the snapshot invalidates the entry.
+ * Caches why a task is unschedulable, and whether preemption can help. Equivalent tasks share one entry.
+ *
+ * An entry is valid until capacity is freed somewhere in the cluster. Some tasks also depend on where other
+ * tasks run, for example through affinity rules. Any change to the scheduler's cluster state invalidates
+ * their entries.
  */
 
 import type { Explanation } from './core/explain.ts';

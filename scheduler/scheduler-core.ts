@@ -1,5 +1,7 @@
 /**
- * The scheduler's logic without any I/O: cluster changes go in, and scheduling decisions come out.
+ * The scheduler's logic without any I/O. Callers report cluster changes with `set` and `remove`, and call
+ * `decide` to get a batch of scheduling decisions. They then report the outcome of each decision with
+ * `bound`, `bindFailed` or `evictionFailed`.
  *
  *   set, remove ──▶ cluster state, queue ──decide──▶ Batch ──▶ bound | bindFailed | evictionFailed
  *
@@ -161,8 +163,9 @@ export class SchedulerCore {
   }
 
   /**
-   * Sets the current time, in milliseconds since the epoch. The scheduler can hold capacity that will become
-   * free when running tasks reach their deadlines, and it needs the current time to do so.
+   * Sets the current time, in milliseconds since the epoch. The scheduler compares it with the deadlines of
+   * running tasks. It can then set aside, for a pending task, the capacity that will become free at those
+   * deadlines.
    */
   setTime(nowMs: number): void {
     this.state.holds.nowMs = nowMs;
@@ -209,8 +212,8 @@ export class SchedulerCore {
   }
 
   /**
-   * Handles a plugin being disabled: invalidates cached results and retries the tasks that the plugin
-   * rejected.
+   * Called when a scheduler plugin has been disabled. Invalidates the cached scheduling results, and retries
+   * the tasks that the plugin rejected.
    */
   pluginOff(): void {
     this.state.invalidateResults();

@@ -190,7 +190,10 @@ export class Scheduler {
     if (!this.queue.placeOf(keyOf(task))) this.#term?.reporter.forget(keyOf(task));
   }
 
-  /** Reports a failed plugin. The plugin is now disabled, so the tasks that it rejected are retried. */
+  /**
+   * Reports that a scheduler plugin has failed and was disabled. Also retries the tasks that the plugin
+   * rejected, because they may fit without it.
+   */
   #onPluginFailure({ plugin, message }: PluginFailure): void {
     this.#logger.error({ plugin, message }, 'scheduler plugin failed and was disabled');
     this.#core.pluginOff();
@@ -327,8 +330,8 @@ export class Scheduler {
     this.#logger.info({ task: key, node, err: error }, 'failed to bind the task to the node');
     this.#core.bindFailed({ key, uid }, hasReason(error, 'NotFound') && !this.#tasks.cache.get(key));
     this.#setAgain([key]);
-    // Retrying the bind cannot fix these errors. Report them in the task's status, so that the user can act
-    // on them.
+    // If the bind failed with an error that a retry cannot fix, report the error in the task's status so that
+    // the user can act on it.
     if (hasReason(error, 'BadRequest', 'Invalid', 'Forbidden', 'RequestEntityTooLarge'))
       reporter.report(key, uid, bindFailure(node, error, this.#core.state.snapshot.nodeCount));
     loop.wake();

@@ -93,9 +93,9 @@ export interface Strategy<T> {
    */
   beginDeletion?: (object: T) => void;
   /**
-   * Returns a claim for each cluster-wide resource that the object holds exclusively, such as an IP address.
-   * A claim has a `key`, which identifies the resource, and a `field`, which is where the object specifies
-   * it. The keys are acquired and released in the same transaction that writes the object.
+   * Returns the cluster-wide resources that the object holds exclusively, such as IP addresses. In each
+   * entry, `key` identifies the resource, and `field` is the field of the object that specifies it. The
+   * resources are acquired and released in the same transaction that writes the object.
    */
   claims?: (object: T) => Claim[];
   /** The number of seconds after which objects of this kind expire. Used for events. */

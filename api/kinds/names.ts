@@ -324,8 +324,9 @@ export function apiVersionOf({ group, version }: Pick<KindNames, 'group' | 'vers
 }
 
 /**
- * Rewrites a reference to a Pod as a reference to the corresponding Task. Pods are not stored: the API server
- * converts them from Tasks. A stored object may refer only to kinds that are stored.
+ * Rewrites a reference to a Pod as a reference to the corresponding Task. The API server stores only Tasks,
+ * and converts them to Pods on request. A stored object may refer only to stored kinds, so it cannot refer to
+ * a Pod.
  */
 export function storedReference<T extends { apiVersion?: string; kind?: string }>(reference: T): T {
   const { apiVersion = apiVersionOf(names.Pod), kind } = reference;
@@ -378,14 +379,15 @@ export const taskNetworksCondition = 'TaskNetworks';
 export const workloadAnnotation = 'gantry.dev/workload';
 
 /**
- * Annotation on a Kubernetes workload. Its value is JSON, and becomes `spec.resources` of the Gantry Job that
- * runs the workload.
+ * Annotation that sets the vertical autoscaling policy of a Kubernetes workload, such as a Deployment. Its
+ * value is JSON, in the same format as `spec.resources` of a Gantry Job.
  */
 export const resourcesAnnotation = 'gantry.dev/resources';
 
 /**
- * An annotation for a Deployment or StatefulSet. Its value sets `spec.update.follow` on the Gantry Job that
- * runs the workload's pods.
+ * An annotation for a Deployment or StatefulSet. With the value `settings`, a change to a ConfigMap or Secret
+ * that the pod template references triggers a rolling update. The value becomes `spec.update.follow` of the
+ * Gantry Job that runs the workload's pods.
  */
 export const followAnnotation = 'gantry.dev/follow';
 

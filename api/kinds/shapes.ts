@@ -66,8 +66,8 @@ export const count = (description: string, options: { minimum?: number; maximum?
 export const flag = (description: string) => Type.Boolean({ description });
 
 /**
- * A key that a field's schema can set to specify what it means when the field is unset. It is needed because
- * many typed clients cannot distinguish an unset field from an empty one. There are two values:
+ * A schema key that says whether leaving a field unset is the same as setting it to an empty value. The key
+ * is needed because many typed clients cannot tell the two apart. It has two values:
  * - `empty`: unset is the same as false, '', or an empty list or map.
  * - `other`: unset differs from empty.
  *
@@ -81,7 +81,7 @@ export const unsetDiffersFromEmpty = <S extends TSchema>(schema: S): S => ({
   [absentMeans]: 'other',
 });
 
-/** Returns the schema of an optional boolean field whose absence is not equivalent to `false`. */
+/** Returns the schema of an optional boolean field for which unset and `false` mean different things. */
 export const choice = (description: string) => unsetDiffersFromEmpty(flag(description));
 
 /** Returns the schema of a string enum. */
@@ -130,8 +130,8 @@ export const stringMap = (description: string) =>
   });
 
 /**
- * Makes server-side apply treat the object as a single value, for cases where mixing fields from two managers
- * makes no sense.
+ * Marks an object schema as atomic, so that server-side apply replaces the object as a whole. Use it if
+ * merging fields from two field managers would give a meaningless value.
  */
 export const atomic = <S extends object>(schema: S): S => ({ ...schema, 'x-kubernetes-map-type': 'atomic' });
 
@@ -165,8 +165,8 @@ export const list = <S extends TSchema>(item: S, description: string, options: L
 export const protocolField = withDefault(oneOf(['TCP', 'UDP', 'SCTP'], 'Transport protocol.'), 'TCP');
 
 /**
- * Returns the schema of an object that Gantry does not interpret, and stores unchanged for Kubernetes
- * clients.
+ * Returns the schema for a free-form object. Gantry does not interpret such an object, but stores it
+ * unchanged for Kubernetes clients.
  */
 export const opaqueObject = (description: string) =>
   Type.Unsafe<Record<string, unknown>>({ type: 'object', additionalProperties: true, description });

@@ -136,7 +136,10 @@ export function canonicalQuantity(text: string | number): string {
   return formatQuantity(parseQuantity(text));
 }
 
-/** Returns the canonical form of a quantity. Other values are returned unchanged. */
+/**
+ * Returns the canonical form of a resource quantity. A value that is not a valid quantity is returned
+ * unchanged.
+ */
 export function canonicalForm(value: unknown): unknown {
   if (typeof value !== 'string' && typeof value !== 'number') return value;
   try {
@@ -197,7 +200,10 @@ export function addAmounts(sum: ResourceAmounts, amounts: ResourceAmounts, times
   for (const name in amounts) sum[name] = (sum[name] ?? 0) + amounts[name]! * times;
 }
 
-/** Reports whether, for every resource, the quantity in `amounts` does not exceed the limit in `most`. */
+/**
+ * Returns whether every resource amount in `amounts` is within its limit in `most`. A missing limit counts as
+ * 0.
+ */
 export function isWithin(amounts: ResourceAmounts, most: ResourceAmounts): boolean {
   return Object.entries(amounts).every(([name, amount]) => amount <= (most[name] ?? 0));
 }
@@ -218,8 +224,9 @@ export function smallerAmounts(one: ResourceAmounts, other: ResourceAmounts): Re
 }
 
 /**
- * Formats an amount in the unit of its resource. Only the last word of the resource name determines the unit.
- * For example, the resource named "lent cpu" (reclaimed CPU, used for overcommit) is formatted like "cpu".
+ * Formats an amount in the unit of its resource, such as bytes for memory. If the resource name has several
+ * words, the last word determines the unit. For example, "lent cpu" (overcommitted CPU) is formatted like
+ * "cpu".
  */
 export function formatAmount(resource: string, amount: number): string {
   const unit = resource.slice(resource.lastIndexOf(' ') + 1);

@@ -51,14 +51,17 @@ export const kubernetesYaml: ParseOptions & DocumentOptions & SchemaOptions = {
 };
 
 /**
- * Reports whether YAML 1.2 would read `word` as a string. `word` must be an unquoted scalar that kubectl
- * reads as a boolean or a number, such as `yes`.
+ * Reports whether YAML 1.2 reads this unquoted word as a string. Call it only for words that kubectl reads as
+ * a boolean or a number. For example, `yes` is a boolean to kubectl, but a string in YAML 1.2.
  */
 export function isStringInYaml12(word: string): boolean {
   return /^(?:y|yes|on|n|no|off)$/i.test(word) || /_|^[-+]?0[bB]/.test(word);
 }
 
-/** Parses an integer. A leading zero makes it octal, unless it contains an 8 or 9. */
+/**
+ * Parses an integer. A number with a leading zero is octal (`017` is 15), unless it contains the digit 8 or 9
+ * (`019` is 19).
+ */
 function integerOf(text: string): number {
   const [, sign, digits = ''] = /^([-+]?)(.*)$/.exec(text.replaceAll('_', '')) ?? [];
   const size = Number(/^0[0-7]+$/.test(digits) ? `0o${digits}` : digits);

@@ -53,7 +53,7 @@ export interface Backend {
   objects: ObjectStore;
   /** A background loop that prunes old object versions from the history. */
   history: { start(): void; stop(): Promise<void> };
-  /** A background loop that records cluster events in the journal. */
+  /** A background loop that writes the cluster journal, which is a long-term record of changes and events. */
   journal: { start(): void; write(): Promise<void>; stop(): Promise<void> };
   hubs: WatchHubs;
   kinds: KindTable;

@@ -141,9 +141,9 @@ async function runPipeline(pipeline: Pipeline, facts: RequestFacts, rawPath: str
   const type = verb === 'get' || verb === 'list' ? 'read' : 'write';
   const handleInLane = async (): Promise<ApiResponse> =>
     limits.run({ request, path, user, type }, () => withDeadline(pipeline, maxRequestMs, receiveAndHandle));
-  // The client's timeout ends the response, but does not stop the handler. The request must count against the
-  // concurrency limit for as long as the handler runs. The timeout therefore wraps the limiter, instead of
-  // running inside it.
+  // Apply the client's timeout outside the concurrency limiter. The timeout ends the response, but the
+  // handler keeps running. If the timeout were inside the limiter, the request would stop counting against
+  // the limit before its handler had finished.
   const timeoutMs = durationMsOf(query, 'timeout') ?? 0;
   return timeoutMs > 0 && timeoutMs < maxRequestMs
     ? withDeadline(pipeline, timeoutMs, handleInLane)

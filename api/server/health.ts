@@ -14,8 +14,8 @@ export interface HealthCheck {
    */
   readinessOnly: boolean;
   /**
-   * Whether a failure is only a warning. The server stays ready, and shows the reason to authenticated
-   * clients only.
+   * Whether a failure of this health check is only a warning. If so, the API server stays ready when the
+   * check fails. Only authenticated clients see the reason.
    */
   isWarning?: boolean;
   /** Returns a description of the problem, or undefined if the check passes. Never rejects. */
@@ -48,8 +48,8 @@ export async function healthResponse(
 }
 
 /**
- * Returns the server's health checks. Low disk space and expiring certificates are only warnings, because
- * routing to another API server would not help.
+ * Returns the API server's health checks. Low disk space and expiring certificates only produce warnings. A
+ * failed check would send traffic to another API server, which would not help with these problems.
  */
 export function healthChecks(
   { cache, store, certificates }: Backend,

@@ -67,7 +67,10 @@ export interface ServerLimits {
   storage: StorageSettings;
 }
 
-/** Adds the flags to `command`. The returned function reads them once the command line has been parsed. */
+/**
+ * Adds the flags that set the API server's limits to `command`. Returns a function that reads their values.
+ * Call that function after the command line has been parsed.
+ */
 export function addLimitFlags(command: Command): () => ServerLimits {
   for (const [name, [unit, description, byDefault]] of Object.entries(rows))
     command.option(`--${name} <${unit}>`, description, String(byDefault));

@@ -120,9 +120,9 @@ async function main(): Promise<void> {
 }
 
 /**
- * Returns advice on how to recover from an etcd outage. The advice applies only if etcd was set up by the
- * `gantry server` command, so the function returns undefined in all other cases. One such case is a local
- * cluster, whose etcd listens on the loopback interface.
+ * Returns advice on how to recover from an etcd outage. Returns undefined unless the `gantry server` command
+ * set up etcd, because the advice fits only that setup. For example, a local cluster gets no advice. It is
+ * recognized by its etcd listening on 127.0.0.1.
  */
 function outageAdvice(): string | undefined {
   if (flags.etcdDataDir === undefined || flags.store.startsWith('etcd://127.0.0.1:')) return undefined;

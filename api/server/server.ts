@@ -113,7 +113,7 @@ export interface ApiServerOptions {
 }
 
 export interface ApiServer {
-  /** Resolves when the caches are filled and the initial objects exist. */
+  /** Resolves when the caches are filled and the cluster's built-in objects exist. */
   start(): Promise<void>;
   /** Handles one request in-process. Never rejects. */
   handle(request: ApiRequest): Promise<ApiResponse>;
@@ -274,8 +274,8 @@ function createBackend(options: ApiServerOptions): Backend {
   const grants = new Grants(cache);
   const storage = new StorageLimits({ cache, grants, clock }, options.storage);
   const history = new HistoryTrimmer({ store: stored, clock, logger });
-  // The journal writes directly to the store and bypasses the batching of transactions, so that it can still
-  // write its last entries during shutdown.
+  // The journal records the entries that `gantry timeline` shows. Its writes go directly to the store instead
+  // of being batched with other transactions, so that it can still write its last entries during shutdown.
   const journal = new Journal({ store, writes: expiry.over(store), expiry, clock, logger });
   return {
     store,
@@ -320,8 +320,8 @@ function createBackend(options: ApiServerOptions): Backend {
 }
 
 /**
- * Wraps the store to encrypt Secrets and creates the key manager. Returns the plain store if no keys are
- * configured.
+ * Returns a wrapper of the store that encrypts Secrets, and a manager for the encryption keys. If no keys are
+ * configured, returns the store unwrapped.
  */
 function withEncryption(
   { store: stored, secretKeys: keys, logger }: ApiServerOptions,

@@ -35,8 +35,9 @@ export class CommitQueue {
   }
 
   /**
-   * Queues the `evaluate` callback for an upcoming batch of writes. The callback runs against the store's
-   * latest state. Resolves with the callback's result once that batch is durable and published.
+   * Queues a write, to be committed in a batch with other writes. `evaluate` computes the write, and sees the
+   * store's latest state when it runs. Resolves with the result of `evaluate` once the batch is durable and
+   * visible to readers.
    */
   submit<T>(sizeBytes: number, evaluate: (batch: CommitBatch) => T): Promise<T> {
     return new Promise<T>((resolve, reject) => {

@@ -23,7 +23,7 @@ import { defaultCompactEverySeconds, startCompaction } from './periodic-compacti
 import { eventKey } from './store-event.ts';
 
 export interface EmbeddedOptions extends MvccOptions {
-  /** The interval between automatic compactions. Defaults to 300; 0 disables them. */
+  /** The number of seconds between automatic compactions. Defaults to 300; 0 disables them. */
   compactEverySeconds?: number;
   /**
    * The disk space to keep free. If less space is free, puts fail with InsufficientStorage. Defaults to 32

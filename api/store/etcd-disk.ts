@@ -8,8 +8,8 @@ import { statfsSync } from 'node:fs';
 const reserveBytes = 64 << 20;
 
 /**
- * Returns the free bytes on the directory's disk, or Infinity if it cannot be examined, for example before
- * etcd has created it.
+ * Returns the free bytes on the disk that holds the directory. Returns Infinity if the check fails, for
+ * example because etcd has not created the directory yet.
  */
 export function freeBytesIn(directory: string): number {
   try {

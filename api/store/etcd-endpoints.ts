@@ -24,11 +24,11 @@ export interface EtcdTls {
 }
 
 export interface EndpointOptions {
-  /** `host:port` of each member. */
+  /** The `host:port` of each etcd member. */
   endpoints: readonly string[];
   tls?: EtcdTls | undefined;
   clock: Clock;
-  /** The deadline of a unary call. Defaults to 2000. */
+  /** The timeout of a unary gRPC call, in milliseconds. Defaults to 2000. */
   deadlineMs?: number;
   /** Returns the likely cause or remedy to add to the error when etcd does not respond. */
   explainOutage?: () => string | undefined;
@@ -45,21 +45,21 @@ interface Member {
   liveness: LivenessMonitor;
   streams: Set<MonitoredStream>;
   /**
-   * The address that a gRPC call to this etcd member reports as its peer until the call has a connection. If
-   * a call still reports this address, the call was never sent.
+   * The placeholder peer address that gRPC reports for a call to this etcd member while the call has no
+   * connection. If a call reports this address, the call was never sent.
    */
   target: string;
 }
 
 const defaultDeadlineMs = 2000;
 /**
- * How long the streams to an etcd member may be idle before this client probes the member. gRPC's keepalive
- * pings are not enough for this, because they may only be sent at a low rate.
+ * If nothing arrives on the streams from an etcd member for this long, the client checks that the member is
+ * alive. gRPC keepalive pings cannot replace this check, because they may not be sent often enough.
  */
 const quietMs = 1000;
 /**
- * The limit on concurrent calls. Measured: etcd3 reaches peak throughput at about 64, and more only adds
- * latency.
+ * The maximum number of concurrent calls to etcd. In measurements, the etcd3 client library reached its peak
+ * throughput at about 64 concurrent calls. More calls only add latency.
  */
 const maxInFlight = 128;
 
@@ -126,7 +126,10 @@ export class EtcdEndpoints {
     return open(this.#members[this.#current]!.client, { interceptors: [requireLeader] });
   }
 
-  /** Opens a long-lived stream like `openStream`, and also cancels it if its member stops responding. */
+  /**
+   * Opens a long-lived gRPC stream, as `openStream` does. In addition, cancels the stream if the etcd member
+   * that serves it stops responding.
+   */
   async follow<T extends MonitoredStream>(
     open: (client: Etcd3, options: CallOptions) => Promise<T>,
   ): Promise<T> {
@@ -201,8 +204,8 @@ export class EtcdEndpoints {
 
   async #send<T>(call: (client: Etcd3, options: CallOptions) => Promise<T>, mutates: boolean): Promise<T> {
     const deadline = this.deadline();
-    // Allow one more attempt than there are etcd members. A failing call may have reset the connection to a
-    // healthy member, and that member then needs a second attempt.
+    // Try each etcd member once, plus one extra attempt. Another failing call may have reset the connection
+    // to a healthy member, which then needs a second try.
     for (let left = this.#members.length; ; left--) {
       this.#assertOpen();
       const at = this.#current;

@@ -65,8 +65,8 @@ export function statusAt(store: EtcdEndpoints, endpoint: string): Promise<Member
 }
 
 /**
- * Returns every member with its status. Statuses are matched by member ID, so a machine that reuses an
- * address is not mistaken for a member.
+ * Returns every etcd member with its status. Statuses are matched to members by ID rather than by address,
+ * because another machine may have taken over a member's address.
  */
 export async function probeMembers(store: EtcdEndpoints): Promise<ProbedMember[]> {
   const members = await membersOf(store);

@@ -59,9 +59,9 @@ export class EtcdWatch implements Watch {
   #seen: Revision = 0;
   #last: StoreEvent | undefined;
   /**
-   * Whether etcd is known to have the same history as before this watch reconnected. After a reconnect, it
-   * becomes true once etcd has resent the last event that this watch delivered. It is also true if the watch
-   * has not delivered any event yet.
+   * Whether etcd's history is known to match the events that this watch has already delivered. After a
+   * reconnect, the watch confirms the match when etcd resends the last delivered event. Also true if the
+   * watch has not delivered any event yet.
    */
   #isSameHistory = true;
   #clusterId: string | undefined;

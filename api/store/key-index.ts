@@ -30,7 +30,10 @@ interface History {
 }
 
 export interface IndexRange {
-  /** One version for each key that exists at the requested revision, sorted by key in byte order. */
+  /**
+   * The keys that exist at the requested revision, each in the version that it had at that revision. Sorted
+   * by key in byte order.
+   */
   versions: Version[];
   count: number;
 }
@@ -116,7 +119,7 @@ function living(versions: readonly Version[], revision: Revision): Version | und
   return version?.deleted ? undefined : version;
 }
 
-/** Index of the newest version at or before `revision`; -1 when there is none. */
+/** Returns the array index of the newest version at or before `revision`, or -1 if there is none. */
 function newestAt(versions: readonly Version[], revision: Revision): number {
   let at = versions.length - 1;
   // Nearly every read is for the newest version of the key, so check that version before searching.

@@ -56,7 +56,7 @@ export class LeaseTable {
     return true;
   }
 
-  /** Restarts a lease's full TTL, even if it has expired. */
+  /** Resets the lease's remaining time to its full TTL, even if the lease has already expired. */
   rearm(id: number): void {
     const lease = this.#leases.get(id);
     if (lease) this.#arm(id, lease);

@@ -53,8 +53,8 @@ export interface LevelLogOptions {
   /** The disk space to keep free for LevelDB's own compaction. */
   reserveBytes: number;
   /**
-   * A callback that signals that a write has failed and the log must be reopened. The call is delayed until
-   * there is enough disk space to reopen the log. The callback may be called repeatedly.
+   * Called after a write has failed, to tell the owner that the LevelDB database must be reopened. The call
+   * is delayed until the disk has enough free space for reopening. It may happen more than once.
    */
   onBroken: () => void;
 }
@@ -133,8 +133,9 @@ export class LevelLog implements RevisionLog {
   }
 
   /**
-   * Tells LevelDB to compact the old part of the revision log. LevelDB would not compact that part
-   * automatically, because new entries are added only at the end of the log.
+   * Tells LevelDB to compact the old part of the revision log, which frees the disk space of deleted entries.
+   * LevelDB compacts automatically only in key ranges that receive writes, and new log entries always go at
+   * the end.
    */
   async reclaim(upTo: Revision): Promise<void> {
     if (this.#forgotten < worthReclaiming) return;
@@ -172,8 +173,9 @@ export class LevelLog implements RevisionLog {
     { sync, reserveBytes }: { sync: boolean; reserveBytes: number },
   ): Promise<void> {
     if (this.#failure) {
-      // After a failed write, the on-disk log must be closed and reopened. Reopening may fail while the disk
-      // is full, so request it only when there is free space. Until then, the log stays open for reads.
+      // After a failed write, the on-disk log must be closed and reopened, which `#onBroken` requests.
+      // Reopening can fail on a full disk, so wait until there is free space. Until then, the log stays open
+      // for reads.
       if (this.#freeBytes() >= fullBytes) this.#onBroken();
       throw this.#failure;
     }

@@ -63,7 +63,7 @@ export function encodeEntry({ event }: LogEntry): Buffer {
   return record;
 }
 
-/** Decodes a log entry. Its value shares memory with `record` rather than being copied. */
+/** Decodes a log entry. The entry's value is not copied: it shares memory with `record`. */
 export function decodeEntry(place: LogPosition, record: Buffer): LogEntry {
   const valueAt = headerBytes + record.readUInt32BE(25);
   const key = record.toString('utf8', headerBytes, valueAt);

@@ -55,15 +55,16 @@ export class MigratedStore implements Store {
   readonly #store: Store;
   readonly #read: () => Promise<Revision>;
   /**
-   * The last revision of the store from which the data was migrated, or 0 if there was no migration.
-   * Undefined until the value has been loaded.
+   * If the data was migrated from another store, this is that store's last revision. It is added to every
+   * revision of the wrapped store. The value is 0 if there was no migration, and undefined until it has been
+   * loaded.
    */
   #offset: Revision | undefined;
   #pendingOffset: Promise<Revision> | undefined;
 
   /**
-   * `read` returns the offset that is added to the wrapped store's revisions. It is called when this store is
-   * first used. If it fails, each later operation calls it again until it succeeds.
+   * `read` loads the revision offset: the number to add to every revision of the wrapped store. The first
+   * store operation calls `read`. If that call fails, the next operation tries again.
    */
   constructor(store: Store, read: () => Promise<Revision> = () => continuedFrom(store)) {
     this.#store = store;
@@ -210,8 +211,9 @@ function before(revision: Revision | undefined, offset: Revision): { revision?: 
 }
 
 /**
- * Returns an error handler that adds `offset` to the revisions that an error mentions, and then rethrows the
- * error. The offset converts etcd's revisions to those that callers of the migrated store see.
+ * Returns an error handler that adds `offset` to the revisions in an etcd error, and then rethrows the error.
+ * After a migration to etcd, callers see revisions that are `offset` higher than etcd's own, and errors must
+ * use the same numbers.
  */
 function laterError(offset: Revision): (error: unknown) => never {
   return (error) => {
@@ -225,8 +227,9 @@ function compared(modRevision: Revision, offset: Revision): Revision {
 }
 
 /**
- * Converts a key's revisions from etcd's numbering to the numbering that callers of the migrated store see,
- * by adding `offset`. Modifies `kv` in place, which is safe because etcd responses are not shared.
+ * Adds `offset` to the revisions of a key that was read from etcd. After a data migration, the offset makes
+ * revisions continue where those of the old store ended. Modifies `kv` in place, which is safe because etcd
+ * responses are not shared.
  */
 function later(kv: KeyValue, offset: Revision): KeyValue {
   kv.createRevision += offset;

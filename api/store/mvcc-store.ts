@@ -186,8 +186,8 @@ export class MvccStore implements Store {
   async #values(versions: readonly Version[], revision: Revision): Promise<KeyValue[]> {
     const superseded = versions.filter(({ kv }) => kv === undefined);
     if (superseded.length === 0) return versions.map(({ kv }) => kv!);
-    // Capture the in-memory values before reading older values from the on-disk log. A write during that read
-    // may supersede the in-memory values.
+    // Copy the in-memory values first, and only then read the older values from the on-disk log. That read is
+    // asynchronous, and a concurrent write could meanwhile replace the values in memory.
     const inMemory = versions.map(({ kv }) => kv);
     const fromLog = (await this.#log.read(superseded)).values();
     if (revision < this.#compactRevision) throw expired(revision, this.#compactRevision);

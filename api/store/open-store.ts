@@ -19,8 +19,8 @@ export interface OpenStoreOptions extends Pick<EtcdOptions, 'dataDirectory' | 'o
   clock: Clock;
   logger: Logger;
   /**
-   * Called when a write has failed and the store must be reopened. This process already has the store open,
-   * so it cannot open the store a second time.
+   * Called when a write has failed and the store must be reopened. A process cannot open the same store
+   * twice, so the API server handles this by exiting and being restarted.
    */
   onBroken?: () => void;
   /**
@@ -75,8 +75,8 @@ export async function openStore(url: string, options: OpenStoreOptions): Promise
 }
 
 /**
- * Connects to etcd for calls about etcd itself, such as listing its members. Returns undefined if the store
- * is not etcd.
+ * Connects to etcd for administrative calls, such as listing its members. Returns undefined if `url` names a
+ * different type of store.
  */
 export async function connectToEtcd(url: string, clock: Clock): Promise<EtcdEndpoints | undefined> {
   const address = parseStoreAddress(url);

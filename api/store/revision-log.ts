@@ -27,7 +27,10 @@ export interface RevisionLog {
    * outcome, all further appends fail.
    */
   append(batch: LogBatch): Promise<void>;
-  /** Returns the values written at these positions, or undefined for those that were compacted. */
+  /**
+   * Returns the key-value pair that is stored at each of these log positions. An element of the result is
+   * undefined if compaction has deleted that log entry.
+   */
   read(places: readonly LogPosition[]): Promise<(KeyValue | undefined)[]>;
   /**
    * Returns the log entries of the revisions from `from` up to `to`, in order. If the entries are large, the

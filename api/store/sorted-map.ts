@@ -32,7 +32,10 @@ export function endOfPrefix(prefix: string): string | undefined {
   return prefix.slice(0, -1) + String.fromCharCode(prefix.charCodeAt(prefix.length - 1) + 1);
 }
 
-/** A map that is sorted by key. Callers must first convert each key with the `byteOrder` function. */
+/**
+ * A map that is sorted by key. To get UTF-8 byte order, callers must encode each key with `byteOrder` before
+ * passing it in.
+ */
 export class SortedMap<V> {
   readonly #blocks: Block<V>[] = [{ keys: [], values: [] }];
   #size = 0;

@@ -53,7 +53,10 @@ export interface ListResult {
   items: KeyValue[];
   /** Whether more keys follow the last item in this page. */
   more: boolean;
-  /** The number of matching keys that sort after the `after` option, including the keys in this page. */
+  /**
+   * The number of matching keys in this page and all later pages. Keys that were skipped with the `after`
+   * option are not counted.
+   */
   count: number;
 }
 
@@ -104,8 +107,8 @@ export interface WatchHandler {
    */
   onEvents(events: StoreEvent[], revision: Revision): void;
   /**
-   * Reports that the watched keys have had no further changes up to `revision`. A store implementation never
-   * calls this if it would have to poll to get that information.
+   * Reports that the watched keys have had no further changes up to `revision`. Not every store calls this: a
+   * store that would have to poll for this information never does.
    */
   onProgress?(revision: Revision): void;
   /**

@@ -5,7 +5,10 @@
 import { ApiError } from '../meta/api-error.ts';
 import { maxValueBytes, type Transaction } from './store.ts';
 
-/** Limits the size of a transaction, which every watcher must process as one atomic step. */
+/**
+ * The maximum number of operations in a transaction. The size is limited because every watcher must process a
+ * transaction as one atomic step.
+ */
 export const maxOperations = 10_000;
 /**
  * The number of bytes that encoding adds to a request for each key, rounded up. These bytes count toward

@@ -2,11 +2,11 @@
  * Delivers live events to the watchers that have caught up with the store. The store calls `publish` once per
  * commit.
  *
- * Handlers are called synchronously and nothing is buffered. The only cost of a watcher is therefore the
- * filtering of events for it.
+ * Handlers are called synchronously, and no events are buffered. A watcher therefore costs only the time that
+ * it takes to filter each commit's events.
  *
- * Invariant: a watcher's `next` field holds the first revision that has not been delivered yet, and it only
- * increases. The watcher sees every revision from `next` onwards exactly once, in order.
+ * Invariant: a watcher's `next` field is the first revision that it has not received yet. The field only
+ * increases. The watcher receives every revision from `next` onwards exactly once, in order.
  */
 import { type ApiError, asApiError } from '../meta/api-error.ts';
 import type { Revision, StoreEvent, WatchHandler } from './store.ts';
@@ -26,8 +26,8 @@ export class Watcher {
   }
 
   /**
-   * Delivers the events that match this watcher. `events` holds the events for all keys up to revision
-   * `last`.
+   * Passes this watcher's events to its handler. `events` is unfiltered: it holds changes to all store keys,
+   * up to revision `last`.
    */
   deliver(events: StoreEvent[], last: Revision): void {
     if (this.ended || last < this.next) return;

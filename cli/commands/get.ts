@@ -182,9 +182,9 @@ async function printNoResourcesFound({ context, session, targets, options }: Get
 }
 
 /**
- * Returns the qualified name of the batch/v1 resource that the user may have meant, for use in a hint. Job
- * and CronJob exist in both the gantry.dev and batch API groups. The hint applies if the user asked for the
- * gantry.dev kind while objects of the batch kind exist.
+ * Job and CronJob exist in both the gantry.dev and batch API groups, so a user can ask for the wrong one. If
+ * the user asked for the gantry.dev kind and objects of the batch kind exist, returns the batch resource's
+ * name (such as `jobs.batch`) to show as a hint.
  */
 async function batchResourceWithObjects(
   { kind, group }: Target['resource'],

@@ -1,4 +1,4 @@
-/** `gantry server`, `join`, `upgrade` and `leave`. */
+/** Implements the commands `gantry server`, `gantry join`, `gantry upgrade` and `gantry leave`. */
 import {
   join as joinCluster,
   leave as leaveCluster,

@@ -35,7 +35,9 @@ export interface RevokeOptions {
 }
 
 const secondMs = 1000;
-/** The user name prefix of the API server, the controllers and the scheduler. */
+/**
+ * The prefix shared by the user names of three components: the API server, the controllers and the scheduler.
+ */
 const componentPrefix = 'system:gantry-';
 const adminName = 'gantry-admin';
 
@@ -47,8 +49,9 @@ export const revoke: CommandFunction<RevokeOptions> = async (context, files, { u
   const nowMs = await serverTimeMs(client);
   const added: Revocation[] = [
     ...certificates.map((pem) => revocationOf(pem, nowMs)),
-    // Set the revocation time one second in the future, because certificate timestamps have a resolution of
-    // one second. The later time also revokes certificates that are issued while this command runs.
+    // Revoking a user invalidates the certificates issued to that user up to the revocation time. Certificate
+    // timestamps have one-second resolution, so set that time one second in the future. This also covers
+    // certificates that are issued while this command runs.
     ...users.map((user) => ({ user, revokedAt: timestamp(nowMs + secondMs) })),
   ];
   if (!force) refuseLockout(added, clientCertificate);
@@ -58,7 +61,8 @@ export const revoke: CommandFunction<RevokeOptions> = async (context, files, { u
     ...Object.fromEntries(expired.map(([key]) => [key, null])),
     ...Object.fromEntries(added.map((revocation) => [revocationKey(revocation), revocation])),
   });
-  // Wait, so that a certificate requested by the next command is newer than the revocation.
+  // Revoking a user invalidates the certificates issued up to the time of the revocation. Wait briefly, so
+  // that a certificate that is requested right after this command is not revoked too.
   if (users.length > 0) await sleep(context.clock, 2 * secondMs, context.signal);
   for (const revocation of added) context.io.out(`revoked ${describe(revocation)}\n`);
   if (added.some(({ user }) => user === adminName))
@@ -85,8 +89,9 @@ function describe({ user, serial, revokedAt }: Revocation): string {
 }
 
 /**
- * Returns the API server's current time. A revocation is compared with the time at which a certificate was
- * issued. That time comes from the control plane servers, whose clocks may differ from this machine's clock.
+ * Returns the API server's current time, for use as the time of a certificate revocation. That time is later
+ * compared with the issue times of certificates, which the control plane servers set. This machine's clock
+ * may differ from theirs, so it cannot be used.
  */
 async function serverTimeMs(client: Client): Promise<number> {
   const draft = { metadata: { namespace: systemNamespace, generateName: 'time-' } };

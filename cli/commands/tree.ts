@@ -88,8 +88,8 @@ async function ownedObjects(session: Session, namespace: string | undefined): Pr
 interface TreePosition {
   owned: Owned;
   /**
-   * The indentation and branch characters that draw the tree. `before` starts this object's line.
-   * `beforeOwned` starts the lines of the object's dependents.
+   * The prefixes that draw the tree, made of indentation and branch characters. `before` is the prefix of
+   * this object's line. `beforeOwned` is the prefix of its dependents' lines.
    */
   before: string;
   beforeOwned: string;

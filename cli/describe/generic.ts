@@ -34,7 +34,9 @@ export function describeAny(object: AnyObject, nowMs: number): Entry[] {
   return [...metadataEntries(object, nowMs), ...line('API version', apiVersion), ...valueEntries(shown)];
 }
 
-/** Returns an entry for each field of `value`, under its API field name. */
+/**
+ * Returns the `describe` output for each field of `value`. Each field is labeled with its name in the API.
+ */
 export function valueEntries(value: Record<string, unknown>): Entry[] {
   return Object.entries(value).flatMap(([key, field]) => fieldEntries(key, field));
 }

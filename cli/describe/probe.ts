@@ -52,8 +52,8 @@ export function describeProbe(probe: Probe, nowMs: number): Entry[] {
 }
 
 /**
- * Formats the time of the last probe that was recorded in the status. Later probes may have run without being
- * recorded, because they did not change the state.
+ * Formats the time of a Probe's last check, as recorded in its status. Later checks may have run, because a
+ * check that leaves the Probe's state unchanged is not always recorded.
  */
 function asOf({ spec, status }: Probe, nowMs: number): string | undefined {
   const written = timestampWithAge(status.lastProbeTime, nowMs);

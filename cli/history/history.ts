@@ -95,8 +95,8 @@ function outcomeNotes(object: AnyObject): string[] {
     conditions?: Condition[];
     observedGeneration?: number;
   };
-  // The object was changed again before its controller observed this generation. The conditions therefore
-  // describe an earlier generation, so report no rollout outcome.
+  // In this version of the object, the status describes an earlier generation. The object was changed again
+  // before its controller observed this generation, so there is no rollout outcome to report.
   if (observedGeneration && observedGeneration !== generation) return [];
   if (isConditionTrue(conditions, 'Failed')) return ['which failed'];
   if (isConditionTrue(conditions, 'Stalled')) return ['which stalled'];
@@ -106,12 +106,12 @@ function outcomeNotes(object: AnyObject): string[] {
 }
 
 /**
- * Returns the managedFields entry of the write that changed `before` into `after`. If the write added an
- * entry, that entry is returned.
- *
- * Gantry's own components add no entries when they write, but their writes can take fields away from the
- * existing entries. If the entries have shrunk, the result therefore names the cluster itself as the manager.
- * Otherwise the result is the latest entry.
+ * Finds out who changed `before` into `after`, by comparing their managedFields. Returns the first of these
+ * that applies:
+ * - The newest entry that only `after` has.
+ * - An entry that names the cluster itself as the manager, if managedFields has shrunk. A write by one of
+ *   Gantry's own components adds no entry, but can remove fields from existing entries.
+ * - The newest entry of `after`.
  */
 function editOf(
   after: AnyObject,

@@ -14,12 +14,11 @@ import { parsePastTime } from './parse-time.ts';
 const longestMs = 3_600_000;
 
 /**
- * Converts a flag value to a store revision. A plain number is already a revision. Any other value is parsed
- * as a time.
+ * Converts a flag value to a store revision. The value is either a revision number, which is returned
+ * unchanged, or a time. Throws UsageError if the time is invalid or in the future.
  *
- * The store may already have compacted the revisions from that time. In that case, returns `@<Unix
- * milliseconds>`. This form makes the API server read from its long-term object history. Throws UsageError if
- * the time is invalid or in the future.
+ * For a time whose revisions may already be compacted, returns `@<Unix milliseconds>` instead. Given that
+ * form, the API server reads from its long-term object history.
  */
 export async function pastRevision(
   text: string,
@@ -50,8 +49,8 @@ export async function pastRevision(
 }
 
 /**
- * Estimates when a store revision was written, by returning the latest Lease renewal time stored at that
- * revision. Returns undefined if the revision has been compacted.
+ * Estimates when a store revision was written. Leases are renewed frequently, so the function lists them as
+ * of that revision and returns the latest renewal time. Returns undefined if the revision has been compacted.
  */
 async function timeAt(client: Client, revision: number): Promise<number | undefined> {
   try {

@@ -28,8 +28,8 @@ export interface UsageOptions {
 }
 
 /**
- * One run of a task on a node. The start and end times are in Unix milliseconds. The reserved and used
- * resources are in millicores for CPU and in bytes for memory.
+ * One run of a task on a node. Times are in Unix milliseconds. In `reserved` and `used`, CPU is in millicores
+ * and memory is in bytes.
  */
 interface TaskRun extends Pick<JournalEntry, 'namespace' | 'job' | 'queue'> {
   startMs: number;
@@ -137,9 +137,9 @@ function runningTaskRun(task: Task, nowMs: number): TaskRun[] {
 }
 
 /**
- * Yields the part of a task's run that lies within the requested time range. The part is paired with the name
- * of its report row, such as the task's namespace, queue or job. With `--by day`, splits the run at midnight
- * and yields one part per day.
+ * Clips a task's run to the requested time range. Yields the result with the name of the usage report row
+ * that it counts toward, such as the task's namespace, queue or job. With `--by day`, splits the run at
+ * midnight and yields one part per day.
  */
 function* partsOf(
   stay: TaskRun,

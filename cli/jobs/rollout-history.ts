@@ -1,7 +1,7 @@
 /**
- * `gantry rollout history` and `undo`: list and roll back the revisions of Kubernetes workloads. A
- * Deployment's revisions are its ReplicaSets; other workloads use ControllerRevisions. Jobs are delegated to
- * `gantry history` and `gantry undo`.
+ * `gantry rollout history` lists the revisions of a Kubernetes workload, and `gantry rollout undo` rolls back
+ * to one of them. A Deployment's revisions are its ReplicaSets. Other workloads use ControllerRevisions. For
+ * a Gantry Job, the two commands run `gantry history` and `gantry undo` instead.
  */
 
 import { changeCauseAnnotation } from '../../api/kinds/workloads/revision-labels.ts';

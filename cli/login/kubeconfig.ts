@@ -20,8 +20,8 @@ export interface KubeconfigOptions {
 /** The minimum certificate lifetime that signers accept. */
 const shortestSeconds = 600;
 /**
- * The command checks whether the issued certificate expires earlier than requested. It ignores a difference
- * of up to this many milliseconds, because the signer's clock may be behind.
+ * How much earlier than requested an issued certificate may expire before the difference is reported. Some
+ * tolerance is needed because the signer's clock may be behind.
  */
 const tolerableMs = 10 * 60_000;
 

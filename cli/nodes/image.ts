@@ -29,7 +29,8 @@ interface ImageItem {
 }
 
 /**
- * A directory of stored images. Lists the images in the directory, and the nodes that share the directory.
+ * A directory in which images are stored. Several nodes may share one directory. `nodes` lists those nodes,
+ * and `items` lists the images.
  */
 interface ImageStore {
   nodes: Node[];
@@ -182,8 +183,8 @@ function readyAgentNodes(nodes: readonly Node[], { io }: CommandContext): Node[]
 }
 
 /**
- * Merges the image lists of two nodes that share an image directory. Each node agent reports only which of
- * its own tasks use an image. In the merged list, each image shows the tasks of both nodes.
+ * Merges the image lists of two nodes that share an image directory. For each image, a node agent lists only
+ * the tasks on its own node that use the image. The merged list shows the tasks of both nodes.
  */
 function merged(items: ImageItem[], others: ImageItem[]): ImageItem[] {
   return items.map((item) => {

@@ -16,8 +16,8 @@ export interface NodeWork<T> {
   /** The subject of the request, such as an image name, for progress and error messages. */
   what: string;
   /**
-   * Creates the request to send to a node. The function is called anew for each group in `groups`, because a
-   * request body can be sent only once.
+   * Creates the request to send to a node. A request body can be sent only once, so this function is called
+   * again for each group of nodes.
    */
   request: () => NodeRequest;
   onDone: (answer: T, nodes: readonly Node[]) => void;
@@ -26,9 +26,9 @@ export interface NodeWork<T> {
 const groupsAtOnce = 4;
 
 /**
- * Sends a request to each group of nodes that share an image directory. Only the first node of a group
- * receives the request. If the request fails for one group, the other groups still proceed. Afterwards,
- * throws one ApiError with the messages of all failures.
+ * Sends a request to the first node of each group. The nodes in a group share an image directory, so one
+ * request covers them all. A failure in one group does not stop the others. If any request failed, throws one
+ * ApiError at the end with all failure messages.
  */
 export async function workOnNodes<T>(
   context: CommandContext,

@@ -61,8 +61,8 @@ async function removeDeadServer(client: Client, name: string): Promise<'removed'
     return 'removed';
   } catch (error) {
     if (error instanceof ApiError && error.reason === 'Conflict') return error;
-    // If removing the etcd member is forbidden, continue as if the machine were not a server. Only
-    // administrators may remove etcd members, but other users may still be allowed to remove nodes.
+    // If the user is not allowed to remove etcd members, skip that step and treat the machine as an ordinary
+    // node. Only administrators may remove etcd members, but other users may have permission to remove nodes.
     if (hasReason(error, 'NotFound', 'Forbidden', 'MethodNotAllowed')) return undefined;
     throw error;
   }

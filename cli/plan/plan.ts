@@ -57,7 +57,9 @@ export const plan: CommandFunction<PlanOptions> = async (context, args, options)
   return result.placementPlanned && (result.queued > 0 || result.tasks.some(isPending)) ? exitCodePending : 0;
 };
 
-/** Prints the plan for draining or losing nodes, and returns the exit code. */
+/**
+ * Prints what would happen to tasks if the given nodes were drained or lost. Returns the command's exit code.
+ */
 export async function printLossPlan(
   { json, ...options }: Omit<LossOptions, 'onWarning'> & { json: boolean },
   io: Output,

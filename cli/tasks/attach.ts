@@ -20,7 +20,10 @@ export interface AttachOptions {
   tty?: boolean;
 }
 
-/** The streams that a container supports. They are fixed by its spec when it is created. */
+/**
+ * Whether a container accepts stdin and has a terminal. The container's spec sets both, and they cannot
+ * change after the container is created.
+ */
 interface ContainerStreams {
   container: string;
   stdin: boolean;

@@ -8,8 +8,9 @@ import { journalOf } from '../../operations/history/journal.ts';
 import type { Session } from '../session.ts';
 
 /**
- * Returns deleted tasks in the order in which they finished. `wanted` selects the tasks either by job or by
- * task name. Tasks that are listed in `present` are excluded.
+ * Uses the cluster's history to reconstruct deleted tasks. Returns them in the order in which they ended.
+ * `wanted` selects them by job or by task name. `present` lists the tasks that still exist, which are left
+ * out.
  */
 export async function endedTasks(
   { client, namespace }: Session,

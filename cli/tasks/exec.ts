@@ -24,7 +24,8 @@ export const exec: CommandFunction<ExecOptions> = async (context, [word = '', ..
   const stream = await openExec(session, target, { command, stdin, tty, stdout: true, stderr: !tty });
   const restore = tty ? enterRawMode(terminal, stream) : () => {};
   try {
-    // Not awaited, because reading the terminal may never finish. It is abandoned when the stream closes.
+    // Do not await `sendInput`, because reading from the terminal may never finish. The read is abandoned
+    // when the exec stream closes.
     if (stdin)
       sendInput(stream, terminal.input).catch((error: unknown) => {
         io.err(`error: cannot read standard input: ${failureText(error)}\n`);

@@ -37,8 +37,8 @@ export interface LogsOptions {
 }
 
 /**
- * Selects the tasks whose logs are shown, by label selector. `job` is set if the selector stands for the
- * tasks of one named job.
+ * The tasks whose logs are shown, identified by a label selector. If the selector was built from a job's
+ * name, `job` holds that name.
  */
 interface TaskSet {
   labelSelector: string;

@@ -197,7 +197,10 @@ async function whyNothing(client: Client): Promise<string> {
   return 'metrics are not available yet; the first sample takes about ten seconds';
 }
 
-/** The bandwidth columns. They are optional because older agents do not report them. */
+/**
+ * The headers of the bandwidth columns. A column is shown only if at least one row has a value for it,
+ * because older agents do not report bandwidth.
+ */
 const bandwidths = { [networkBandwidth]: 'NETWORK(bits/s)', [diskBandwidth]: 'DISK(bytes/s)' };
 
 function withBandwidth(header: string[], lines: readonly Line[]): { header: string[]; lines: Line[] } {

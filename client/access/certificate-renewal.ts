@@ -49,8 +49,8 @@ export function renewCertificate({ files, wanted, client, clock, logger }: Renew
       } catch (error) {
         if (signal.aborted) return undefined;
         logger.warn({ subject, problem: messageOf(error) }, 'the certificate could not be renewed');
-        // Retry more often as the certificate's expiry approaches. Keep a minimum pause between retries,
-        // because the cluster stores each unapproved CertificateSigningRequest for a day.
+        // Retry more often as the certificate's expiry approaches, but keep a minimum pause. Each retry can
+        // create a CertificateSigningRequest, and the cluster stores an unapproved request for a day.
         const leftMs = Math.abs(validity.untilMs - clock.now());
         return Math.min(hourMs, Math.max(shortestPauseMs, leftMs / 20));
       }

@@ -48,9 +48,9 @@ export function nodeCertificates(name: string, address: string) {
 }
 
 /**
- * Describes the intermediate CA certificate to request for the control plane server `name`. The server uses
- * this CA to sign other certificates. `of` selects whether the CA signs certificates for the cluster
- * (`cluster`) or for etcd (`store`).
+ * Describes the certificate request for the intermediate CA of the control plane server `name`. The server
+ * uses this CA to sign other certificates. The parameter `of` is `cluster` for a CA that signs cluster
+ * certificates, or `store` for a CA that signs etcd certificates.
  */
 export function serverCaSpec(name: string, of: 'cluster' | 'store' = 'cluster'): CertificateSpec {
   const usages = ['cert sign'];

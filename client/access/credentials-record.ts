@@ -15,8 +15,9 @@ export async function readCredentialsRecord(
 }
 
 /**
- * Updates the ConfigMap that holds the cluster's credentials record, in a single write. Sets each given
- * entry, or deletes it if its value is null. Other entries are unchanged.
+ * Updates entries of the ConfigMap `kube-system/gantry-credentials`, which records revoked certificates and
+ * the progress of credential rotations. All given entries change in a single write. A null value deletes its
+ * entry. Other entries are unchanged.
  */
 export async function writeCredentialsRecord(
   client: Pick<Client, 'create' | 'patch'>,

@@ -21,7 +21,10 @@ export interface Credential {
 
 type Identity = Omit<ClusterConfig, 'server' | 'namespace'>;
 
-/** How long a token read from a file is cached. Another process rotates the file. */
+/**
+ * How long a token that was read from a file is cached. The file must be read again from time to time,
+ * because another process rotates the token in it.
+ */
 const fileAgeMs = 60_000;
 
 const known = new WeakMap<Identity, Credentials>();

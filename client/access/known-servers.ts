@@ -9,8 +9,8 @@ import type { ClusterConfig } from './cluster-config.ts';
 const known = new WeakMap<ClusterConfig, KnownServers>();
 
 /**
- * Returns the server list shared by all connections that use `config`, so that a failover is discovered only
- * once.
+ * Returns the list of API servers for `config`. All connections that use `config` share this list. When one
+ * connection fails over to another server, the others need not detect the failure themselves.
  */
 export function knownServers(config: ClusterConfig): KnownServers {
   const servers = known.get(config) ?? new KnownServers(config);
@@ -57,8 +57,8 @@ export class KnownServers {
   }
 
   /**
-   * Updates the list of known API servers, and saves the list in the kubeconfig. `text` is the value of the
-   * response header (`serversHeader`) in which an API server reports the current list.
+   * Updates the list of known API servers, and saves it in the kubeconfig. API servers report the current
+   * list in the `gantry-servers` response header. `text` is the value of that header.
    */
   async learn(text: string | readonly string[] | undefined): Promise<void> {
     if (typeof text !== 'string' || text === this.text) return;

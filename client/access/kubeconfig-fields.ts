@@ -13,7 +13,7 @@ export interface KubeconfigCluster {
   'insecure-skip-tls-verify'?: boolean;
   'tls-server-name'?: string;
   'proxy-url'?: string;
-  /** Has no effect, because the client never uses compression. */
+  /** This kubeconfig field has no effect, because the client never uses compression. */
   'disable-compression'?: boolean;
   extensions?: Extension[];
 }

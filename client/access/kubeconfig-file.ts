@@ -177,9 +177,9 @@ function parse(text: string, path: string, yaml: Yaml): Document {
 }
 
 /**
- * Switches the YAML document from flow style (`{…}`) to block style. This matters for a kubeconfig that was
- * written as JSON, because it is no longer valid JSON after editing. Some tools parse any file that begins
- * with `{` as JSON, and would fail on it.
+ * Switches the YAML document from flow style (`{…}`) to block style. This matters if the kubeconfig was
+ * originally JSON. Gantry writes it back as YAML, and in flow style it would still begin with `{`. Some tools
+ * parse any file that begins with `{` as JSON, and would fail on it.
  */
 function writeAsBlocks(document: Document, yaml: Yaml): void {
   yaml.visit(document, {

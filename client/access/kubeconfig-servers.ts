@@ -7,7 +7,7 @@ import { changeFile } from './shared-file.ts';
 
 export interface ServersFile {
   path: string;
-  /** The name of the cluster entry in the file. */
+  /** The name of the cluster entry in the kubeconfig file. */
   cluster: string;
 }
 

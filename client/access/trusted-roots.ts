@@ -4,7 +4,9 @@ import { rereadMs } from '../../api/meta/certificates/certificate.ts';
 import { hasAllRootsOf } from '../../api/meta/certificates/trust.ts';
 import { replaceFile } from './shared-file.ts';
 
-/** How long to wait until all processes on a machine have reloaded replaced certificate files. */
+/**
+ * The time to wait after replacing certificate files, so that every process on the machine has reloaded them.
+ */
 export const settleMs = rereadMs + 500;
 
 /**

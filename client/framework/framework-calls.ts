@@ -134,8 +134,8 @@ export class FrameworkCalls implements FrameworkActions {
   readonly call = (call: SchedulerCall): void => this.#send(call, () => {});
 
   #send(call: SchedulerCall, failed: () => void): void {
-    // Silently drop calls to the master once the framework has called `finish`. Such calls are not errors,
-    // because an event handler may still be responding to an offer.
+    // After the framework has called `finish`, drop further calls to the Mesos master without an error. Such
+    // calls are expected, because an event handler may still be responding to an offer.
     if (this.#isOver) return;
     this.#sent = this.#sent.then(async () => {
       try {

@@ -47,7 +47,10 @@ export interface FrameworkOptions {
 export interface FrameworkActions {
   /** The framework ID that the master assigned. Pass it as the `id` option to resume in a later run. */
   readonly id: string;
-  /** Launches tasks using offers from a single node. Unused resources are offered again. */
+  /**
+   * Launches tasks on the offered resources. All the offers must be for the same node. The master offers any
+   * unused resources again.
+   */
   launch(offers: Offer | readonly Offer[], tasks: readonly TaskLaunch[]): void;
   /** Declines offers. Offers that the offer handler does not use are declined automatically. */
   decline(offers: Offer | readonly Offer[], options?: { refuseSeconds?: number }): void;

@@ -159,8 +159,8 @@ export class FrameworkSession {
   }
 
   /**
-   * Runs the offer handler concurrently with the other handlers, because the offer handler may wait for other
-   * events.
+   * Passes resource offers to the framework's offer handler. That handler may wait for other events, so it
+   * runs concurrently with the handlers of those events.
    */
   async #offer(offers: readonly FrameworkOffer[]): Promise<void> {
     this.#calls.offered(offers);

@@ -40,8 +40,8 @@ export class MasterConnection {
   }
 
   /**
-   * Yields events until the master closes the stream. Throws ApiError on failure, including missed
-   * heartbeats. Errors such as BadRequest are not retryable.
+   * Yields events until the Mesos master closes the stream. Throws ApiError on failure, including missed
+   * heartbeats. Some errors, such as BadRequest, are permanent and should not be retried.
    */
   async *subscribe(call: SchedulerCall, signal: AbortSignal): AsyncGenerator<SchedulerEvent> {
     const reply = await this.#leaderResponse(call, signal);

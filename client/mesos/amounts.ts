@@ -37,14 +37,16 @@ export function amountsOf(resources: readonly Resource[]): ResourceAmounts {
   for (const { name, scalar } of resources) {
     if (!scalar) continue;
     const [here, unit] = units[name] ?? [name, 1];
-    // Mesos scalars have three decimal places. Gantry amounts are integers, so round up.
+    // Convert to an integer amount, rounding up. The value is first rounded to three decimal places, which is
+    // the precision of Mesos scalars.
     amounts[here] = (amounts[here] ?? 0) + Math.ceil(Math.round(scalar.value * 1000) * (unit / 1000));
   }
   return amounts;
 }
 
 /**
- * Converts amounts to Mesos scalars, rounding memory and disk down to whole MiB. Zero amounts are omitted.
+ * Converts resource amounts, such as CPU and memory, to Mesos scalar resources. Memory and disk are rounded
+ * down to whole MiB. Zero amounts are omitted.
  */
 export function scalarsOf(amounts: ResourceAmounts): Resource[] {
   return Object.entries(units).flatMap(([name, [here, unit]]) => {
@@ -54,7 +56,7 @@ export function scalarsOf(amounts: ResourceAmounts): Resource[] {
   });
 }
 
-/** Converts amounts and port ranges to Mesos resources. */
+/** Converts resource amounts (such as CPU and memory) and port ranges to a list of Mesos resources. */
 export function resourcesOf(amounts: ResourceAmounts, ports: readonly Range[]): Resource[] {
   const ranges: Resource = { name: 'ports', type: 'RANGES', ranges: { range: [...ports] } };
   return [...scalarsOf(amounts), ...(ports.length > 0 ? [ranges] : [])];

@@ -1,6 +1,6 @@
 /**
- * Encodes and decodes Mesos messages as JSON or protobuf. In both encodings, a decoded message has the types
- * of messages.ts and is validated against the protobuf definitions.
+ * Encodes and decodes Mesos messages as JSON or protobuf. Both encodings decode to the same TypeScript types
+ * (see messages.ts). Every decoded message is validated against the Mesos protobuf definitions.
  */
 import { type Namespace, parse, type Type } from 'protobufjs';
 import { definitions } from './definitions.ts';

@@ -9,8 +9,8 @@ export interface UntilOptions {
 }
 
 /**
- * The real time that `until` waits for pending I/O before it gives up. Virtual time passes so quickly that a
- * file read or an import may still be running when the virtual timeout expires.
+ * After its virtual timeout has expired, `until` waits this long in real time before it fails. Virtual time
+ * passes so quickly that I/O, such as a file read or an import, may still be in progress.
  */
 const realGraceMs = 5_000;
 

@@ -91,9 +91,9 @@ export class FailoverTransport implements Transport {
         failures.push(error as ApiError);
       }
     }
-    // Prefer an error response from a server over connection errors, because the response explains more. The
-    // exception is a write whose response was lost. That write may have taken effect, so the caller must be
-    // told about the lost response.
+    // If a server responded with an error, return that response, because it says more than a connection error
+    // does. Exception: if an attempt to write got no response, report that instead. The caller must know that
+    // the write may have taken effect.
     const mayHaveWritten = !isRead && failures.some((failure) => failure instanceof ResponseLost);
     if (refusal && !mayHaveWritten) return refusal;
     throw failureOf(failures);

@@ -29,7 +29,10 @@ export interface HttpServerOptions {
   bodyLimitBytes?: number;
   /** The logger for internal server errors. */
   logger?: Logger;
-  /** Sends every request to the route `/`, for a server that routes by `request.originalUrl` itself. */
+  /**
+   * Whether to send every request to the handler for `/`. Use this if that handler does its own routing,
+   * based on `request.originalUrl`.
+   */
   singleRoute?: boolean;
 }
 

@@ -1,6 +1,7 @@
 /**
- * Authenticates callers of plain HTTP endpoints that only the machine's operator may use. These are a Mesos
- * master that has no credentials configured, and the endpoint that shows the scheduler's decisions.
+ * Authenticates callers of the plain HTTP endpoints that only the machine's operator may use. There are two
+ * such endpoints: the Mesos master when it has no credentials configured, and the endpoint that shows the
+ * scheduler's decisions.
  *
  * The caller's address and user ID are not enough to identify the operator. A task on the host network shares
  * the node's loopback interface, and may run as root.
@@ -8,16 +9,16 @@
  * Invariant: a connection is accepted only if the calling process can be found and meets all of these
  * conditions:
  * - It runs as the same user as this process, or as root.
- * - It is in this PID namespace, which excludes containers.
+ * - It is in the same PID namespace as this process. This excludes containers.
  * - It is not a Gantry component that opens connections on behalf of cluster users.
  */
 import { readdir, readFile, readlink } from 'node:fs/promises';
 import { type ConnectionEndpoints, holds, type PeerSocket, peerSocket } from './socket-owner.ts';
 
 /**
- * Matches the entry scripts of the node agent, the controllers and the API server. These components open
- * connections on behalf of users, for port forwarding, proxies, probes and webhooks. Their connections
- * therefore never count as coming from the machine's operator.
+ * Matches the entry scripts of the node agent, the controllers and the API server. A local connection from
+ * one of these processes is never trusted as coming from the machine's operator. The reason is that they open
+ * connections on behalf of other users, for port forwarding, proxies, probes and webhooks.
  */
 const relays = /(^|\/)(nodeagent|controllers|api\/server)\/main\.[jt]s$/;
 const mostRecentCallers = 8;
@@ -25,14 +26,15 @@ const mostRecentCallers = 8;
 export class LocalCallers {
   readonly #decided = new WeakMap<ConnectionEndpoints, Promise<string | undefined>>();
   /**
-   * The PIDs of recent callers. These processes are checked first when identifying a new caller. Otherwise a
-   * client that reconnects for every request would cause a scan of all processes each time.
+   * The PIDs of processes that connected recently. To find the process behind a new connection, these are
+   * checked before all others. This avoids a scan of all processes each time the same client reconnects.
    */
   #recentPids: number[] = [];
 
   /**
-   * Returns the reason to reject the calling process, or undefined if the caller is allowed. Only local
-   * processes of the person who operates this machine are allowed. The result is cached per connection.
+   * Returns the reason to reject the process that opened this connection, or undefined if it is allowed. The
+   * process must run on this machine, as root or as the same user as this server. Tasks, and connections that
+   * Gantry forwards for cluster users, are rejected. The result is cached per connection.
    */
   refusalOf(connection: ConnectionEndpoints): Promise<string | undefined> {
     const decision = this.#decided.get(connection) ?? this.#decide(connection);

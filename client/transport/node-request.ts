@@ -70,7 +70,8 @@ export async function requestNode(
 
 /**
  * Returns the TLS options for connecting to a node agent. Throws if the configuration impersonates a user.
- * Agents identify callers only by client certificate, so the request would run as the real user.
+ * Agents identify callers only by client certificate, so an agent would ignore the impersonation and run the
+ * request as the real user.
  */
 async function connectionTo(config: ClusterConfig): Promise<Omit<ConnectOptions, 'headers'>> {
   if (config.impersonate)

@@ -20,8 +20,8 @@ export class ProbeTimeout {
   readonly #serverCount: () => number;
   readonly #random: Random;
   /**
-   * The number of liveness probes that have timed out, across all API servers. A prompt response from any
-   * server resets it to 0.
+   * How many of this client's API server health checks have timed out, counted across all servers. A fast
+   * response from any server resets the count to 0.
    */
   #misses = 0;
 

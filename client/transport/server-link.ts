@@ -14,17 +14,18 @@ import type { Transport, TransportAnswer, TransportRequest, TransportStream } fr
 
 const quietMs = 1_000;
 /**
- * How long a connection may be idle before the client sends a liveness probe, when only streams such as
- * watches are open. This is longer than the idle time for ordinary requests, because streams are usually
- * quiet. Including the probe timeout, a hung stream fails over to another server within 5 s.
+ * The client sends a liveness probe to the API server after a connection has been idle this long. This value
+ * applies when only streams, such as watches, are open. It is longer than the one for ordinary requests,
+ * because streams are usually quiet. Even so, a hung stream fails over to another server within 5 s,
+ * including the probe's timeout.
  */
 const quietStreamMs = 2_000;
 
 export interface ServerLinkOptions extends HttpsTransportOptions {
   server: string;
   /**
-   * The timeout for the liveness probes that the client sends to the API server. The client has one link for
-   * each of the cluster's API servers, and all links share this object.
+   * The timeout for the liveness probes that the client sends to the API server. The client has one
+   * ServerLink per API server, and passes the same timeout object to all of them.
    */
   probeTimeout: ProbeTimeout;
   /** Creates the underlying transport. Defaults to HttpsTransport. */
@@ -45,8 +46,8 @@ export class ServerLink {
   readonly #liveness: LivenessMonitor;
   readonly #exchanges = new Set<LinkedAbort>();
   /**
-   * The number of requests that are still waiting for a response. Established streams, such as watches, are
-   * not counted. In contrast, the `#exchanges` set includes those streams.
+   * The number of requests that are still waiting for a response. Unlike `#exchanges`, this excludes
+   * established streams such as watches.
    */
   #waiting = 0;
 

@@ -24,8 +24,8 @@ const mappedPrefix = '0000000000000000FFFF0000';
 const tableReads = 3;
 
 /**
- * Looks up the peer's socket. Returns undefined if it is closed, in another network namespace or on another
- * machine.
+ * Looks up the socket at the other end of a TCP connection in the kernel's socket table. Returns undefined if
+ * that socket is closed, is in another network namespace, or is on another machine.
  */
 export async function peerSocket(ends: ConnectionEndpoints): Promise<PeerSocket | undefined> {
   const theirs = endText(ends.remoteAddress, ends.remotePort);

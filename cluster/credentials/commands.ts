@@ -9,9 +9,9 @@ export { finishCaRotation, rotateCa } from './rotate-ca.ts';
 export { rotateTokenKeys } from './rotate-token-keys.ts';
 
 /**
- * Renews an administrator certificate. By default, this is the certificate of the server that is installed on
- * this machine. If this machine is not a server, it is the certificate of a local cluster (one created by
- * `gantry up`). Setting `--name` or `--context` also selects a local cluster.
+ * Renews an administrator certificate. If this machine is a control plane server, renews the certificate for
+ * that server. Otherwise, or if `--name` or `--context` is set, renews the certificate for a local cluster
+ * (one created by `gantry up`).
  */
 export function renewAdmin(flags: DirectoryFlags & ClusterChoice, caller: Caller): Promise<number> {
   const isLocal = flags.name !== undefined || flags.context !== undefined;

@@ -15,7 +15,10 @@ import { type ClusterHome, readRecord } from '../local/cluster-home.ts';
 import type { Output } from '../output.ts';
 
 export interface AdminPlaces {
-  /** The state directory of this machine. Undefined if the user selected a local cluster. */
+  /**
+   * The state directory of the Gantry installation on this machine. Undefined if the user selected a local
+   * cluster, which is one created by `gantry up`.
+   */
   machine: MachineHome | undefined;
   local: () => Promise<ClusterHome>;
 }
@@ -56,17 +59,17 @@ async function renewLocal(home: ClusterHome): Promise<string[] | undefined> {
 }
 
 /**
- * Deletes the saved certificate request of the administrator. When that file is missing, `ensureKeyPair`
- * issues a new certificate.
+ * Deletes the saved request for the administrator's certificate. This forces the next call of `ensureKeyPair`
+ * to issue a new certificate instead of reusing the existing one.
  */
 function forgetAdmin(pki: string): Promise<void> {
   return rm(join(pki, 'admin.request.json'), { force: true });
 }
 
 /**
- * Copies the credentials from the kubeconfig `source` into each file in `copies`. `copies` lists the user's
- * kubeconfig files into which `source` was merged earlier. Returns the paths of `source` and of the updated
- * files.
+ * Refreshes the cluster's credentials in the user's kubeconfig files. `source` is the kubeconfig with the
+ * current credentials. `copies` lists the files into which it was merged earlier. Returns the path of
+ * `source` and the paths of the updated files.
  */
 export async function refreshCopies(source: string, copies: readonly string[] = []): Promise<string[]> {
   const config = await loadClusterConfig([source]);

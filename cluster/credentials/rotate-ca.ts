@@ -3,8 +3,9 @@
  * (docs/design/0055). A rotation goes through several phases. The current phase is stored in a ConfigMap, so
  * running the command again resumes an interrupted rotation.
  *
- * Invariant: the private key of the new root CA exists only in this process. The process therefore signs an
- * intermediate CA for every server before any machine trusts the new root.
+ * Invariant: the private key of the new root CA exists only in this process, and is lost when the command
+ * exits. The command therefore finishes using the key before any machine trusts the new root. It uses the key
+ * to sign an intermediate CA for every server.
  *
  * A rotation can be restarted in any phase. This is safe because machines keep trusting all root CAs until
  * the last phase, Finish.
@@ -43,9 +44,9 @@ import { patchTokenSecrets } from './token-secrets.ts';
 const command = 'gantry certificate rotate-ca';
 const isServer = (machine: Machine): boolean => machine.isServer;
 /**
- * Selects all machines as those that must report the completion of a CA rotation phase. A machine that is
- * both a server and a node reports only once, as a server. One report is enough, because the supervisor
- * process on such a machine replaces the node's certificate files too.
+ * Requires every machine to report that it has completed a CA rotation phase. A machine that is both a server
+ * and a node reports only once, as a server. That is enough, because the supervisor process on such a machine
+ * also replaces the node's certificate files.
  */
 const everyMachine: Reporters = { server: isServer, node: (machine) => !machine.isServer };
 
@@ -152,9 +153,9 @@ async function enter(context: RotationContext, rotation: CaRotation): Promise<Ca
 }
 
 /**
- * Returns whether some server lacks an intermediate CA signed by the new root CA. This can happen because the
- * new root's private key is discarded once it has signed the intermediate CAs. A server that joins or comes
- * back online after that cannot get an intermediate CA.
+ * Returns whether any server lacks an intermediate CA signed by the new root CA. A CA rotation signs one
+ * intermediate CA per server and then discards the root's private key. A server that joins or comes back
+ * online later therefore cannot get one.
  */
 async function serverLeftOut(context: RotationContext, { authorities = {} }: CaRotation): Promise<boolean> {
   return (await machinesOf(context)).some((machine) => machine.isServer && !authorities[machine.address]);

@@ -60,8 +60,8 @@ const progressIntervalMs = 15_000;
 const mostNamed = 10;
 
 /**
- * Lists all servers and nodes. Servers that are down are found through etcd membership. Simulated nodes have
- * no agent and are omitted.
+ * Lists all control plane servers and nodes. The etcd member list supplies the servers that are down.
+ * Simulated nodes are omitted, because they have no agent.
  */
 async function allMachines(client: Client): Promise<Machine[]> {
   const [{ items }, endpoints, members] = await Promise.all([
@@ -123,7 +123,10 @@ export function nextRotationId(clock: Clock, previous: Rotation<string> | undefi
   return Math.max(Math.floor(clock.now() / 1000), (previous?.id ?? 0) + 1);
 }
 
-/** Returns a patch for `writeCredentialsRecord` that deletes the servers' progress reports. */
+/**
+ * During a credential rotation, each server reports its progress in a ConfigMap. Returns a patch that deletes
+ * those reports, to be passed to `writeCredentialsRecord`.
+ */
 export function withoutReports(data: RecordData, { reportPrefix }: RotationNames): Record<string, null> {
   return Object.fromEntries(
     Object.keys(data).flatMap((key) => (key.startsWith(reportPrefix) ? [[key, null]] : [])),

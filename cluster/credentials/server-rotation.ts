@@ -111,8 +111,8 @@ async function supervisorClient({ port }: ServerRecord, authority: KeyPair, ca: 
 }
 
 /**
- * Applies the current rotation phase, unless this server has already reported it as complete. Returns whether
- * a rotation is in progress.
+ * Performs this server's part of the current phase of a CA rotation, unless the server has already reported
+ * that phase as complete. Returns whether a rotation is in progress.
  */
 export async function followOnce(
   follower: ServerFollower,
@@ -129,8 +129,8 @@ export async function followOnce(
   if (rotation.root === undefined) report.request = await prepare(home, machine, rotation);
   else {
     await replaceFiles(follower, machine, { ...rotation, root: rotation.root });
-    // Give the components time to reload the new certificate files. The ReissueNodes phase needs no wait,
-    // because it changes no files on a server.
+    // Give the components time to reload the new certificate files. Skip the wait in the CA rotation's
+    // ReissueNodes phase, which changes files only on nodes and not on servers.
     if (rotation.phase !== 'ReissueNodes') await sleep(clock, settleMs, signal);
   }
   if (signal.aborted) return true;

@@ -9,8 +9,8 @@ import { messageOf } from '../../lib/errors.ts';
 import type { RotationContext } from './rotation-progress.ts';
 
 /**
- * Applies the merge patch `data` to each token Secret. If the patch removes the token, the API server issues
- * a new one. Returns `namespace/name` of each patched Secret.
+ * Merges `data` into the data of each service account token Secret. If this removes a Secret's token, the API
+ * server issues a new token. Returns the `namespace/name` of each patched Secret.
  */
 export async function patchTokenSecrets(
   { client, output }: RotationContext,

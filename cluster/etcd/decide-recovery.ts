@@ -10,8 +10,8 @@ export interface Survivor {
   isLearner: boolean;
   hasQuorum: boolean;
   /**
-   * The member's Raft index. Undefined if the member restarted without a quorum, because it then serves no
-   * client requests.
+   * The etcd member's Raft index. Undefined if the member restarted without a quorum, because such a member
+   * does not answer the request for its status.
    */
   raftIndex: number | undefined;
 }

@@ -23,8 +23,8 @@ const pageSize = 1000;
 const maxOperations = 100;
 const maxBytes = 1024 * 1024;
 /**
- * The TTL for the copy of a key that had an etcd lease. Only Events have leases, so this TTL is set to the
- * maximum lifetime of an Event.
+ * When an expiring key is copied to the new store, the copy gets this TTL. Events are the only keys that
+ * expire, so the value is the maximum lifetime of an Event.
  */
 const leaseTtlSeconds = 3600;
 

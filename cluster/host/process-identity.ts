@@ -2,8 +2,8 @@
  * Identifies a process by PID and start time, because PIDs are reused. This module never signals a process by
  * name, or without first checking its start time.
  */
-// This module runs a command with node:child_process instead of the execa library. The command must run
-// synchronously, but loading execa lazily would need an asynchronous import.
+// Use node:child_process instead of the execa library, because this module must run its command
+// synchronously. execa is loaded lazily, and a lazy import is asynchronous.
 import { execFileSync } from 'node:child_process';
 import { type Clock, sleep } from '../../lib/clock.ts';
 import { procStatSync } from '../../lib/proc-stat.ts';

@@ -16,9 +16,9 @@ const graceMs = 5000;
  * Terminates the controllers, the scheduler and the node agent, so that the supervisor restarts them. Call
  * this after the API server's URL has changed.
  *
- * The supervisor does not notice such a change, because it only compares command-line flags. These components
- * read the URL from a kubeconfig instead. `parts` lists the components that were running when the command
- * started.
+ * The supervisor restarts a component by itself only if its command-line flags change. These components read
+ * the URL from a kubeconfig, so their flags stay the same. `parts` lists the components that were running
+ * when the current CLI command started.
  */
 export async function restartClients({ parts }: ComponentsRecord, clock: Clock): Promise<void> {
   const clients = Object.entries(parts).filter(
@@ -28,7 +28,7 @@ export async function restartClients({ parts }: ComponentsRecord, clock: Clock):
 }
 
 export interface PreviousMachineState {
-  /** The contents of machine.json when the command started. */
+  /** The machine's saved configuration (machine.json), as it was when the command started. */
   known: MachineRecord | undefined;
   before: ComponentsRecord;
   home: MachineHome;

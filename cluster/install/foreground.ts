@@ -24,8 +24,8 @@ export interface ForegroundSetting {
 }
 
 /**
- * Runs `body`, and then waits for the abort signal. `body` is expected to write machine.json and then call
- * `start`, which starts the machine's components. The components are stopped when the signal fires or `body`
+ * Runs this machine's components in the foreground until `signal` aborts. `body` must write machine.json and
+ * then call its `start` argument, which starts the components. The components are also stopped if `body`
  * fails.
  */
 export async function inForeground(

@@ -111,8 +111,9 @@ async function requestIntermediateCa(
 }
 
 /**
- * Adds this server to etcd and returns the existing members. The join writes the machine's configuration
- * file, machine.json, only as its last step. An interrupted join therefore starts again from the beginning.
+ * Adds this server to the etcd cluster, and returns the existing members. If the join is interrupted, the
+ * next attempt starts from the beginning. No progress is recorded, because the machine's configuration
+ * (machine.json) is saved only in the last step.
  */
 async function joinStore(
   machine: MachineRecord,
@@ -124,7 +125,8 @@ async function joinStore(
   // Delete the node's client certificate, because `gantry remove` revoked it.
   if (member?.isRemoved) await rm(join(home.pki, 'node-client.crt'), { force: true });
   await ensureOwnCertificates(home, { ...machine, server: joined });
-  // Connect to the server being joined, because the local API server is not running yet.
+  // Connect to the existing server through which this machine is joining, because this machine's own API
+  // server is not running yet.
   const client = connect({
     ...(await loadClusterConfig([kubeconfigIn(home, 'admin')])),
     server,
@@ -166,8 +168,9 @@ async function joinStore(
 }
 
 /**
- * Waits for this machine's etcd member to start and catch up. The member starts as a non-voting learner. This
- * function then promotes each learner that should become a voting member.
+ * Waits for this machine's etcd member to start and catch up with the other members. A new member starts as a
+ * learner, which cannot vote. After the wait, this function promotes the learners that should become voting
+ * members.
  */
 async function awaitPromotion(
   { name }: MachineRecord,

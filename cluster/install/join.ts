@@ -156,8 +156,8 @@ async function prepare(
   { home, isRoot, installPackages }: MachineContext,
 ): Promise<MachineRecord> {
   const facts = await machineFacts();
-  // `machineFacts` omits loopback addresses. However, a node may use a loopback address if its control plane
-  // server runs on the same machine. If the node already has a loopback address, keep it.
+  // Keep the node's existing address if it is a loopback address. Such an address is valid when the control
+  // plane runs on the same machine. It must be added here, because `machineFacts` omits loopback addresses.
   const isLoopback = known && (known.address.startsWith('127.') || known.address === '::1');
   const address = isLoopback ? known.address : url && (await addressTowards(url));
   const addresses = [...new Set([...(address ? [address] : []), ...facts.addresses])];

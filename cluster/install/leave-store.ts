@@ -13,8 +13,8 @@ import { readSavedMembers } from './saved-members.ts';
 import { forgetMember, storeDirectory } from './store-directory.ts';
 
 /**
- * Returns the other servers' etcd members. An empty list means that this is the only server. Rethrows client
- * errors if the API server is unreachable.
+ * Returns the etcd members of the other control plane servers. An empty list means that this machine is the
+ * only server. Throws the API client's error if the API server is unreachable.
  */
 export async function otherMembers(
   home: MachineHome,

@@ -29,7 +29,10 @@ export interface ServerFlags extends MachineFlags, ApiServerOptions {
   acmeAgreeToTerms?: boolean;
   /** The CA certificate file for an ACME server that is not publicly trusted. */
   acmeCaFile?: string;
-  /** Continue as the only etcd member, after a majority of the servers is lost. */
+  /**
+   * Whether to make this server the only etcd member. This recovers a cluster that has lost a majority of its
+   * servers.
+   */
   recoverQuorum?: boolean;
   /** Whether to run a node agent. If false, no tasks run on this server. */
   agent?: boolean;

@@ -40,8 +40,8 @@ export interface MachineRecord {
 
 export interface ServerRecord extends ApiServerSettings {
   /**
-   * The URL of the store (etcd or the embedded store). For an etcd that Gantry runs itself, the URL omits the
-   * certificate settings.
+   * The URL of the API server's store, which is either etcd or the embedded store. If Gantry itself runs
+   * etcd, the URL does not include the certificate settings.
    */
   store: string;
   port: number;

@@ -22,9 +22,9 @@ import { writeComponentKubeconfig } from './machine-certificates.ts';
 import { kubeconfigIn, type MachineHome, type MachineRecord } from './machine-home.ts';
 
 /**
- * Requests the node's client certificate and writes the node's kubeconfig. The machine's configuration
- * (machine.json) is saved only after the request is approved. The request may be denied if another node
- * already has the same name.
+ * Requests the node's client certificate, and writes the node's kubeconfig. The cluster may deny the request,
+ * for example if another node has the same name. The machine's configuration (machine.json) is therefore
+ * saved last, once the certificate has been issued.
  */
 export async function fetchIdentity(
   home: MachineHome,

@@ -1,6 +1,6 @@
 /**
- * The etcd membership steps of `gantry server`. Some steps run before the command starts the machine's
- * components, and others run afterwards.
+ * Manages this machine's etcd membership for the `gantry server` command. Some of these functions run before
+ * the command starts the machine's components, and others run afterwards.
  */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';

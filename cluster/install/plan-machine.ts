@@ -88,8 +88,8 @@ export function checkIpFamilies(
 }
 
 /**
- * Returns the store URL, updated with this machine's current address. Only the first endpoint in the URL
- * changes, because that endpoint is always the local etcd member.
+ * Returns the etcd URL with this machine's current address as its first endpoint. The first endpoint is
+ * always the local etcd member. The other endpoints are unchanged.
  */
 function withOwnEndpoint(url: string, own: Pick<MachineRecord, 'address'>, home: MachineHome): string {
   const [, ...others] = endpointsInUrl(url).map((endpoint) => ({ address: addressIn(endpoint) }));
@@ -99,8 +99,8 @@ function withOwnEndpoint(url: string, own: Pick<MachineRecord, 'address'>, home:
 type StoreRecord = Omit<ServerRecord, 'port' | 'names'>;
 
 /**
- * Chooses the store for a new cluster: etcd if available, so that other servers can join, and otherwise the
- * embedded store.
+ * Chooses the store for a new cluster. Uses etcd if this machine can run it, because etcd lets more servers
+ * join later. Otherwise uses the embedded store.
  */
 function firstStore(
   home: MachineHome,

@@ -1,6 +1,6 @@
 /**
- * Registers this machine's node again after its Node object was deleted. A node agent registers its node only
- * at startup. `gantry server` and `gantry join` therefore restart the agent.
+ * Registers this machine's node again after its Node object was deleted. `gantry server` and `gantry join` do
+ * this by restarting the node agent, because the agent registers its node only at startup.
  */
 import { Node } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';

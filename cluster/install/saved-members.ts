@@ -29,11 +29,11 @@ export const endpointsOf = (members: readonly KnownMember[]): string[] =>
   members.flatMap(({ endpoint }) => endpoint ?? []);
 
 /**
- * Saves the current etcd member list to disk. Returns whether this machine's etcd member responds and has a
+ * Saves the current etcd member list to disk. Returns true if this machine's etcd member responds and has a
  * leader.
  *
- * `others` holds the endpoints of other members. They serve as a fallback, because the local member cannot
- * list members while it is a non-voting learner.
+ * `others` holds the endpoints of other members. A non-voting learner cannot list members, so the list is
+ * read from these endpoints while the local member is a learner.
  */
 export function saveMembers(context: OnMachine, others: readonly string[] = []): Promise<boolean> {
   return withEtcd(context, [localEndpoint, ...others], async (etcd) => {
@@ -49,8 +49,8 @@ export function saveMembers(context: OnMachine, others: readonly string[] = []):
 }
 
 /**
- * Saves the etcd member list to disk. If this machine's member has been removed from etcd, records the
- * removal in machine.json instead. Returns true if the member has been removed.
+ * Saves the list of etcd members to disk. If this machine's own member has been removed from the etcd
+ * cluster, records that in machine.json instead and returns true.
  */
 export async function checkMembership(context: OnMachine): Promise<boolean> {
   const { home } = context;
@@ -78,8 +78,9 @@ export async function checkMembership(context: OnMachine): Promise<boolean> {
 }
 
 /**
- * Asks another etcd member, `peer`, whether this machine's member was removed. The response counts only if it
- * comes from the expected peer, and that peer has a quorum.
+ * Returns whether this machine's etcd member has been removed, according to the member `peer`. Returns true
+ * only if the responding etcd cluster has a quorum, and its member list includes `peer` but not this
+ * machine's member.
  */
 async function hasRemoved(
   etcd: EtcdEndpoints,

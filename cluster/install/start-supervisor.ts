@@ -25,8 +25,9 @@ export interface StartSetting {
 }
 
 /**
- * Starts the supervisor, or reloads it if it is already running. Returns text that tells the user how the
- * supervisor runs: under systemd, or as a background process.
+ * Starts the supervisor, the process that runs this machine's Gantry components. If it is already running,
+ * reloads it instead. Returns text that tells the user whether the supervisor runs under systemd or as a
+ * background process.
  */
 export async function startMachine(
   home: MachineHome,
@@ -44,8 +45,8 @@ export async function startMachine(
 }
 
 /**
- * Returns whether systemd manages this machine's supervisor. Machines with a non-default config directory,
- * such as those in tests, never use systemd.
+ * Returns whether systemd runs this machine's supervisor, the process that starts and restarts Gantry's
+ * components. Machines with a non-default config directory, such as those in tests, never use systemd.
  */
 export function usesSystemd({ config }: MachineHome): boolean {
   const isRoot = process.getuid?.() === 0;
@@ -58,9 +59,9 @@ async function startUnit(): Promise<void> {
 }
 
 /**
- * Replaces the running supervisor process with a supervisor from the release that machine.json names. The
- * supervised components keep running. If the supervisor was started with `--foreground`, it is not replaced,
- * and the user must restart it.
+ * Replaces the machine's supervisor, the process that runs Gantry's components, with the version from the
+ * release that machine.json names. The components keep running. A supervisor that was started with
+ * `--foreground` is not replaced; the user must restart it.
  */
 export async function replaceSupervisor(home: MachineHome, clock: Clock): Promise<void> {
   const { supervisor } = await readComponents(home);

@@ -1,6 +1,6 @@
 /**
- * The supervisor keeps the components that are configured in machine.json running, until the supervisor
- * itself is stopped. Containers keep running when the supervisor is stopped.
+ * Runs the components that machine.json lists, and restarts any that exit, until the supervisor is stopped.
+ * Stopping the supervisor does not stop containers.
  */
 
 import { chmod } from 'node:fs/promises';
@@ -27,8 +27,9 @@ const membershipIntervalMs = 5000;
 
 export interface SupervisedMachine {
   /**
-   * Starts the components and records the supervisor's PID in parts.json. The caller must install its signal
-   * handlers first, because other processes may signal that PID once it is recorded.
+   * Starts Gantry's components on this machine, and writes the PID of their supervisor (this process) to the
+   * file parts.json. Install signal handlers before calling this, because other processes may send signals as
+   * soon as the PID is in the file.
    */
   start: () => Promise<void>;
   /**
@@ -56,8 +57,8 @@ export function superviseMachine(home: MachineHome, supervision: Supervision): S
     return machine ? machineComponents(home, machine, supervision) : [];
   };
   /**
-   * Returns whether this machine is a control plane server without a node agent, and the supervisor runs as
-   * root. A machine without a node agent has no service proxy to handle traffic to Service IPs.
+   * Returns whether this machine runs no node agent and its supervisor runs as root. Such a machine is only a
+   * control plane server. It has no service proxy, so nothing on it handles traffic to Service IPs.
    */
   const isWithoutAgent = (machine: MachineRecord | undefined): machine is MachineRecord =>
     supervision.isRoot && machine !== undefined && !machine.agent;

@@ -160,8 +160,8 @@ export function clusterHome(name: string, { home, gantryHome, isRoot }: Environm
 }
 
 /**
- * Creates the cluster's directories. Other users cannot list the top directory, because it contains keys.
- * Node agents create their own directories.
+ * Creates the local cluster's directories, except those that node agents create themselves. Other users are
+ * denied permission to list the top directory, because it contains private keys.
  */
 export async function createHome(home: ClusterHome): Promise<void> {
   await mkdir(home.directory, { recursive: true, mode: 0o711 });
@@ -173,7 +173,7 @@ export async function createHome(home: ClusterHome): Promise<void> {
   await chmod(home.logs, 0o700);
 }
 
-/** Returns the store URL for a cluster that runs these etcd members locally. */
+/** Returns the `etcd://` URL that lists the given etcd members, which run on this machine. */
 export const localEtcdUrl = (members: readonly EtcdMember[]): string =>
   `etcd://${members.map(({ clientPort }) => `127.0.0.1:${clientPort}`).join(',')}`;
 

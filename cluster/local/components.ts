@@ -97,9 +97,9 @@ function etcdDirectory(home: ClusterHome, { name }: EtcdMember): string {
 }
 
 function etcdPart(home: ClusterHome, members: EtcdMember[], member: EtcdMember): Component {
-  // etcd members dial each other at the peer URLs stored in their data directories, regardless of the flags.
-  // Multi-member clusters created before peer TLS must therefore keep using http. A single member has no
-  // peers, so it can always use https.
+  // etcd members connect to each other at the peer URLs that are stored in their data directories, regardless
+  // of the flags. A cluster that was created without peer TLS has http URLs stored there, so it must keep
+  // using http. A cluster with only one member has no peer connections, so it can always use https.
   const peerScheme = member.peerTls || members.length === 1 ? 'https' : 'http';
   const peerUrl = ({ peerPort }: EtcdMember): string => `${peerScheme}://127.0.0.1:${peerPort}`;
   const clientUrl = `https://127.0.0.1:${member.clientPort}`;
@@ -189,8 +189,8 @@ export function agentArgs(home: ClusterHome, record: ClusterRecord, node: NodeRe
     ...['--driver', record.driver],
     '--shared-machine',
     ...['--network-bandwidth', nominalBandwidth.network, '--disk-bandwidth', nominalBandwidth.disk],
-    // Do not taint nodes that cannot run containers. All nodes of a local cluster are identical, so the taint
-    // would apply to every node, and no task could be scheduled.
+    // Normally, a node that cannot run containers is tainted. This flag turns that off. All nodes of a local
+    // cluster are identical, so every node would get the taint, and no task could be scheduled.
     '--plain-for-all',
     ...(record.mounts?.length ? ['--mount', record.mounts.join(',')] : []),
     ...[...(record.agentFlags ?? []), ...(node.machine?.agentFlags ?? [])].map((flag) => `--${flag}`),

@@ -22,8 +22,8 @@ import { removeBridge, removeNamespace } from './network.ts';
 import { clusterVolumes, keepVolumes } from './retained-volumes.ts';
 
 /**
- * The termination grace period for containers when their data is retained. It gives the containers time to
- * flush that data.
+ * The containers' termination grace period when `gantry down` keeps the cluster's data. It gives them time to
+ * flush their data to disk.
  */
 const containerGraceMs = 5000;
 

@@ -14,8 +14,8 @@ import type { Client } from '../../client/client.ts';
 const namespace = 'monitoring';
 const programs = ['prometheus', 'prometheus-alertmanager'];
 /**
- * A task without an image runs programs that are installed on the host. The task can find programs only in
- * these host directories.
+ * The host directories in which the Prometheus and Alertmanager binaries must be installed. Their tasks have
+ * no container image, and such tasks find programs only in these directories.
  */
 const programDirectories = ['/usr/local/bin', '/usr/bin', '/bin'];
 const installLine = 'apt-get install -y --no-install-recommends prometheus prometheus-alertmanager';
@@ -42,7 +42,10 @@ export async function requireMonitoring({ namespaces }: { namespaces: boolean })
 }
 
 export interface MonitoringPlan {
-  /** The path of docs/examples/monitoring. */
+  /**
+   * The path of the `docs/examples/monitoring` directory, which holds the Prometheus and Alertmanager
+   * manifests and configuration.
+   */
   directory: string;
   nodes: readonly string[];
   client: Client;
@@ -56,8 +59,8 @@ export async function monitoringManifest({ directory, nodes, client }: Monitorin
   );
   const objects = [await read('prometheus.yaml'), await read('jobs.yaml')]
     .flatMap((text) => parseAllDocuments(text).map((each) => each.toJS() as { kind: string }))
-    // Skip the StatefulSet in the example manifests, because it would need to pull an image from a registry.
-    // The objects in the example's jobs.yaml replace the StatefulSet.
+    // Skip the StatefulSet in the example monitoring manifests, because it would need to pull an image from a
+    // registry. The objects in jobs.yaml take its place.
     .filter(({ kind }) => kind !== 'StatefulSet');
   const prometheusData = { 'prometheus.yml': withKnownTargets(config ?? '', nodes), 'rules.yml': rules };
   const all = [

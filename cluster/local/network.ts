@@ -14,7 +14,7 @@ export interface Bridge {
   device: string;
   /** The first three octets of the bridge's /24 subnet, such as "10.201.7". */
   subnet: string;
-  /** The host's address on the bridge. */
+  /** The host's IP address on the local cluster's network bridge. */
   address: string;
   /**
    * The /48 prefix of the cluster's IPv6 addresses, such as "fd3a:17c0:2be5". Unset if the cluster has no
@@ -90,16 +90,16 @@ function prefixOf(digest: Buffer): string {
 }
 
 /**
- * Returns the IPv6 address `<prefix>::<last>` in the network of the cluster's bridge. The host itself has the
- * address `<prefix>::1`. Returns undefined if the cluster has no IPv6.
+ * Returns the IPv6 address `<prefix>::<last>` on the local cluster's bridge network. The host machine's own
+ * address is `<prefix>::1`. Returns undefined if the cluster has no IPv6.
  */
 export function ipv6AddressOf({ prefix }: Bridge, last: number): string | undefined {
   return prefix && `${prefix}::${last}`;
 }
 
 /**
- * Returns the address pool for Services of type LoadBalancer. `planNode` never assigns these addresses to
- * nodes.
+ * Returns the range of addresses for Services of type LoadBalancer. Nodes never get an address from this
+ * range (see `planNode`).
  */
 export function balancerAddresses({ subnet, prefix }: Pick<Bridge, 'subnet' | 'prefix'>): string {
   return `${subnet}.200-${subnet}.249${prefix ? `,${prefix}::200-${prefix}::249` : ''}`;
@@ -147,9 +147,12 @@ export async function ensureNamespace(
   try {
     await ip('link', 'add', peer, 'type', 'veth', 'peer', 'name', 'eth0', 'netns', namespace);
     await ip('link', 'set', peer, 'master', bridge.device, 'up');
-    // Enable IP forwarding: a connection from the host to a Service enters through one node, and may have to
-    // be forwarded to another. Allow ping without privileges, as most distributions do. For IPv6, skip
-    // duplicate address detection, which takes a second, and keep addresses while the link is down.
+    // Configure the node's network namespace:
+    // - Enable IP forwarding. A connection from the host to a Service enters through one node, and may have
+    //   to be forwarded to another.
+    // - Allow ping without privileges, as most distributions do.
+    // - For IPv6, skip duplicate address detection, which takes a second. Also keep addresses while the link
+    //   is down.
     const settings = ['net.ipv4.ip_forward=1', 'net.ipv4.ping_group_range=0 2147483647'];
     const ofLink = ['accept_dad=0', 'keep_addr_on_down=1'].map((each) => `net.ipv6.conf.eth0.${each}`);
     if (second) settings.push('net.ipv6.conf.all.forwarding=1', ...ofLink);
@@ -165,7 +168,10 @@ export async function ensureNamespace(
   }
 }
 
-/** Returns the name of the bridge-side end of a namespace's veth pair. */
+/**
+ * A veth pair connects each node's network namespace to the bridge. Returns the name of the end that is
+ * attached to the bridge.
+ */
 function peerOf(namespace: string): string {
   return `gt${createHash('sha256').update(namespace).digest('hex').slice(0, 10)}`;
 }

@@ -208,8 +208,8 @@ async function planApiPort({ options, known, hasPort, ports }: Plan): Promise<nu
 async function planMesosPort({ options, known, hasPort, ports }: Plan): Promise<number | undefined> {
   const { mesos } = options;
   if (!mesos && known?.mesosPort === undefined) return undefined;
-  // `--mesos 0` means any free port. Choose that port now, because Mesos frameworks need to know the port
-  // number.
+  // `--mesos 0` means any free port. Reserve a specific port before the Mesos master starts, because
+  // frameworks need to know the port number.
   const given = typeof mesos === 'string' && !/^0+$/.test(mesos) ? mesos : undefined;
   const port = wholeNumber('--mesos', given, known?.mesosPort ?? localPorts.mesos, 65535);
   if (port === known?.mesosPort && (await hasPort('mesos', port))) return port;

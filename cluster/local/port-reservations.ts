@@ -52,7 +52,8 @@ export function machinePorts({
 /**
  * Returns whether the port belongs to the named component. This is true in two cases:
  * - The component is listening on the port.
- * - The port is free, and the component or its supervisor is running.
+ * - The port is free, but the component or its supervisor is running, so the component may be about to listen
+ *   on it.
  */
 export async function componentHasPort(
   { supervisor, parts }: ComponentsRecord,

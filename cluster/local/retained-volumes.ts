@@ -43,8 +43,8 @@ export async function keepVolumes(home: ClusterHome, record: ClusterRecord): Pro
   if (volumes.length === 0) return '';
   const { mtime } = await stat(home.recordFile);
   const directory = join(`${home.directory}.volumes`, compactTimestamp(mtime.getTime()));
-  // With mode 0711, only the directory's owner can list the volume names. The same is true of the node's
-  // directory from which the volumes are moved.
+  // With mode 0711, only the directory's owner can list the volume names. This matches the directory in which
+  // the node stored the volumes.
   await mkdir(directory, { recursive: true, mode: 0o711 });
   const own = ownNodes(record).map(({ name }) => name);
   const kept: NodeVolume[] = [];
@@ -68,9 +68,9 @@ export async function keepVolumes(home: ClusterHome, record: ClusterRecord): Pro
 }
 
 /**
- * Returns a manifest that contains a retained PersistentVolume and its PersistentVolumeClaim. If the manifest
- * left out the claim, the user would create the claim later, together with a task that uses it. The claim
- * could then be bound to a new, empty volume instead of the retained volume.
+ * Returns a manifest that recreates a retained PersistentVolume together with its PersistentVolumeClaim. The
+ * claim is included so that it binds to the retained volume. If the user created the claim later, together
+ * with a task, it could be bound to a new, empty volume instead.
  */
 function manifestOf({ name, path, node, spec }: NodeVolume): object | undefined {
   if (!spec?.claimRef) return undefined;

@@ -76,8 +76,8 @@ export async function chooseServiceRange(machineName: string): Promise<string | 
 export function routeTables(networks: Networks): RouteTable[] {
   const { bridge, nodes, serviceRange, agentFlags = [] } = networks;
   if (!bridge) return [];
-  // If the user has set the `task-cidr` agent flag, the nodes do not use their default task CIDRs, so add no
-  // routes to those CIDRs. The node agents then set up the task routes themselves.
+  // Add routes to the nodes' default task CIDRs only if the nodes use those CIDRs. If the user has set the
+  // `task-cidr` agent flag, the nodes use other CIDRs, and the node agents set up the routes themselves.
   const hasOwnRanges = !agentFlags.some((flag) => flag.startsWith('task-cidr'));
   const routed = nodes.flatMap(({ networkNamespace: namespace, ...node }) =>
     namespace === undefined ? [] : [{ ...node, namespace }],
@@ -127,7 +127,8 @@ export function keepRoutes(
     for (const table of record ? routeTables(record) : []) {
       const pid = table.node ? pidOf(table.node.name) : 'self';
       const present = pid === undefined ? [] : await destinationsOf(pid);
-      // Routes cannot be added while the network interface that connects to the cluster's bridge is down.
+      // Check that the interface to the cluster's bridge is up, because routes cannot be added while it is
+      // down.
       const hasLink = present.includes(`${record?.bridge?.subnet}.0/24`);
       const missing = Object.keys(table.gateways).filter((to) => !present.includes(to));
       if (!hasLink || missing.length === 0) continue;

@@ -26,8 +26,11 @@ export async function clusterToStart(choice: ClusterChoice, environment: ChoiceE
 }
 
 /**
- * Returns the name of the existing cluster to act on. Without flags, prefers the default cluster, then the
- * cluster of the current context, then the only cluster.
+ * Returns the name of the existing local cluster that a command acts on. If no flag selects a cluster, uses
+ * the first of these that exists:
+ * - The default cluster.
+ * - The cluster of the current kubeconfig context.
+ * - The only local cluster, if there is exactly one.
  */
 export async function existingClusterName(
   choice: ClusterChoice,

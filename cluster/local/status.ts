@@ -23,7 +23,7 @@ export interface StatusContext {
   clock: Clock;
   output: Output;
   /**
-   * Connects to the cluster of the current kubeconfig context. The command falls back to this cluster if the
+   * Connects to the cluster of the current kubeconfig context. `gantry status` reports on that cluster if the
    * selected local cluster does not exist.
    */
   connect?: () => Promise<Client>;
@@ -46,7 +46,10 @@ export async function status({ home, clock, output, connect }: StatusContext): P
   return isHealthy ? 0 : 1;
 }
 
-/** Prints the table of components. Returns whether all of them and the supervisor are running. */
+/**
+ * Prints a status table of the local cluster's components and of the supervisor process that runs them.
+ * Returns whether all of these processes are running.
+ */
 async function showComponents(home: ClusterHome, record: ClusterRecord, output: Output): Promise<boolean> {
   const { supervisor, parts } = await readComponents(home);
   const rows = [

@@ -19,7 +19,10 @@ export interface UpOptions extends ApiServerOptions {
   wait?: string;
   driver?: Driver;
   port?: string;
-  /** `name=profile` pairs. Each adds a scheduler, or sets the profile of the default scheduler. */
+  /**
+   * Schedulers to run, as `name=profile` pairs. A pair that names the default scheduler sets its profile. Any
+   * other pair adds a scheduler.
+   */
   scheduler?: string[];
   /** Extra flags for every node agent, without the leading dashes, such as `cpu-policy=static`. */
   agentFlag?: string[];

@@ -53,8 +53,8 @@ export interface UpContext {
   /** The root of the Gantry installation, which contains dist/ and cluster/system-packages.sh. */
   root: string;
   /**
-   * The user's kubeconfig, into which the context is merged. The path is absolute because it is saved in
-   * cluster.json.
+   * The path of the user's kubeconfig, to which `gantry up` adds a context for the cluster. The path is
+   * absolute because it is saved in cluster.json.
    */
   kubeconfigFile: string;
   /**

@@ -96,8 +96,8 @@ export async function testCluster(options: TestClusterOptions = {}): Promise<Tes
 }
 
 /**
- * Awaits a promise that depends on the virtual clock, advancing the clock until the promise settles. After a
- * virtual minute, the clock slows down to real time for another minute, in case the work is waiting for I/O.
+ * Advances the virtual clock until the promise settles, and returns its result. The first virtual minute
+ * passes as fast as possible. The second passes in real time, in case the promise is waiting for I/O.
  */
 export async function onClock<T>(clock: VirtualClock, work: Promise<T>): Promise<T> {
   let over = false;

@@ -39,7 +39,10 @@ export interface UpgradeFlags extends DirectoryFlags {
 export interface UpgradeContext {
   client: Client;
   requestAgent: (node: Node, request: Parameters<typeof requestNode>[2]) => ReturnType<typeof requestNode>;
-  /** The directories of the local machine, which may be a server without a node agent. */
+  /**
+   * Gantry's directories on the machine that runs this command. That machine may be a control plane server
+   * without a node agent.
+   */
   home: MachineHome;
   /** The directory of the Gantry build that is running this command. */
   own: string;

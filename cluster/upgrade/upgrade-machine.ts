@@ -32,12 +32,15 @@ const steadyMs = 3_000;
 
 export interface Upgrade {
   home: MachineHome;
-  /** The directory of the new build, which is named after its version. */
+  /** The directory of the build to upgrade to. The directory's name is the build's version. */
   release: string;
   clock: Clock;
 }
 
-/** Upgrades this machine, and records the result in a file that the node agent serves. */
+/**
+ * Upgrades Gantry on this machine, and writes the result to a file. The node agent reports the upgrade's
+ * result from that file.
+ */
 export async function upgradeMachine({ home, release, clock }: Upgrade): Promise<ReleaseOutcome> {
   const version = basename(release);
   const recordOutcome = async (outcome: Omit<ReleaseOutcome, 'version'>): Promise<ReleaseOutcome> => {
@@ -127,7 +130,10 @@ async function outdatedComponent(
   return isHealthy ? undefined : `node-${machine.name}`;
 }
 
-/** Deletes all releases except those in `kept`: the new one, and the previous one for rollback. */
+/**
+ * Deletes all Gantry releases installed on this machine, except those in `kept`. `kept` lists the new
+ * release, and the previous release, which is needed for rollback.
+ */
 async function removeOthers(home: MachineHome, kept: readonly (string | undefined)[]): Promise<void> {
   const directory = releasesIn(home.data);
   for (const name of await readdir(directory)) {

@@ -15,9 +15,9 @@ export interface UpgradeOrder {
 }
 
 /**
- * Sorts the machines into groups for an upgrade to `version`, such as servers, other nodes and nodes that are
- * already upgraded. `servers` lists the servers' addresses. Throws ApiError BadRequest if the upgrade would
- * make a node skip a minor version.
+ * Plans the order of an upgrade to `version` by dividing the machines into groups, such as control plane
+ * servers, other nodes, and already upgraded nodes. `servers` lists the addresses of the control plane
+ * servers. Throws ApiError BadRequest if a node would skip a minor version.
  */
 export function upgradeOrder(
   nodes: readonly Node[],

@@ -35,8 +35,8 @@ function failure({ job, time, reason, message }: NonNullable<CronJob['status']['
 }
 
 /**
- * Returns a Late alert if the CronJob's oldest unfinished job missed its deadline. If all of its jobs have
- * finished, the check applies to the most recently scheduled job instead.
+ * Checks one of the CronJob's jobs, and returns a Late alert if that job missed its deadline. The job checked
+ * is the oldest unfinished one. If all jobs have finished, it is the most recently scheduled one.
  */
 function late(
   cronJob: CronJob,

@@ -146,9 +146,9 @@ function withFewUnsent(all: readonly Notification[]): Notification[] {
 
 function withoutOld(all: readonly Notification[], receivers: readonly string[]): Notification[] {
   /**
-   * Returns whether this notification's alert is resolved, but the matching Recovered notification has not
-   * been sent yet. Such a notification must stay in the status, because the recovery message lists the
-   * resolved alerts.
+   * Returns whether this notification's alert is resolved and the Recovered notification for it is still
+   * pending. The Recovered notification lists the resolved alerts, so the original notification must stay in
+   * the status until then.
    */
   const awaitsRecoveryMessage = ({ receiver, endTime }: Notification): boolean =>
     all.some(
@@ -160,8 +160,8 @@ function withoutOld(all: readonly Notification[], receivers: readonly string[]):
     (isResolved(each) || !receivers.includes(each.receiver)) &&
     !awaitsRecoveryMessage(each);
   const surplus = new Set(all.filter(isSettled).slice(0, -maxResolved));
-  // While an alert is active, keep its latest notification for each receiver. That entry is the only record
-  // that the receiver was already notified.
+  // While an alert is active, keep the latest notification of that alert for each receiver. Nothing else
+  // records that the receiver was already notified.
   const last = new Map(all.map((each) => [`${each.receiver} ${subjectOf(each)}`, each]));
   const isSuperseded = (each: Notification): boolean =>
     !isResolved(each) && each.state !== 'Pending' && last.get(`${each.receiver} ${subjectOf(each)}`) !== each;

@@ -40,8 +40,8 @@ export class NextDeadline {
   }
 
   /**
-   * Returns whether the deadline `deadlineMs` has passed. If it has not, this object records it. The `ms`
-   * getter returns the earliest recorded deadline.
+   * Returns whether `deadlineMs` has passed. Also remembers the earliest deadline that has not passed yet,
+   * which the `ms` getter returns.
    */
   hasPassed(deadlineMs: number): boolean {
     if (deadlineMs <= this.#nowMs) return true;

@@ -10,8 +10,8 @@ export function evaluateProbeHealth(probe: Probe, nowMs: number): ObjectHealth {
   const next = new NextDeadline(nowMs);
   const state = currentProbeState(probe, nowMs);
   const down: ActiveAlert[] = state === 'Down' ? [{ on: 'Failed', reason: 'Down', message, since }] : [];
-  // In the Unknown state, no check results are being reported. Raise no certificate or error budget alerts
-  // then, because nothing is known about the probe's target.
+  // A Probe is Unknown when no check results are being reported. Nothing is known about its target then, so
+  // raise no alerts about certificate expiry or the error budget.
   const risks =
     state === 'Unknown' ? [] : [...certificateExpiryAlerts(probe, next), ...errorBudgetAlerts(probe, nowMs)];
   return { activeAlerts: [...down, ...risks], isHealthy: state === 'Up', changesAtMs: next.ms };

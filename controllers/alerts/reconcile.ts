@@ -76,8 +76,8 @@ function ownerWithNotifyRules<T extends AlertingObject>(
 }
 
 /**
- * The maximum delay before an object is reconciled again. It applies even if the object's health is not due
- * to change until later.
+ * The maximum time between two checks of an object's alert rules. The controller checks again after this
+ * time, even if it expects no change in the object's health by then.
  */
 const longestWaitMs = 600_000;
 

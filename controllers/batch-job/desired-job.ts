@@ -14,7 +14,8 @@ export function newJobSpec(batchJob: BatchJob, haveNetworks: boolean): JobSpec {
   const { completionMode, podFailurePolicy, podReplacementPolicy, successPolicy, backoffLimitPerIndex } =
     spec;
   const template = taskTemplateOf(belongingTo(batchJob, spec.template), haveNetworks);
-  // Pod hostnames are based on the batch/v1 Job's name, even if the Gantry Job has a different name.
+  // A batch/v1 Job runs as a Gantry Job, which may have a different name. Pod hostnames must still be based
+  // on the name of the batch/v1 Job.
   const hostname = completionMode === 'Indexed' && !metadata.name.includes('.') ? metadata.name : undefined;
   return {
     type: 'Batch',

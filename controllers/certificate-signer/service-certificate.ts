@@ -1,7 +1,7 @@
 /**
- * Issues the certificates with which tasks authenticate each other. The node agent holds the private key, and
- * its request only names the task. This module then determines the identity to put in the certificate. That
- * identity consists of the task's service account and the Services that select the task.
+ * Issues the certificates that tasks use to authenticate each other. The node agent holds the private key and
+ * sends a signing request that only names the task. This module decides which identity goes into the
+ * certificate: the task's service account and the Services that select the task.
  */
 import { serviceCaConfigMap } from '../../api/kinds/certificates/certificate-names.ts';
 import type { SigningRequest } from '../../api/kinds/certificates/signing-request.ts';
@@ -36,7 +36,10 @@ export async function getRequestedTask(
   return place && client.get(Task, place).catch(undefinedIfNotFound);
 }
 
-/** Returns the task's certificate as PEM. Throws ApiError BadRequest if the task has been deleted. */
+/**
+ * Issues the certificate with which a task authenticates to other tasks, and returns it as PEM. Throws
+ * ApiError BadRequest if the task has been deleted.
+ */
 export async function serviceCertificate(
   parsed: ParsedRequest,
   request: SigningRequest,

@@ -49,9 +49,9 @@ export interface IssueOptions {
 }
 
 /**
- * A certificate counts as short-lived if its lifetime is at most this long. The distinction matters for
- * backdating. For a normal certificate, backdating moves both the start time and the expiry earlier. For a
- * short-lived certificate it moves only the start time, so that the remaining validity is not shortened.
+ * The maximum lifetime of a short-lived certificate. The signer backdates the start time of every
+ * certificate. For a longer-lived certificate, it moves the expiry earlier by the same amount. It leaves the
+ * expiry of a short-lived certificate alone, so that backdating does not use up any of its lifetime.
  */
 const shortMs = 8 * 3_600_000;
 

@@ -95,7 +95,8 @@ async function createRoot(title: string, nowMs: number): Promise<CaKeyPair> {
   const certificate = await x509.X509CertificateGenerator.createSelfSigned(
     {
       serialNumber: serial,
-      // The serial number in the name lets users tell several Gantry CAs apart in a trust store.
+      // Include part of the serial number in the CA's name, so that users can tell several Gantry CAs apart
+      // in a trust store.
       name: [{ O: ['Gantry'] }, { CN: [`${title} ${serial.slice(0, 8)}`] }],
       notBefore: new Date(nowMs - backdateMs),
       notAfter: new Date(nowMs + rootDays * dayMs),

@@ -58,8 +58,8 @@ export function readAttempt(secret: Secret | undefined): Attempt | undefined {
 }
 
 /**
- * Saves the state of an attempt to obtain a certificate. Throws ApiError if the state cannot be saved. The
- * caller must then not contact the ACME server.
+ * Saves the state of an attempt to obtain a certificate. Throws ApiError on failure, and in that case the
+ * caller must not contact the ACME server.
  */
 export async function writeAttempt(
   client: Client,

@@ -19,7 +19,10 @@ export const issuerAnnotation = 'gantry.dev/issued-by';
 export const ownIssuer = 'cluster ';
 
 export type CertificateDecision =
-  /** The Secret is user-managed. `untilMs` is the expiry time of its certificate, if it has one. */
+  /**
+   * A user manages the TLS Secret, so the controller leaves it alone. `untilMs` is the expiry time of the
+   * Secret's certificate, if it has one.
+   */
   | { type: 'theirs'; untilMs?: number }
   | { type: 'good'; untilMs: number; renewMs: number; signedBy: string }
   /**
@@ -67,10 +70,10 @@ export function decideCertificate({
 }
 
 /**
- * Returns whether a certificate from the issuer `signedBy` can be kept now that `issuer` is configured.
- * Normally the two must be equal. The exception is when the ACME configuration was removed and the cluster's
- * own CA took over. An ACME certificate is then kept until its renewal, because clients may not trust the
- * cluster's own CA.
+ * Returns whether an existing certificate can be kept. `signedBy` is the certificate's issuer, and `issuer`
+ * is the configured issuer. Normally the two must be equal. The exception is a switch from ACME to the
+ * cluster's own CA. The ACME certificate is then kept until its renewal, because clients may not trust the
+ * cluster's CA.
  */
 function isIssuerAcceptable(signedBy: string, issuer: string): boolean {
   return signedBy === issuer || (issuer.startsWith(ownIssuer) && !signedBy.startsWith(ownIssuer));

@@ -28,8 +28,8 @@ export function dnsProgramProblem({
 }
 
 /**
- * Runs the DNS program to set or remove the TXT record for an ACME challenge. If the program fails, throws
- * ApiError ServiceUnavailable with the program's error message.
+ * Sets or removes the TXT record for an ACME challenge, by running a program that the cluster operator
+ * supplies. If the program fails, throws ApiError ServiceUnavailable with the program's error message.
  */
 export async function changeRecord(
   verb: 'set' | 'remove',

@@ -36,8 +36,8 @@ export interface AcmeRequest extends CertificateOptions {
 const isWildcard = (host: string): boolean => host.startsWith('*.');
 
 /**
- * Checks, without contacting the ACME server, whether the challenges for the hosts can succeed. Returns the
- * problem, or undefined if none was found.
+ * Checks whether the ACME challenges for these host names can succeed, without contacting the ACME server.
+ * Returns a message that describes the problem, or undefined if none was found.
  */
 export async function checkChallengePreconditions(
   hosts: readonly string[],
@@ -73,7 +73,7 @@ async function announce(
   await client.patch(resource, { namespace, name }, { type: 'merge', body });
 }
 
-/** Runs the ACME order, and returns the certificate as PEM. Throws AcmeError or ApiError. */
+/** Obtains a certificate from an ACME server, and returns it as PEM. Throws AcmeError or ApiError. */
 export async function obtainByAcme(
   attempt: Attempt,
   work: AcmeRequest,

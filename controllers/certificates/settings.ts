@@ -26,8 +26,8 @@ export interface AcmeSettings {
 }
 
 /**
- * Returns the ACME settings, or a `problem` that names the invalid key. Returns undefined if the ConfigMap
- * does not exist, in which case the cluster's own CA is used.
+ * Parses the ConfigMap `gantry-acme`. Returns the ACME settings, or a `problem` that names an invalid key.
+ * Returns undefined if the ConfigMap does not exist. The cluster's own CA then issues the certificates.
  */
 export function parseAcmeSettings(
   record: Pick<ConfigMap, 'data'> | undefined,

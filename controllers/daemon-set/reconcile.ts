@@ -27,7 +27,8 @@ async function reconcileDaemonSet(
   const revisions = cache(ControllerRevision).ownedBy(set);
   const numbering = { resource: DaemonSet, revisions, hashLabel: revisionLabel };
   const current = await newestRevision(set, numbering, client);
-  // The watch event for the ControllerRevision that was just written triggers another reconcile.
+  // If `newestRevision` returned nothing, it has just made a write, such as creating a ControllerRevision.
+  // The watch event for that write triggers another reconcile.
   if (!current) return undefined;
   const hash = current.metadata.labels?.[revisionLabel] ?? '';
   const spec = desiredJobSpec(set, hash, { job, haveNetworks });

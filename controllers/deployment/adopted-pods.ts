@@ -60,7 +60,10 @@ export async function adoptPods(
   return [...own.filter((task) => isActive(task) && selects(task.metadata.labels)), ...adopted];
 }
 
-/** Deletes the adopted pods that exceed the limit `most`. Unready pods are deleted first, then the newest. */
+/**
+ * Deletes pods until at most `most` remain. `pods` are the manually created pods that a ReplicaSet has
+ * adopted. Unready pods are deleted first, then the newest.
+ */
 export async function deleteSurplusPods(
   pods: readonly Task[],
   most: number,

@@ -45,8 +45,8 @@ export async function adoptSets(
 }
 
 /**
- * Returns whether the Deployment adopted this ReplicaSet instead of creating it. The pods of an adopted
- * ReplicaSet do not come from the Deployment's own Gantry Job.
+ * Returns whether the Deployment adopted this ReplicaSet instead of creating it. A Deployment normally runs
+ * its pods through one Gantry Job. The pods of an adopted ReplicaSet are not part of that Job.
  */
 export function isAdoptedSet(set: ReplicaSet, { cache }: Caches): boolean {
   return hashOf(set) === '' || cache(Job).ownedBy(set).length > 0;
@@ -66,8 +66,9 @@ export interface Sizes {
 }
 
 /**
- * Returns the replica counts for the Deployment's own job and for each adopted ReplicaSet at this step of the
- * rollout. Together they respect maxSurge and maxUnavailable. Has no side effects.
+ * Returns the replica counts for the current step of a Deployment's rollout. There is one count for the
+ * Gantry Job that runs the Deployment's pods, and one for each ReplicaSet that the Deployment has adopted.
+ * Together, the counts respect maxSurge and maxUnavailable. Has no side effects.
  */
 export function rolloutSizes(
   { spec: { replicas, strategy, paused } }: Deployment,

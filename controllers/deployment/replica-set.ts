@@ -25,9 +25,10 @@ function controllerFor<T extends Replicated>(resource: Resource<T>, name: string
 }
 
 /**
- * Returns a predicate that matches the Gantry Job of the Deployment that used to own this ReplicaSet.
- * Deleting a Deployment with propagationPolicy Orphan leaves its job behind. The job keeps running the pods,
- * and a new Deployment with the same name can adopt the job.
+ * Gantry runs a Deployment's pods through a Gantry Job. If the Deployment is deleted with propagationPolicy
+ * Orphan, that Job keeps running, and a new Deployment with the same name can adopt it.
+ *
+ * Returns a predicate that matches the Job left behind by this ReplicaSet's former Deployment.
  */
 function isOrphanedDeploymentJob({ metadata }: Replicated): (job: Job) => boolean {
   const hash = metadata.labels?.[podHashLabel];
@@ -45,7 +46,8 @@ async function reconcileReplicas(
   context: WorkloadContext,
 ): Promise<Replicated['status'] | undefined> {
   const { cache, job, haveNetworks, podFacts } = context;
-  // A ReplicaSet created by a Deployment gets its pods from the Deployment's Gantry Job.
+  // Do not create pods for a ReplicaSet that a Deployment owns. Gantry runs each Deployment as a Gantry Job,
+  // and that Job creates the pods.
   if (controllerOf(set) && !job) return undefined;
   if (!job && cache(Job).list(set.metadata.namespace).some(isOrphanedDeploymentJob(set))) return undefined;
   const { replicas: wanted, template, minReadySeconds = 0 } = set.spec;
@@ -60,7 +62,8 @@ async function reconcileReplicas(
       context,
     );
   else if (job.spec.replicas !== replicas)
-    // Change only the replica count. As in Kubernetes, a template change does not affect existing pods.
+    // Update only the replica count of the Gantry Job that runs this ReplicaSet's pods. As in Kubernetes,
+    // changing a ReplicaSet's template does not affect existing pods.
     await syncJob(set, { job, spec: { ...job.spec, replicas } }, context);
   return replicaSetStatus(set, withAdopted(countPods(podFacts()), adopted), job);
 }

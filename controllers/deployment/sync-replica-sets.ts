@@ -76,9 +76,8 @@ function desiredReplicaSet(
     const annotations = { ...metadata.annotations, ...size };
     return { ...version, metadata: { ...metadata, annotations }, spec: { ...spec, replicas: pods } };
   }
-  // Choose spec.replicas for the current ReplicaSet. While older revisions still have pods, use the number of
-  // pods that the current revision actually has. After the old pods are deleted, use the Deployment's replica
-  // count.
+  // Set spec.replicas of the Deployment's current ReplicaSet. While older ReplicaSets still have pods, use
+  // the current ReplicaSet's actual number of pods. Otherwise use the Deployment's spec.replicas.
   const isAlone = [...counts].every(([other, { replicas }]) => other === hash || replicas === 0);
   const replicas = isAlone ? deployment.spec.replicas : pods;
   const annotations = annotationsFor(deployment, revision, version);

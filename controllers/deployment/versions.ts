@@ -1,6 +1,7 @@
 /**
- * Deployment revisions. Each pod template that a Deployment has used has a ReplicaSet, with its revision
- * number in the annotation that `kubectl rollout history` and `kubectl rollout undo` read. Pure functions.
+ * Pure functions for Deployment revisions. A Deployment has one ReplicaSet for each pod template that it has
+ * used. An annotation on the ReplicaSet holds its revision number. `kubectl rollout history` and `kubectl
+ * rollout undo` read that annotation.
  */
 import { createHash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
@@ -55,8 +56,9 @@ function templateOf({ spec: { template } }: ReplicaSet): unknown {
 }
 
 /**
- * Returns the revision number for the Deployment's current ReplicaSet, which must always have the highest
- * number. If a rollback makes an older ReplicaSet current again, that ReplicaSet therefore gets a new number.
+ * Returns the revision number for the Deployment's current ReplicaSet. The current ReplicaSet must always
+ * have the highest number. An older ReplicaSet therefore gets a new number when a rollback makes it current
+ * again.
  */
 export function revisionFor(current: ReplicaSet | undefined, versions: readonly ReplicaSet[]): bigint {
   const others = versions.filter((version) => version !== current).map(revisionOf);
@@ -87,8 +89,8 @@ export function newVersion(deployment: Deployment, versions: readonly ReplicaSet
 }
 
 /**
- * Returns the annotations for the current ReplicaSet. `version` is that ReplicaSet, or undefined if it does
- * not exist yet.
+ * Returns the annotations to set on a Deployment's current ReplicaSet. The `version` parameter is that
+ * ReplicaSet, or undefined if it has not been created yet.
  */
 export function annotationsFor(
   { metadata, spec }: Deployment,

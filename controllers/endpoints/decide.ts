@@ -25,7 +25,7 @@ export type Action =
 export interface SliceOwner {
   /** The UID of the object that owns the EndpointSlices. Unset if no API object owns them. */
   uid?: string;
-  /** The prefix for the names of the EndpointSlices that belong to this owner. */
+  /** The name prefix of the EndpointSlices that belong to one owner, such as a Service. */
   prefix: string;
   /**
    * The labels that identify this owner's EndpointSlices. No EndpointSlice of another owner has all of these
@@ -35,9 +35,9 @@ export interface SliceOwner {
 }
 
 /**
- * Returns the actions that bring the owner's slices to the desired state. `slices` holds all slices in the
- * namespace. Slices left by an earlier owner with the same name are deleted. Deletions come last, so that no
- * endpoint is temporarily missing.
+ * Returns the actions that bring the EndpointSlices of `owner` to the desired state. `slices` holds all
+ * EndpointSlices in the namespace. Slices that belonged to an earlier object with the same name as `owner`
+ * are deleted. Deletions come last, so that no endpoint is temporarily missing.
  */
 export function decideEndpoints(
   owner: SliceOwner,
@@ -119,8 +119,8 @@ function* sliceNames(
   { addressType, ports }: EndpointGroup,
   slices: readonly EndpointSlice[],
 ): Generator<string> {
-  // The hash omits the address type for IPv4, so that those slices keep the names they had before IPv6
-  // support.
+  // For IPv4, leave the address type out of the hash. IPv4 EndpointSlices then get the same names as in
+  // Gantry releases without IPv6 support.
   const hashInput = addressType === 'IPv4' ? ports : [addressType, ports];
   const hash = createHash('sha256').update(JSON.stringify(hashInput)).digest('hex').slice(0, 8);
   const taken = new Set(slices.map((slice) => slice.metadata.name));

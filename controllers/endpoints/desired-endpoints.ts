@@ -27,8 +27,8 @@ export interface EndpointGroup {
 
 /**
  * Returns the Service's endpoints, sorted by task name and grouped by port numbers. Each task appears once
- * for each IP family of the Service. The `mayPublish` callback decides whether a port is included in a task's
- * endpoint. It returns false if the port belongs to another task.
+ * for each IP family of the Service. A port is left out of a task's endpoint if `mayPublish` returns false
+ * for it. Callers use this to omit a port that belongs to another task.
  */
 export function desiredEndpointGroups(
   service: Service,
@@ -50,8 +50,8 @@ export function desiredEndpointGroups(
 const bothFamilies: readonly Family[] = [4, 6];
 
 /**
- * Returns the endpoints of a job's tasks, with the task index as hostname and the container ports. DNS names
- * such as `0.web.default.task.…` resolve to them.
+ * Returns the endpoints of a job's tasks. Each endpoint has the task's container ports, and its hostname is
+ * the task index. DNS names such as `0.web.default.task.…` resolve to these endpoints.
  */
 export function desiredJobEndpointGroups(tasks: readonly Task[]): EndpointGroup[] {
   return bothFamilies.flatMap((family) =>
@@ -88,9 +88,9 @@ function isReady({ metadata, status }: Task): boolean {
 }
 
 /**
- * Converts an Endpoints object to groups of endpoints for EndpointSlices. Users manage this object by hand
- * for a Service that has no selector. Ready and not-ready addresses go into the same group, as they do in an
- * EndpointSlice.
+ * Converts an Endpoints object to groups of endpoints for EndpointSlices. The input is the Endpoints object
+ * that a user maintains by hand for a Service without a selector. Ready and not-ready addresses go into the
+ * same group, as they do in an EndpointSlice.
  */
 export function manualEndpointGroups({ subsets = [] }: Endpoints): EndpointGroup[] {
   return subsets.flatMap(({ addresses = [], notReadyAddresses = [], ports = [] }) => {

@@ -32,9 +32,9 @@ export function isForeignPort(
   const declares = ({ spec }: Task): boolean =>
     taskHostPorts(spec).some((declared) => keys.some((key) => hostPortsConflict(declared, key)));
   if (declares(task)) return false;
-  // When looking for other tasks that declare this host port, count only tasks that have started. A task may
-  // be pending precisely because the port is already in use. That pending task must not cause the port to be
-  // removed from the endpoints of the task that is listening on the port.
+  // A host port is left out of a task's endpoints if a task in another namespace declares it. Ignore pending
+  // tasks in this check. Such a task may be pending precisely because the port is in use, and it must not cut
+  // off traffic to the task that listens on the port.
   const hasStarted = ({ status }: Task): boolean => status.phase !== 'Pending' && !isTerminal(status.phase);
   return neighbours().some(
     (other) => other.metadata.namespace !== task.metadata.namespace && hasStarted(other) && declares(other),

@@ -145,8 +145,9 @@ async function evaluateDependent(
 }
 
 /**
- * Decides what to do with a terminating owner, based on its dependents in the caches. If the decision is to
- * remove the owner's finalizer, it is first confirmed by listing the dependents directly from the API server.
+ * Decides what to do with an owner object that is being deleted. The decision is based on the owner's
+ * dependents in the informer caches. Before it decides to remove the owner's finalizer, the function lists
+ * the dependents directly from the API server and checks again.
  */
 async function evaluateOwner(
   object: KubeObject,

@@ -1,10 +1,10 @@
 /**
- * Checks whether an object's owner exists. If the owner is in the informer cache, it exists. Otherwise the
- * API server is asked, because the cache may be stale.
+ * Checks whether an object's owner exists. If the owner is in the informer cache, it exists. Otherwise this
+ * module asks the API server, because the cache may be stale.
  *
- * The UIDs of deleted owners are remembered. Garbage collecting the tasks of a large job then takes one read
- * instead of thousands. The UIDs are forgotten whenever an informer relists, because a restore from backup
- * can bring a deleted owner back.
+ * The module remembers the UIDs of deleted owners. If a deleted job had thousands of tasks, the job is thus
+ * looked up once instead of once per task. The UIDs are forgotten whenever an informer relists, because a
+ * restore from backup can bring a deleted owner back.
  */
 import type { Resource } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';

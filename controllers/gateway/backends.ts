@@ -122,7 +122,8 @@ export function resolveMirror(
 }
 
 /**
- * The maximum number of endpoints to which a proxy mirrors requests. This many endpoints are enough to spread
- * the load from one proxy. The limit keeps the HAProxy map entry that lists them short.
+ * The maximum number of endpoints to which a proxy mirrors requests. The endpoints are listed in a single
+ * HAProxy map entry, and the limit keeps that entry short. The limit is still high enough to spread the load
+ * from one proxy.
  */
 const maxMirrorEndpoints = 16;

@@ -94,16 +94,22 @@ interface VirtualHost {
   host: string;
   candidates: MatchCandidate[];
   /**
-   * The destination for connections to this host. Set only by TLSRoutes and TCPRoutes. The value is either a
-   * backend name or a plan name. A plan tells the proxy how to split the connections among several backends
-   * (see ../ingress/plans.ts).
+   * Where the proxy sends connections for this host. Set only by TLSRoutes and TCPRoutes. The value names
+   * either one backend, or a routing plan that splits the connections among several backends (see
+   * ../ingress/plans.ts).
    */
   target?: string;
-  /** The time at which the TLSRoute or TCPRoute that provides `target` first listed this host name. */
+  /**
+   * The time at which a TLSRoute or TCPRoute first listed this host name. It refers to the route whose
+   * backends serve the host (`target`).
+   */
   claimedMs?: number;
 }
 
-/** Records that a route lists ("claims") a virtual host, and when the route first did so. */
+/**
+ * A route's request to serve one host name on a Gateway listener. `claimedMs` is the time at which the route
+ * first listed that host name.
+ */
 interface VirtualHostClaim {
   site: VirtualHost;
   attachment: Attachment;
@@ -113,9 +119,9 @@ interface VirtualHostClaim {
 interface ParsedRules {
   rules: (Rule | Problem)[];
   /**
-   * The route's rules as the proxy applies them. Each entry corresponds to the route's rule at the same
-   * index, and is normally that rule itself. If the rule is unsupported, the entry is either a substitute
-   * rule that denies the matching requests, or undefined if the rule is dropped.
+   * The rules that the proxy applies: one entry for each of the route's rules, in the same order. A supported
+   * rule appears unchanged. An unsupported rule is either replaced by a rule that denies the matching
+   * requests, or dropped. The entry for a dropped rule is undefined.
    */
   served: (Rule | undefined)[];
   unresolved: Problem | undefined;
@@ -142,9 +148,9 @@ class GatewayRoutesBuilder {
   readonly #sites = new Map<string, VirtualHost>();
   readonly #rules = new Map<object, ParsedRules>();
   /**
-   * The conflicts in which an HTTPRoute and a GRPCRoute claim the same host. The route that claimed the host
-   * first wins. Each key is the losing route's attachment, which is the link between that route and this
-   * Gateway. Each value is the winning route.
+   * If an HTTPRoute and a GRPCRoute claim the same host, the route that claimed it first wins. This map has
+   * an entry for each such conflict. The key is the losing route's attachment to this Gateway, and the value
+   * is the winning route.
    */
   readonly #conflicts = new Map<Attachment, Route>();
   /** The backends that each route references, keyed by route object. */
@@ -273,9 +279,10 @@ class GatewayRoutesBuilder {
   }
 
   /**
-   * Assigns the listener's certificates to hosts. The TLS handshake reveals only the host name (SNI), so a
-   * certificate must be chosen by host name alone. A host belongs to the listener whose hostname matches it
-   * most specifically. The host gets the first of that listener's certificates that is valid for it.
+   * Decides which host names are served with this listener's certificates. The choice must depend only on the
+   * host name, because the TLS handshake reveals nothing else (SNI). A host name goes to the listener whose
+   * hostname matches it most specifically. If several of that listener's certificates are valid for the name,
+   * the first one is used.
    */
   #addCertificates({ certificates, hostname }: ValidatedListener): void {
     const taken = new Set([...this.routes.certificates.values()].flatMap(({ hosts }) => hosts));
@@ -374,8 +381,8 @@ class GatewayRoutesBuilder {
   }
 
   /**
-   * Adds a TLSRoute or TCPRoute. If several routes specify the same port or host, the route that requested it
-   * first wins.
+   * Adds a TLSRoute or TCPRoute to the Gateway's routing tables. If several routes request the same port and
+   * host, the earliest request wins.
    */
   #addConnections(
     route: Extract<Route, { kind: 'TLSRoute' | 'TCPRoute' }>,

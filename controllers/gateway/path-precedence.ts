@@ -23,7 +23,10 @@ export interface MatchCandidate {
   /** The index of the rule within its route, and the index of the match within that rule. */
   at: readonly [rule: number, match: number];
   listenerPort: ListenerPort;
-  /** The time at which the route first listed ("claimed") the host name. */
+  /**
+   * The time at which the route first listed the host name. If two routes match a request equally well, the
+   * route that listed the host name first wins.
+   */
   claimedMs: number;
 }
 
@@ -44,7 +47,10 @@ interface Target {
   rule?: string;
 }
 
-/** Adds the HAProxy path map entries for one virtual host. `site` is the prefix of that host's map keys. */
+/**
+ * Adds the path rules of one virtual host to HAProxy's path maps. Every added key starts with `site`, which
+ * identifies the virtual host.
+ */
 export function addPathEntries(site: string, candidates: readonly MatchCandidate[], places: PathMaps): void {
   const [exactMatches, prefixMatches] = [
     new Map<string, MatchCandidate[]>(),
@@ -109,9 +115,9 @@ function byPrecedence(left: MatchCandidate, right: MatchCandidate): number {
 }
 
 /**
- * Returns the destination for a route rule's entry in the HAProxy map. If the rule only forwards requests to
- * one backend, the destination is that backend. Otherwise this function creates a request handling plan and
- * returns the plan as the destination. A plan tells the proxy the rule's conditions, weights and filters.
+ * Returns where HAProxy sends the requests that match a route rule. If the rule only forwards to one backend,
+ * the result is that backend. Otherwise the result is a new "plan", which tells the proxy the rule's
+ * conditions, weights and filters.
  */
 function targetOf(
   site: string,

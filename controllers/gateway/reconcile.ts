@@ -46,7 +46,8 @@ import { classStatus, type GatewayReachability, gatewayStatus, parentStatus } fr
 type Context = Pick<ReconcileContext, 'cache' | 'client' | 'clock'>;
 
 /**
- * The only reconcile key. A route can attach to several Gateways, so all Gateways are reconciled together.
+ * The controller uses this one reconcile key for all Gateways. They must be reconciled together, because a
+ * route can attach to several of them.
  */
 const allGatewaysKey = ['all'];
 const isOurs = ({ metadata }: KubeObject): boolean =>

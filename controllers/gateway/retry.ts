@@ -22,8 +22,9 @@ interface RawRule {
 }
 
 /**
- * Returns the rule's retry policy. The result's `ignoredSettings` field has one message for each setting that is
- * ignored. Each message starts with a verb, because the caller puts "rule N" in front of it.
+ * Returns the retry policy of a Gateway API route rule. `ignoredSettings` in the result has one message for
+ * each ignored setting, such as "sets sessionPersistence, which is not supported". The caller puts "rule N"
+ * in front of each message.
  */
 export function retryOf(rule: RawRule): { retry?: Retry; ignoredSettings: string[] } {
   const ignoredSettings = rule.sessionPersistence ? ['sets sessionPersistence, which is not supported'] : [];

@@ -117,9 +117,9 @@ export function denyingRuleOf(route: Route, rule: AnyRule): Rule | undefined {
 const denial = ({ when }: Match): Plan => ({ ...(Object.keys(when).length > 0 ? { when } : {}), shares: [] });
 
 /**
- * Calls `read` to parse the request matches of a route rule, and returns them. If those matches use an
- * unsupported feature, returns a single, broader match on a path prefix instead. The prefix consists of the
- * literal path segments at the start of `pattern`.
+ * Returns the request matches of a route rule, as parsed by the `read` callback. If the matches use an
+ * unsupported feature, falls back to one broader path prefix match. The prefix is the literal path segments
+ * at the start of `pattern`, the rule's path pattern.
  */
 function orWider(pattern: string, read: () => Match[]): Match[] {
   try {
@@ -231,7 +231,10 @@ function planOf(rule: AnyRule, place: PlanInput): Plan {
 
 type FilterEffects = RequestModifiers & Pick<Plan, 'redirect' | 'sharing'>;
 
-/** Returns the combined effect of a list of filters. */
+/**
+ * Returns the combined effect of a list of Gateway API route filters, such as header changes, rewrites and
+ * redirects.
+ */
 function applyFilters(filters: Filters, place: PlanInput): FilterEffects {
   return Object.assign({}, ...filters.map((filter) => applyFilter(filter, place)));
 }

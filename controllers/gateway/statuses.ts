@@ -13,7 +13,7 @@ import type { GatewayDecision, RouteParentResult } from './decide-gateway.ts';
 import { supportedFeatures } from './features.ts';
 import { isServed, type ValidatedListener } from './listeners.ts';
 
-/** The addresses of a Gateway, and the reason if it is not reachable. */
+/** The addresses of a Gateway. If the Gateway is not reachable, `problem` says why. */
 export interface GatewayReachability {
   addresses: readonly string[];
   problem?: Problem;
@@ -154,7 +154,8 @@ export function parentStatus(
   before: ParentStatus | undefined,
   nowMs: number,
 ): ParentStatus {
-  // These conditions have negative polarity, and are present only while they are True.
+  // Each of these conditions reports a problem when it is True. If there is no problem, the condition is
+  // omitted instead of being set to False.
   const flaws = { PartiallyInvalid: partly, 'gantry.dev/PassedOver': ignoredSettings };
   const known = before?.conditions?.filter(({ type }) => !Object.hasOwn(flaws, type));
   const since = (type: string) => before?.conditions?.filter((each) => each.type === type);

@@ -19,8 +19,8 @@ type Status = HorizontalPodAutoscaler['status'];
 export interface Outcome {
   decision: ScalingDecision;
   /**
-   * The scale target's desired replica count before this decision. The next field, `running`, is the target's
-   * actual replica count.
+   * The scale target's desired replica count before the autoscaler made this decision. Its actual replica
+   * count is in `running`.
    */
   wanted: number;
   running: number;

@@ -1,7 +1,8 @@
 /**
- * Detects autoscalers that target the same workload. Such autoscalers would keep overriding each other's
- * replica counts. Instead, all of them stop scaling and report the conflict. The detector learns the pod
- * selector of an autoscaler's target only when that autoscaler is first reconciled.
+ * Detects HorizontalPodAutoscalers that target the same workload. To keep them from overriding each other's
+ * replica counts, all of them stop scaling and report the conflict.
+ *
+ * The pod selector of an autoscaler's target is unknown until that autoscaler has been reconciled once.
  */
 import type { HorizontalPodAutoscaler, Job, Task } from '../../api/kinds/resources.ts';
 import { matchesLabels, parseLabelSelector } from '../../api/meta/label-selector.ts';

@@ -95,8 +95,9 @@ function withinLimits(
   current: number,
 ): ScalingDecision {
   const { min, max, behavior } = job.spec.scale!;
-  // Fill in the default `behavior` even if the job specifies none. Without any `behavior`, the Kubernetes HPA
-  // algorithm keeps doubling the replicas for five minutes after a single metric spike.
+  // Apply the default scaling `behavior` even if the job specifies none. Gantry uses the Kubernetes HPA
+  // algorithm. If `behavior` is unset, that algorithm responds to a single metric spike by doubling the
+  // replicas repeatedly for five minutes.
   const limits = {
     minReplicas: Math.max(1, min),
     maxReplicas: max,
@@ -109,8 +110,8 @@ function withinLimits(
 function scaledToZero(question: SizeInput, reason?: string): Size {
   const message = 'the job is scaled to zero; the next connection to its Service starts a task';
   const { scale } = sized(question, { replicas: 0, reason });
-  // Clear lastDemandTime, the time at which a client last connected to the job's Service. The next connection
-  // sets the field again, and that triggers a scale-up of the job.
+  // Clear lastDemandTime, which records when a client last connected to the job's Service. The next
+  // connection sets this field again, which makes the autoscaler scale the job up from zero.
   const { lastDemandTime: _answered, metrics: _old, ...left } = scale;
   return {
     scale: left,

@@ -49,8 +49,8 @@ function isCounter(name: string, types: ReadonlyMap<string, string>): boolean {
 const perSecond = /_per_second$/;
 
 /**
- * Looks up a scraped metric by name. A name such as `requests_per_second` falls back to the counter
- * `requests_total`.
+ * Looks up a scraped metric by name. If the name ends in `_per_second` and is not found, looks for the
+ * corresponding counter instead: `requests_total` for `requests_per_second`.
  */
 export function findMetric(
   scraped: ReadonlyMap<string, ScrapedMetric>,

@@ -28,9 +28,9 @@ class AutoscalingState {
   readonly #demands = new Map<string, { time: string | undefined; sinceMs: number }>();
 
   /**
-   * Returns how long the job has been idle, which is how long this process has observed the same value of
-   * `time`. `time` is the job's lastDemandTime, which records the last client connection. The duration is
-   * measured with the local clock, so clock skew between nodes has no effect.
+   * Returns how long the job has been idle. `time` is the job's lastDemandTime, which records its last client
+   * connection. The idle time starts when this process first sees that value, and is measured with the local
+   * clock. Clock skew between nodes therefore has no effect.
    */
   idleMs(key: string, time: string | undefined, atMs: number): number {
     const known = this.#demands.get(key);
@@ -124,9 +124,9 @@ function evaluateJobMetrics(job: Job, context: ReconcileContext, { scraper }: Au
 }
 
 /**
- * Writes the job's scale status. Throws ApiError Conflict if the job has changed since it was read, and the
- * reconcile is then retried. Such a change happens, for example, when a client's connection is recorded in
- * the job's status.
+ * Writes the job's `status.scale`. Throws ApiError Conflict if the job has changed since it was read, and the
+ * reconcile is then retried. For example, the job's status changes when a client connects to the job's
+ * Service.
  */
 async function write(
   job: Job,

@@ -25,7 +25,10 @@ export interface MeasuredPod {
   request?: number;
 }
 
-/** The target: either a percentage of the pods' requests or an average value per pod. */
+/**
+ * The autoscaler's target for a metric: either a percentage of the pods' requests, or an average value per
+ * pod.
+ */
 export type Goal = { utilization: number } | { average: number };
 
 export interface Tolerance {

@@ -31,9 +31,9 @@ export const scaleFromZeroController = controller(Service)
   });
 
 /**
- * Returns the Services to reconcile when a job changes. This controller writes an annotation on each Service,
- * which lists the jobs behind the Service that can scale to zero. If the changed job can scale to zero, the
- * result is therefore all Services in the job's namespace. Otherwise the result is empty.
+ * Returns the Services to reconcile when a job changes. If the job can scale to zero, these are all Services
+ * in its namespace. Otherwise there are none. The reason is that this controller annotates each Service with
+ * the scale-to-zero jobs that it selects, and any Service in the namespace may select this job.
  */
 function servicesOf(job: Job, caches: Caches): string[] {
   if (!canScaleToZero(job)) return [];

@@ -1,7 +1,7 @@
 /**
- * Detects NetworkPolicies that block the ingress proxies from reaching a backend's tasks. Traffic from a
- * proxy to a task on another node has the proxy node's address as its source, so only an ipBlock rule can
- * allow it. Pure functions.
+ * Detects NetworkPolicies that block the ingress proxies from reaching a backend's tasks. When a proxy
+ * connects to a task on another node, the source address is that of the proxy's node, not of a pod. Pod
+ * selectors cannot match it, so only an ipBlock rule can allow this traffic. Pure functions.
  */
 import { isolationOf } from '../../api/kinds/networking/policies/isolation.ts';
 import { ownAddresses } from '../../api/kinds/networking/policies/peer-groups.ts';
@@ -16,7 +16,7 @@ export interface PolicyCheckInput {
   task: (name: string) => Task | undefined;
   /** The NetworkPolicies in the backend's namespace. */
   policies: readonly NetworkPolicy[];
-  /** The addresses of the nodes that run a proxy. */
+  /** The addresses of the nodes that run an ingress proxy. */
   proxies: readonly string[];
 }
 

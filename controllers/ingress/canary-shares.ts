@@ -58,9 +58,9 @@ export function weighted(
   const weights = new Map(
     all.flatMap(({ percent, names }) => {
       const whole = Math.round(percent * scale);
-      // Divide the group's total weight among its servers. If there is a remainder, the first servers each
-      // get 1 more. If the group has many servers and a small share of the traffic, some servers get weight
-      // 0.
+      // Divide the total weight of this group (canary or non-canary) among its servers. Weights are integers,
+      // so a remainder goes to the first servers: 10 over 4 servers gives 3, 3, 2, 2. If the total is less
+      // than the number of servers, some get weight 0.
       return names.map((name, index): [string, number] => [
         name,
         Math.min(maxWeight, Math.floor(whole / names.length) + (index < whole % names.length ? 1 : 0)),

@@ -45,8 +45,9 @@ function servicesOf(job: Job, caches: Caches): string[] {
 }
 
 /**
- * Returns the job's entry in the canary traffic annotation of a Service. canary-shares.ts defines the format.
- * Returns undefined if traffic to the job's tasks does not need to be weighted.
+ * A Service has an annotation that says what percentage of its traffic goes to each job's canary tasks.
+ * Returns this job's entry for that annotation, in the format that canary-shares.ts defines. Returns
+ * undefined if traffic to the job's tasks does not need to be weighted.
  */
 function shareOf(job: Job): string | undefined {
   const { metadata, spec, status } = job;

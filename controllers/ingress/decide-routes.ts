@@ -106,9 +106,9 @@ export function secretsOf({ metadata: { namespace }, spec }: Ingress): string[] 
 const maxPathLength = 4_000;
 
 /**
- * Returns the HAProxy map keys that deny requests for an Ingress path. A path is denied if its Ingress
- * requests access control that Gantry cannot enforce. The keys belong in the exact-path map if `pathType` is
- * `Exact`, and in the prefix map otherwise.
+ * Returns the HAProxy map keys that match requests for a denied Ingress path. Gantry denies a path if it
+ * cannot enforce the access control that the Ingress asks for. If `pathType` is `Exact`, the keys are for
+ * HAProxy's map of exact paths. Otherwise they are for its map of path prefixes.
  */
 function deniedPaths(written: string, pathType: string): string[] {
   if (pathType === 'Exact') return [canonicalPath(written) ?? []].flat().filter(fitsMap);
@@ -146,9 +146,7 @@ class IngressRoutesBuilder implements IngressDecision {
    * the first Ingress that uses a certificate naming that host.
    */
   readonly #certificateHosts = new Map<string, Ingress>();
-  /**
-   * Maps each combination of host and path that the proxy routes to the Ingress that owns that combination.
-   */
+  /** The Ingress that owns each route. A route is identified by its host and path. */
   readonly #claims = new Map<string, Ingress>();
   /** The hosts that have already been assigned a certificate. */
   readonly #certified = new Set<string>();
@@ -289,8 +287,8 @@ class IngressRoutesBuilder implements IngressDecision {
   }
 
   /**
-   * Returns the host's key in the routing maps. Reports a problem and returns undefined if the host is
-   * invalid or belongs to another namespace.
+   * Returns the key under which the proxy's routing maps list this host name. If the name is invalid or
+   * another namespace has claimed it, reports a problem on the Ingress and returns undefined.
    */
   #siteFor(ingress: Ingress, host: string): string | undefined {
     const name = host.toLowerCase();
@@ -302,9 +300,10 @@ class IngressRoutesBuilder implements IngressDecision {
   }
 
   /**
-   * Returns the hosts for which the Ingress may serve a certificate. `host` is one of the names in that
-   * certificate. Normally the result is just `host`. If `host` is a wildcard that another namespace owns, the
-   * result is limited to the Ingress's own hosts that match the wildcard.
+   * Takes `host`, one of the names in an Ingress's TLS certificate, and returns the hosts for which the
+   * certificate may be served. Normally the result is just `host`. The exception is a wildcard that another
+   * namespace owns, such as `*.example.com`. The result then has only the matching hosts from the Ingress's
+   * own rules, such as `a.example.com`.
    */
   #certifiableHosts(ingress: Ingress, host: string): string[] {
     const first = this.#certificateHosts.get(host) ?? ingress;

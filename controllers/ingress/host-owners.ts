@@ -26,9 +26,9 @@ export interface HostClaim {
   /** Whether the Ingress names this host in `spec.rules` rather than in `spec.tls`. */
   isRule: boolean;
   /**
-   * Whether this Ingress claimed the host under an older Gantry version, whose API server did not record the
-   * time of each claim. When several Ingresses claim the same host, a claim from that version keeps the
-   * precedence that it had then.
+   * Whether the Ingress listed this host under an older Gantry version, which did not record when each host
+   * was claimed. If several Ingresses list the same host, such claims follow that version's precedence rules
+   * (see `byPrecedence`).
    */
   isLegacy: boolean;
 }
@@ -36,14 +36,16 @@ export interface HostClaim {
 export class HostOwners {
   readonly #owners = new Map<string, HostClaim>();
   /**
-   * Maps each wildcard host to its claims. A claim records that an Ingress lists the host. A claim is
-   * included only if the Ingress is in the namespace that owns the wildcard, and lists the wildcard in
-   * `spec.rules`. Listing a wildcard in `spec.tls` does not reserve the matching hosts, because teams often
-   * share a wildcard certificate.
+   * For each wildcard host, the Ingresses that reserve the hosts that match it. An Ingress does so if it
+   * lists the wildcard in `spec.rules` and its namespace owns the wildcard. Listing a wildcard only in
+   * `spec.tls` reserves nothing, because teams often share a wildcard certificate.
    */
   readonly #wildcardRules = new Map<string, HostClaim[]>();
 
-  /** `ingresses` must hold all Ingresses that Gantry serves. */
+  /**
+   * Determines which namespace owns each host name. `ingresses` must contain all Ingresses that Gantry
+   * serves.
+   */
   constructor(ingresses: readonly Ingress[]) {
     const claims = ingresses.flatMap(claimsOf).sort(byPrecedence);
     for (const claim of claims) this.#add(claim);
@@ -61,15 +63,18 @@ export class HostOwners {
     return rules.some(({ ingress }) => isOpenTo(ingress, namespace)) ? undefined : rules[0];
   }
 
-  /** Returns the Ingress with the oldest claim to the host. */
+  /**
+   * Returns the Ingress that owns this host name. If several Ingresses list the host, the owner is the one
+   * that listed it first.
+   */
   ownerOf(host: string): Ingress | undefined {
     return this.#owners.get(host)?.ingress;
   }
 
   /**
-   * Finds an older claim that conflicts with a wildcard host name. A claim conflicts if its host matches the
-   * wildcard, and its Ingress is in a different namespace than the wildcard's Ingress. Returns undefined if
-   * no such claim is older than the claim on the wildcard.
+   * Finds an Ingress in another namespace that claimed a matching host name before the wildcard was claimed.
+   * For example, an older claim on `shop.example.com` conflicts with `*.example.com`. Returns the older
+   * claim, or undefined if there is none.
    */
   olderHostUnder(wildcard: string): HostClaim | undefined {
     const owner = this.#owners.get(wildcard);
@@ -107,9 +112,12 @@ function claimsOf(ingress: Ingress): HostClaim[] {
 }
 
 /**
- * Orders the claims that Ingresses have on a host name, oldest first. As an exception, `spec.tls` claims that
- * were made under older Gantry versions come last. In those versions, a host in `spec.rules` always took
- * precedence over the same host in `spec.tls`. An upgrade must not change that precedence.
+ * Decides which Ingress gets a host name that several Ingresses list. The one that listed the host first
+ * sorts first.
+ *
+ * There is one exception: a host that was listed in `spec.tls` under an older Gantry version sorts last. In
+ * those versions, `spec.rules` always took precedence over `spec.tls`, and an upgrade must not change a
+ * host's owner.
  */
 function byPrecedence(left: HostClaim, right: HostClaim): number {
   const rankOf = ({ isLegacy, isRule }: HostClaim): number => (isLegacy && !isRule ? 1 : 0);

@@ -14,8 +14,8 @@ export interface HeaderChanges {
 }
 
 /**
- * Describes how to rewrite a request's path. `path` is the replacement text. If the `instead` field is set,
- * it holds a path prefix, and only that prefix is replaced. Otherwise the whole path is replaced.
+ * Describes how to rewrite a request's path. By default, `path` replaces the whole path. The optional field
+ * `instead` holds a path prefix. If it is set, `path` replaces only that prefix.
  */
 export interface PathRewrite {
   path: string;
@@ -76,14 +76,13 @@ export interface Plan extends RequestModifiers {
    */
   when?: { method?: string; headers?: readonly Header[]; query?: readonly Header[] };
   /**
-   * The name of the backend, or of another routing plan, for requests that do not match the `when`
-   * conditions. If unset, those requests get a 404.
+   * Where to send requests that do not match the `when` conditions: the name of a backend, or of another set
+   * of routing rules like this one. If unset, those requests get a 404.
    */
   otherwise?: string;
   /**
-   * Two route rule names, which are used in logs and metrics. `rule` names the rule that this routing plan
-   * implements. `otherRule` names the rule for requests that do not match this plan's conditions and
-   * therefore go to the `otherwise` backend.
+   * Route rule names for logs and metrics. `rule` is the name for requests that match the `when` conditions.
+   * `otherRule` is the name for the other requests, which go to the `otherwise` backend.
    */
   rule?: string;
   otherRule?: string;

@@ -5,16 +5,16 @@
  */
 
 /**
- * Matches path sequences that servers interpret inconsistently. The proxy rejects or rewrites requests that
- * contain them.
+ * Matches the parts of a URL path that different web servers interpret differently, such as `//`, `/../` and
+ * `%2F`. The proxy rejects or rewrites requests that contain them.
  */
 const ambiguous = /\/\/|\/\.\.?(?:\/|$)|%2f|%5c|\\/i;
 const unreserved = /[\w.~-]/;
 const plain = /[\w.~!$&'()*+,;=:@/-]/;
 
 /**
- * Returns the normalized form of a URL path. Returns undefined if the path could never match a request,
- * because no request has such a path after normalization.
+ * Normalizes the URL path of a routing rule. The proxy normalizes request paths in the same way. Returns
+ * undefined for a path that no normalized request could match, such as `/a/../b`.
  */
 export function canonicalPath(path: string): string | undefined {
   const decoded = path.replace(/%([0-9a-f]{2})/gi, (code: string, digits: string) => {
@@ -39,10 +39,11 @@ export function asPrefix(path: string): string {
 }
 
 /**
- * Returns a list of prefixes for an Ingress path, shortest first. Every request that could match the Ingress
- * path starts with one of these prefixes. This is true even if the path is interpreted as a regular
- * expression or a glob, as other ingress controllers may do. If `isPathPrefix` is set, a path without special
- * characters matches only whole path segments.
+ * Returns the literal prefixes of an Ingress path, shortest first. For example, `/api/v[12]` yields `/api/v`
+ * and `/api/v/`. Every request that could match the path starts with one of the prefixes. This holds even if
+ * the path is read as a regular expression or a glob, as other ingress controllers may do.
+ *
+ * If `isPathPrefix` is set, a path without special characters matches only whole path segments.
  */
 export function patternPrefixes(pattern: string, { isPathPrefix }: { isPathPrefix: boolean }): string[] {
   const end = pattern.search(/[$()*+?[\\^{|]/);

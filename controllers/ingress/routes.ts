@@ -11,8 +11,8 @@ export type Protocol = 'http' | 'h2c' | 'https';
 
 export interface Server {
   /**
-   * Set if this server's address is the cluster IP of a Service whose job is scaled to zero. A connection to
-   * that address makes the job scale up.
+   * Set if this backend server is not a task, but the cluster IP of a Service whose job is scaled to zero. A
+   * connection to that IP makes the job scale up.
    */
   wakes?: true;
   /** Set for a backup server, which gets requests only while all other servers are down. */
@@ -52,8 +52,8 @@ export interface Certificate {
 }
 
 /**
- * The protocol of a Gateway port. With `tls`, the SNI name determines whether a connection is terminated or
- * passed through.
+ * The protocol of a Gateway port. On a `tls` port, the server name that the client sends (SNI) determines
+ * whether the proxy terminates TLS or passes the connection through.
  */
 export type PortProtocol = 'http' | 'https' | 'tls' | 'tcp';
 
@@ -65,19 +65,19 @@ export interface Problem {
 
 export interface Routes {
   /**
-   * The protocol of each listener port of a Gateway. If set, all host keys in these tables start with
+   * For a Gateway, the protocol of each listener port. The host keys in the routing tables then start with
    * `<port>/`. Unset for Ingresses, which use the standard ports.
    */
   ports?: ReadonlyMap<number, PortProtocol>;
   /**
-   * Maps each host name to the key of its virtual host (called a "site" in the code). Every key in the
-   * `exact` and `prefixes` maps starts with such a virtual host key. A host name is either exact, such as
-   * `shop.example`, or a wildcard for one DNS label, written as `.example`.
+   * Maps each host name to the key of its virtual host (called a "site" in the code). A host name is either
+   * exact, such as `shop.example`, or a wildcard: `.example` stands for `*.example` and matches one DNS
+   * label. The keys of the `exact` and `prefixes` maps start with a virtual host's key.
    */
   hosts: ReadonlyMap<string, string>;
   /**
-   * The exact-path routes. Each map key is the key of a virtual host, followed by a path. Each value names
-   * either a backend or a request handling plan (see plans.ts).
+   * The exact-path routes. Each key is a virtual host's identifier (a value of `hosts`) followed by a path.
+   * Each value names either a backend or a request handling plan (see plans.ts).
    */
   exact: ReadonlyMap<string, string>;
   /**
@@ -86,11 +86,11 @@ export interface Routes {
    */
   prefixes: ReadonlyMap<string, string>;
   /**
-   * Maps entries of the `prefixes` and `exact` maps to the name of the route rule that produced them. The
-   * keys are the same as in those maps, except that keys from `exact` have a leading `=`.
+   * The name of the route rule that produced each entry of `prefixes` and `exact`. A key from `prefixes` is
+   * used as is, and a key from `exact` gets a leading `=`.
    *
    * Only entries that route directly to a backend are listed. The other entries route to a request handling
-   * plan (see plans.ts), which already contains its rule name.
+   * plan (see plans.ts), and the plan contains the rule name.
    */
   rules?: ReadonlyMap<string, string>;
   /** The request handling plans (see plans.ts), keyed by plan name. */
@@ -98,8 +98,8 @@ export interface Routes {
   /** Maps each backend (`namespace:service:port`) to its servers, keyed by server name. */
   backends: ReadonlyMap<string, ReadonlyMap<string, Server>>;
   /**
-   * The retry policies, keyed by backend name. Backends with the default policy are omitted. The policy for a
-   * given backend name never changes.
+   * The retry policy of each backend, by backend name. Backends with the default policy are omitted. A
+   * backend's name encodes its retry policy, so the policy for a given name never changes.
    */
   retries?: ReadonlyMap<string, Retry>;
   /** The TLS certificates, keyed by the `namespace/name` of their Secrets. */
@@ -128,11 +128,14 @@ export function ruleName(kind: string, { metadata: { namespace, name } }: KubeOb
 /** The catch-all virtual host key, used for hosts that no rule names. */
 export const anySite = '*';
 /**
- * The key under which the default backend is stored in the `exact` route map. The default backend gets the
+ * The special key for the default backend in the proxy's map of exact paths. The default backend gets the
  * requests that match no rule.
  */
 export const fallback = '!';
-/** Built-in backends without servers: `unavailable` responds with 503, and `broken` with 500. */
+/**
+ * Two built-in proxy backends that have no servers and always return an error. `unavailable` responds with
+ * 503, and `broken` responds with 500.
+ */
 export const unavailable = 'unavailable';
 export const broken = 'broken';
 /**

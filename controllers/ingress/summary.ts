@@ -13,12 +13,16 @@ import type { Problem } from './routes.ts';
 
 export interface Summary {
   /**
-   * Whether each backend has at least one ready endpoint. The summary omits the number of endpoints, because
-   * every change to a job would then update every Ingress and Gateway that routes to the job.
+   * For each backend, whether it has at least one ready endpoint. Endpoint counts are omitted on purpose.
+   * With counts, every change to a job would cause a write to each Ingress and Gateway that routes to the
+   * job.
    */
   backends: Map<string, boolean>;
   certificates: X509Certificate[];
-  /** The problems of an Ingress. Gateways and their routes report problems in conditions instead. */
+  /**
+   * The problems found in an Ingress, to be reported in an annotation. Not used for Gateways and their
+   * routes, which report problems in status conditions.
+   */
   problems?: readonly Problem[] | undefined;
 }
 
@@ -29,8 +33,8 @@ const lineOf = ({ reason, message }: Problem): string =>
   `${reason}: ${message.replaceAll('\n', ' ').slice(0, 500)}`;
 
 /**
- * Compares the object's annotations with the values that they should have according to the given `Summary`.
- * Returns a merge patch for the annotations that need to change.
+ * Returns a merge patch that updates the object's summary annotations: ready backends, certificate expiry and
+ * problems. The patch contains only the annotations that need to change.
  */
 export function changedAnnotations(
   { metadata: { annotations = {} } }: KubeObject,

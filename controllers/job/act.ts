@@ -151,12 +151,13 @@ async function createTasks(
 }
 
 /**
- * Creates tasks for a job with runPolicy AtMostOnce. The same transaction writes the highest attempt number
- * to the job's status.
+ * Creates tasks for a job with runPolicy AtMostOnce, in one transaction that also writes the highest attempt
+ * number to the job's status.
  *
- * The transaction fails if the job has changed since the controller decided to create the tasks. A delayed
- * request therefore cannot duplicate a task that was created later. Tasks that do not fit in one transaction
- * are left for the next reconcile.
+ * The transaction fails if the job has changed since the controller decided to create the tasks. This guards
+ * against a request that is delayed in transit. If the controller has created other tasks in the meantime, it
+ * has also changed the job, so the delayed request cannot create duplicates. Tasks that do not fit in one
+ * transaction are left for the next reconcile.
  */
 async function createReserved(
   job: Job,
@@ -236,7 +237,8 @@ export async function deleteJob<T extends KubeObject>(
   const { uid, resourceVersion } = metadata;
   const preconditions: DeleteParameters['preconditions'] = {
     ...(uid === undefined ? {} : { uid }),
-    // The resourceVersion precondition prevents the deletion if the job's TTL has just been increased.
+    // Delete the job only if it is unchanged since it was read. For example, a user may have just increased
+    // its TTL.
     ...(resourceVersion === undefined ? {} : { resourceVersion }),
   };
   try {

@@ -31,8 +31,9 @@ export function requestsOfTasks(job: Job): ResourceAmounts {
 }
 
 /**
- * Returns whether the job's per-task requests are within the size that its queue admitted. If not, the job
- * controller makes no changes until the queue has updated the admission.
+ * Returns whether each task of the job requests no more resources than the job's queue has admitted per task.
+ * If the tasks request more, the job controller makes no changes until the queue has updated its admission of
+ * the job.
  */
 export function isSizeAdmitted(job: Job): boolean {
   const { admission } = job.status;
@@ -79,8 +80,9 @@ export function waitsToSurge(job: Job): boolean {
 }
 
 /**
- * Drops the create actions that would give the job more tasks than its queue has admitted. Existing tasks
- * count toward that limit if they may still be running.
+ * Filters the job controller's planned actions, so that the job never has more tasks than its queue has
+ * admitted. Only actions that create a task are dropped. Existing tasks count toward the limit if they may
+ * still be running.
  */
 export function withinAdmission(job: Job, actions: readonly Action[], facts: readonly TaskFacts[]): Action[] {
   let remaining = admittedTasks(job) - countMayRun(facts);
@@ -104,8 +106,9 @@ export function admissionStatus(
 }
 
 /**
- * Returns whether the job's new status releases queue capacity. If it does, the status must be computed from
- * tasks that were read directly from the API server, because the cache may be missing tasks.
+ * Returns whether the job's new status lowers the number of tasks that are charged to its queue. Such a
+ * status must be computed from tasks read directly from the API server. A stale cache could miss tasks and so
+ * release capacity that is still in use.
  */
 export function releasesQueueCapacity(job: Job, status: Job['status']): boolean {
   return (status.admission?.held ?? 0) < (job.status.admission?.held ?? 0);

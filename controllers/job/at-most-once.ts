@@ -10,13 +10,13 @@ import type { Action } from './plan.ts';
 import type { TaskFacts } from './task-facts.ts';
 
 /**
- * Drops the create action for a task index if an earlier task at that index may still be running. Gives each
- * remaining create action an attempt number above the highest used so far.
+ * Filters a job's planned actions, so that no task is created while an earlier task with the same index may
+ * still be running. Each task that is created gets an attempt number above the highest used so far.
  *
- * A node is lost when it has been unreachable for a long time. A task on a lost node counts as running until
- * the task is marked for deletion. The node's agent may reconnect while the controller is deleting the task.
- * This race has two possible outcomes. If the deletion comes first, the agent sees it. If the agent updates
- * the task's status first, the deletion fails with a conflict.
+ * A task on a lost (long unreachable) node counts as running until it is marked for deletion. This is safe
+ * even if the node's agent reconnects during the deletion:
+ * - If the deletion is stored first, the agent sees it.
+ * - If the agent's status update is stored first, the deletion fails with a conflict.
  */
 export function enforceAtMostOnce(
   job: Job,

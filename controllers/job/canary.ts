@@ -26,7 +26,10 @@ export function isHeldBack(job: Job, index: number): boolean {
   return keep ? index < keep.below : index >= firstIndex(job) + canary;
 }
 
-/** Returns whether a canary or partitioned update is holding back some indexes until it is promoted. */
+/**
+ * Returns whether a canary or partitioned update is waiting to be promoted. Until then, some of the job's
+ * tasks keep the old template.
+ */
 export function awaitsPromotion(job: Job): boolean {
   return heldBack(job) !== undefined;
 }

@@ -65,7 +65,10 @@ export class RecentSettings {
    * two revisions that differ only in metadata would be compared repeatedly.
    */
   readonly compared = new RecentMap<string, boolean>(10_000);
-  /** The time when each job started rolling out a given ConfigMap or Secret revision. */
+  /**
+   * The time at which a job started to roll out a change to one of its ConfigMaps or Secrets. There is one
+   * entry per job and revision of that object.
+   */
   readonly begunMs = new RecentMap<string, number>(10_000);
   /**
    * Only a limited number of jobs may roll out the same ConfigMap or Secret revision concurrently. For each
@@ -88,8 +91,9 @@ export async function followSettings(
   if (!follows(job) || isFinished(job) || job.metadata.deletionTimestamp !== undefined) return undefined;
   const pins = parseConfigPins(job.spec.template.metadata);
   const hasGoneBack = isConditionTrue(job.status.conditions, 'Reverted');
-  // The job rolled back to a template that was written before `update.follow` was enabled. That template
-  // names no specific ConfigMap or Secret revisions. Leave it unchanged.
+  // With `update.follow`, a job's template records the revisions of the ConfigMaps and Secrets that it uses.
+  // This job has rolled back to a template from before `update.follow` was enabled, so the template records
+  // no revisions. Leave the template unchanged.
   if (pins.size === 0 && hasGoneBack) return undefined;
   const followed = new Map([...pins, ...parseConfigPins(job.metadata, followedAnnotation)]);
   const [wanted, changed] = [new Map<string, Pin>(), new Map<string, Pin>()];
@@ -104,8 +108,8 @@ export async function followSettings(
   if (formatConfigPins(wanted) === formatConfigPins(pins)) return undefined;
   if (pins.size > 0 && isAtConcurrencyLimit(job, changed, { context, recent }))
     return { requeueAfterMs: againMs };
-  // Check that the cached ConfigMaps and Secrets are current. A rollback writes these objects together with
-  // the job, but the cache may receive the change to the job first.
+  // Retry later if the cached ConfigMaps and Secrets are stale. A rollback changes them and the job together,
+  // but the cache may see the change to the job first.
   if (await isOutOfDate(job, changed, context)) return { requeueAfterMs: againMs };
   const taken = [...wanted, ...followed, ...changed].filter(([name]) => isNamed(job, name));
   await ignoringChanges(() => context.client.update(Job, withPins(job, wanted, new Map(taken))));
@@ -113,9 +117,9 @@ export async function followSettings(
 }
 
 /**
- * Returns whether the job references the named ConfigMap or Secret, either in its current template or in its
- * last working template. The controller records the revisions of referenced objects only, and drops its
- * records of all other objects. The records would otherwise pile up, because some tools create a ConfigMap or
+ * Returns whether the job references the named ConfigMap or Secret, in its current template or in its last
+ * working template. The controller records the revision of each referenced object, and deletes the record
+ * when the reference is gone. Otherwise the records would pile up, because some tools create a ConfigMap or
  * Secret with a new name for every change.
  */
 function isNamed({ spec, status }: Job, name: string): boolean {
@@ -135,9 +139,9 @@ interface FollowContext {
 }
 
 /**
- * A job's template records the revision of each ConfigMap and Secret that the job follows. This function
- * returns the new revision to record for one of them. `known` is the revision that is currently recorded.
- * Returns undefined if the content has not changed since that revision.
+ * A job can roll out automatically when a ConfigMap or Secret changes. Its template then records a revision
+ * of that object (`known`). Returns the new revision to record, or undefined if the object's content has not
+ * changed since `known`.
  */
 async function nextPin(
   setting: Setting,
@@ -161,9 +165,9 @@ async function differs(setting: Setting, revision: string, { client }: Reconcile
     const then = await client.get<Setting>(resource as typeof ConfigMap, setting.metadata, {
       asOf: revision,
     });
-    // The read above asks for the ConfigMap or Secret as of an earlier revision. The result may have an older
-    // resourceVersion than requested. This happens if the API server's history lacks that revision, or if a
-    // backup of a different store was restored. In that case, assume that the content has changed.
+    // The API server can return an older resourceVersion than the requested revision. This happens if its
+    // history lacks that revision, or if a backup of a different store was restored. The contents then cannot
+    // be compared, so assume that the ConfigMap or Secret has changed.
     const isOther = Number(then.metadata.resourceVersion) < Number(revision);
     return isOther || !isDeepStrictEqual(contentOf(then), contentOf(setting));
   } catch (error) {
@@ -173,8 +177,8 @@ async function differs(setting: Setting, revision: string, { client }: Reconcile
 }
 
 /**
- * `changed` lists the ConfigMaps and Secrets in which a change was detected. Returns whether any of them has
- * since been modified again or deleted. Reads from the API server, not from the cache.
+ * Returns whether any ConfigMap or Secret in `changed` has been modified or deleted since the revision that
+ * `changed` lists for it. Reads from the API server, not from the cache.
  */
 async function isOutOfDate({ metadata }: Job, changed: Pins, { client }: ReconcileContext): Promise<boolean> {
   const { namespace } = metadata;

@@ -12,8 +12,9 @@ import type { Action, DeleteTask } from './plan.ts';
 import type { TaskFacts } from './task-facts.ts';
 
 /**
- * Filters the planned actions to those that can run now. An action is omitted if it has to wait for an
- * existing task. The next change to that task triggers another reconcile.
+ * Returns the planned task creations and deletions that the job's `spec.identity` (stable task names and
+ * start order) allows now. An action is omitted if it has to wait for an existing task. The next change to
+ * that task triggers another reconcile.
  */
 export function applyIdentityOrder(
   job: Job,
@@ -25,9 +26,9 @@ export function applyIdentityOrder(
   const allowed = identity.order === 'OneByOne' ? oneByOne(job, actions, facts) : actions;
   const isOnce = job.spec.runPolicy === 'AtMostOnce';
   return allowed.flatMap((action): Action[] => {
-    // Keep a task whose node is lost (unreachable for too long), unless the job's runPolicy is AtMostOnce.
-    // Deleting the task would not help, because a replacement cannot reuse its name until the deletion
-    // completes. If the task is kept, it can resume when the node recovers.
+    // Do not delete a task just because its node has been unreachable for too long, unless the job's
+    // runPolicy is AtMostOnce. A replacement needs the same name, so it could not be created until the
+    // deletion completes. A task that is kept can resume when the node recovers.
     if (action.type === 'delete' && action.reason === 'Lost' && isWanted(job, action.task.spec.index))
       return isOnce ? [action] : [];
     if (action.type !== 'create') return [action];
@@ -44,8 +45,9 @@ export function applyIdentityOrder(
 function deletionFreeingName(fact: TaskFacts, isOnce: boolean): DeleteTask | undefined {
   const { own, over, isTerminating, mayRun } = fact;
   if (own && over && !isTerminating) return remove(fact, 'Superseded');
-  // Delete an AtMostOnce task that can no longer be running. The task's node is unreachable and the node's
-  // lease has expired, so the agent must have stopped the task by now.
+  // An AtMostOnce job must not replace a task that may still be running. This task cannot be running: its
+  // node is unreachable and the node's lease has expired, so the agent must have stopped the task. It is
+  // therefore safe to delete.
   return own && !over && isOnce && !mayRun ? remove(fact, 'Fenced') : undefined;
 }
 

@@ -11,8 +11,8 @@ export interface NodeAssignments {
   /** The number of nodes that should run one of the job's tasks. */
   wanted: number;
   /**
-   * Maps the task indexes of a PerNode job to node names. Contains only the indexes that the controller
-   * currently manages. Entries for nodes that already have tasks come first.
+   * For a job that runs one task per node, maps each task index to the name of its node. Omits the indexes
+   * that the controller must leave untouched (see `left`). Nodes that already have a task come first.
    */
   nodes: ReadonlyMap<number, string>;
   /**

@@ -13,14 +13,16 @@ import { matchesLabels, requirementsOf } from '../../api/meta/label-selector.ts'
 type TaskSpec = Job['spec']['template']['spec'];
 
 /**
- * Whether a node should run a task of the job. The value `kept` means that the job controller creates no new
- * task on the node, but lets an existing task keep running there.
+ * Whether a node should run a task of the job:
+ * - `wanted`: it should run one.
+ * - `kept`: an existing task may keep running, but no new task is created.
+ * - `unfit`: it must not run one.
  */
 export type Fit = 'wanted' | 'kept' | 'unfit';
 
 /**
- * The tolerations that are added to every task of a PerNode job. They cover the taints that describe a node's
- * condition. Those taints do not dedicate a node to particular workloads.
+ * The tolerations that are added to every task of a PerNode job. They cover taints that report a node's
+ * condition, such as memory pressure. They do not cover taints that dedicate a node to particular workloads.
  */
 const nodeConditionTolerations = [
   taints.notReady,

@@ -11,7 +11,10 @@ export const typeOf = ({ spec }: Job): string[] => [spec.type];
 export const jobsPerNode: KeyMapping<Node> = (_node, caches) =>
   caches.cache(Job).by(typeIndex, 'PerNode').map(keyOf);
 
-/** Passes only node changes that affect PerNode placement, ignoring the agents' frequent status updates. */
+/**
+ * A watch predicate for the node changes that affect PerNode jobs, which run one task on each node like a
+ * DaemonSet. It filters out the agents' frequent status updates that do not affect placement.
+ */
 export const affectsPlacement: Predicate<Node> = (change) =>
   change.type !== 'updated' || !isDeepStrictEqual(factsOf(change.old), factsOf(change.object));
 

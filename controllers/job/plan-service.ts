@@ -118,10 +118,10 @@ function tidy(place: UpdateSlot): DeleteTask[] {
     .filter((fact) => fact !== fresh && fact !== old)
     .map((fact) => remove(fact, 'Duplicate'));
   const latestAttempt = Math.max(...slot.tasks.filter(({ own }) => own).map(({ attempt }) => attempt));
-  // Each attempt to run a job index is a separate task. Delete a terminated task once its index has a newer
-  // attempt. If the index has a single live task and that task is up to date, delete all of the index's
-  // terminated tasks, even the newer ones. Newer terminated tasks are left over from an abandoned update or
-  // an abandoned move to another node.
+  // Each attempt to run one of the job's indexes is a separate task. Delete a terminated task in two cases:
+  // - Its index has a newer attempt.
+  // - Its index has exactly one live task, and that task is up to date. The terminated task may even be the
+  //   newer one, left over from an abandoned update or an abandoned move to another node.
   const isSettled = fresh !== undefined && !old;
   for (const fact of slot.tasks) {
     if (fact.own && fact.over && !fact.isTerminating && (isSettled || fact.attempt < latestAttempt))
@@ -139,9 +139,9 @@ function replace(old: TaskFacts): DeleteTask {
 }
 
 /**
- * Returns delete actions for surge tasks, which are the extra tasks of a rolling update. If the job has more
- * tasks than its queue has admitted, only enough surge tasks are deleted to remove the excess. The surge
- * tasks are not available yet, so deleting them causes no downtime.
+ * Returns delete actions for the surge tasks that exceed the number of tasks that the job's queue has
+ * admitted. Surge tasks are the extra tasks of a rolling update. They are not available yet, so deleting them
+ * causes no downtime.
  */
 function beyondAdmission(job: Job, places: readonly UpdateSlot[]): DeleteTask[] {
   const surging = places.filter(({ fresh, old }) => fresh && old);
@@ -177,8 +177,8 @@ function planUpdate(
   for (const { slot, old } of outdated) {
     if (!old) continue;
     const retry = nextAttempt(slot, policy, nowMs);
-    // Keep the old task while the task that will replace it is waiting for its retry backoff. The old task
-    // may be the only one that is serving.
+    // The replacement task may have to wait for a retry backoff. Keep the old task until the backoff ends,
+    // because it may be the only task that is serving.
     const isDue = retry.atMs <= nowMs;
     const { available, mayServe } = old;
     const isMove = old.leaving && (old.updated || onDelete);
@@ -196,8 +196,11 @@ function planUpdate(
 }
 
 /**
- * Returns the remaining budget of a rolling update as three counts: how many more indexes may get a surge
- * task, how many may become unavailable, and how many may be left with no serving task.
+ * Returns how much further a rolling update may go, as three counts of task indexes:
+ *
+ * - `surging`: how many more may run a new task alongside the old one.
+ * - `unavailable`: how many more may become unavailable.
+ * - `down`: how many more may be left with no task that serves traffic.
  */
 function updateBudget(
   job: Job,
@@ -206,8 +209,8 @@ function updateBudget(
   const wanted = places.length;
   const { maxSurge, maxUnavailable: ofThese } = updateLimits(job, wanted);
   // If the queue admits only a few of the job's tasks, a percentage in maxUnavailable may round down to zero.
-  // The queue may also have no capacity for an extra (surge) task. The update could then never proceed. To
-  // prevent that, allow one unavailable task if the job's full size would allow one.
+  // If the queue also has no capacity for an extra (surge) task, the update can never proceed. Therefore
+  // allow one unavailable task, provided that maxUnavailable would be at least one with all tasks admitted.
   const maxUnavailable = Math.max(
     ofThese,
     Math.min(1, updateLimits(job, desiredTaskCount(job)).maxUnavailable),
@@ -233,10 +236,7 @@ export function updateLimits({ spec }: Job, wanted: number): { maxSurge: number;
   return { maxSurge, maxUnavailable: maxSurge === 0 ? Math.max(1, maxUnavailable) : maxUnavailable };
 }
 
-/**
- * Finds each task index that has no live task. For each of these indexes, returns a description of the next
- * attempt to create a task.
- */
+/** For each task index that has no live task, returns the next attempt to create a task for that index. */
 function fill(places: readonly UpdateSlot[], { policy, nowMs }: Retrying): Retry[] {
   return places
     .filter(({ fresh, old }) => !fresh && !old)

@@ -14,9 +14,10 @@ import type { Retry, UpdateSlot } from './slots.ts';
 import { templateHash } from './task-template.ts';
 
 /**
- * Returns a copy of the job that uses the job's last working template. Returns undefined if the last working
- * template is the current one. Also returns undefined if other rules decide which template a task gets
- * (canary, partition, identity or onDelete).
+ * Returns a copy of the job whose template is the last one for which all tasks were ready
+ * (`status.stableTemplate`). Returns undefined if the job already has that template. Also returns undefined
+ * if one of these settings decides which template a task gets: `update.canary`, `update.keep` (a partition),
+ * `update.onDelete` or `identity`.
  */
 export function previousVersion(job: Job): Job | undefined {
   const { spec, status } = job;
@@ -34,12 +35,12 @@ export function isUnproven(places: readonly UpdateSlot[]): boolean {
 }
 
 /**
- * `retries` lists the tasks that are about to be created for indexes without a live task. This function marks
- * some of those tasks, so that they are created from the job's previous template.
+ * Chooses which new tasks use the job's previous template during an update. `retries` lists the tasks that
+ * are about to be created. Returns the same list, with `isBefore` set on the chosen tasks.
  *
- * The rolling update does not replace the marked tasks as long as new-version tasks exist but none of them is
- * available. If it did, the controller would create and delete old-version tasks in a loop whenever the
- * new-version tasks are unschedulable.
+ * While new-version tasks exist but none is available, the rolling update leaves the chosen tasks alone.
+ * Otherwise, if the new version were unschedulable, the controller would create and delete old-version tasks
+ * in a loop.
  */
 export function withPreviousVersion(
   job: Job,

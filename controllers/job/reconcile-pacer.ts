@@ -1,10 +1,9 @@
 /**
  * Rate-limits the reconciles of each job, in three ways:
  *
- * - A burst of task changes is handled in one reconcile, because a reconcile takes time in proportion to the
- *   job's number of tasks.
- * - After many writes, the cache can be stale. It then shows work to do, although a read from the API server
- *   finds none. In that case the controller backs off.
+ * - A burst of task changes is handled in one reconcile, because reconciling a job with many tasks is slow.
+ * - After many writes, a stale cache can show work that a read from the API server shows to be done. The
+ *   controller then backs off.
  * - After writing a job's status, the controller waits for the watch event of that write. Reconciling the
  *   stale cached job would only cause a conflict.
  *
@@ -56,13 +55,16 @@ export interface ReconcileSummary {
 
 export class ReconcilePacer {
   readonly #paces = new Map<string, Pace>();
-  /** For each job, the resourceVersion that the job had just before the controller last wrote its status. */
+  /**
+   * For each job, its resourceVersion from just before the controller's last status write. If the cache still
+   * has this version, it has not seen that write yet.
+   */
   readonly #replaced = new Map<string, { version: string; untilMs: number }>();
 
   /**
-   * Returns how long to wait before reconciling the job, or 0 to proceed. `version` is the job's
-   * resourceVersion in the cache. If the cache does not show the controller's last status write yet, the
-   * delay allows time for that write's watch event to arrive. `nowMs` is monotonic time.
+   * Returns how long to wait before reconciling the job, or 0 to proceed. `version` is the resourceVersion of
+   * the cached job. If that version predates the controller's last status write, the wait gives the cache
+   * time to catch up. `nowMs` is monotonic time.
    */
   pauseMs(key: string, nowMs: number, version?: string): number {
     const replaced = this.#replaced.get(key);

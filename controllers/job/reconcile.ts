@@ -73,9 +73,9 @@ async function follow(
   try {
     return await followSettings(job, context, recent);
   } catch (error) {
-    // The job's template could not be updated with the current ConfigMap and Secret revisions. If the job has
-    // no tasks yet, fail the reconcile so that no tasks are created. Tasks created now would only be replaced
-    // as soon as the template is updated.
+    // The controller failed to update the job's template with the current ConfigMap and Secret revisions. If
+    // the job has no tasks yet, fail the reconcile so that it creates none. They would use the outdated
+    // template, and would be replaced as soon as the update succeeds.
     if (context.cache(Task).ownedBy(job).length === 0) throw error;
     const { message } = asApiError(error);
     context.events.record(job, { type: 'Warning', reason: 'SettingsNotFollowed', message });
@@ -116,13 +116,16 @@ function nodesFor({ spec }: Job, context: ReconcileContext): Node[] {
 interface Decided {
   job: Job;
   decision: JobDecision;
-  /** The error that prevented some of the actions from completing. */
+  /**
+   * Set if the controller could not complete some of its planned actions for the job. The value is the error
+   * that stopped it.
+   */
   error?: ApiError;
 }
 
 /**
- * Reads the job and its tasks from the API server, bypassing the cache. Then decides on the job's actions
- * again from that fresh data, and executes them. Returns undefined if the job was deleted.
+ * Repeats the reconcile without the cache: reads the job and its tasks from the API server, decides which
+ * actions to take, and executes them. Returns undefined if the job was deleted.
  */
 async function actOnLive(cached: Job, context: ReconcileContext): Promise<Decided | undefined> {
   const { client, events } = context;
@@ -172,8 +175,9 @@ async function conclude(
     // produces no watch event.
     if (written && written.metadata.resourceVersion !== resourceVersion)
       pacer.noteWrite(key, resourceVersion, clock.monotonicMs());
-    // Do not record a completion or failure event if a batch/v1 Job owns this Gantry Job. The batch/v1 Job
-    // records its own event, and both events would be listed under job/NAME.
+    // If a batch/v1 Job owns this Gantry Job, do not record an event for the completion or failure. The
+    // batch/v1 Job records such an event itself. Events of both objects are listed under job/NAME, so the
+    // user would see a duplicate.
     if (written && !isFinished(job) && isFinished({ status }) && !workloadOf(job))
       reportEnd({ ...job, status }, events);
     if (written && !stuckBy(job)) reportStuck(written, events);

@@ -26,8 +26,8 @@ export function revertStateOf(
 ): RevertState {
   const { metadata, spec, status } = job;
   const { generation = 0 } = metadata;
-  // Record the current template as working only if the job wants at least one task. A job with zero replicas
-  // never runs its template, so the template is untested.
+  // Remember the current template as the last working one, which automatic rollbacks return to. Skip this if
+  // the job wants zero tasks, because the template has then not been tested by running it.
   const stableTemplate = isSettled && desiredTaskCount(job) > 0 ? spec.template : status.stableTemplate;
   if (!stableTemplate) return {};
   if (spec.update.autoRevert && isStuck && differs(job, stableTemplate)) {
@@ -39,8 +39,8 @@ export function revertStateOf(
   }
   const reverted = conditionOf(status.conditions, type);
   if (reverted?.status !== 'True') return { stableTemplate };
-  // The rollback itself increments the job's generation by one. The job has been changed again only if its
-  // generation has grown by more than one.
+  // Check whether the job has changed since its automatic rollback. The rollback itself increments the job's
+  // generation by one, so only a larger increase indicates another change.
   const isPast = generation > (reverted.observedGeneration ?? 0) + 1 || differs(job, stableTemplate);
   return {
     stableTemplate,

@@ -1,10 +1,10 @@
 /**
- * Groups a job's tasks by index. A `Slot` holds one index and all of the existing tasks (attempts) at that
- * index.
+ * Groups a job's tasks by index. Each attempt to run an index is a separate task. A `Slot` holds one index
+ * and all of its existing tasks.
  *
- * A new attempt gets a number one higher than the highest existing attempt. Terminated tasks count, and so do
- * tasks of an earlier job with the same name. If no task is left at an index, numbering restarts at 0. The
- * new task then still has a different uid.
+ * A new task's attempt number is one higher than the highest among the existing tasks at its index. That
+ * includes terminated tasks, and tasks of an earlier job with the same name. If no task is left at an index,
+ * numbering restarts at 0. The new task may then reuse an earlier task's name, but it has a different uid.
  */
 import { type CreateTask, earlier } from './plan.ts';
 import type { TaskFacts } from './task-facts.ts';
@@ -12,20 +12,24 @@ import type { TaskFacts } from './task-facts.ts';
 export interface Slot {
   index: number;
   /**
-   * All tasks that have this index, one per attempt. They are sorted by health, in this order: available,
-   * ready, on an unreachable node, and all others. Among equally healthy tasks, the newest comes first.
+   * All tasks that the job has created for this task index, one per attempt. The healthiest come first:
+   * available tasks, then ready tasks, then tasks on an unreachable node, then all others. Among equally
+   * healthy tasks, the newest comes first.
    */
   tasks: TaskFacts[];
   live: TaskFacts[];
 }
 
 /**
- * The state of one task index during a rolling update. The index has at most one live task to keep (`fresh`)
- * and one live task to replace (`old`).
+ * The state of one of a job's task indexes during a rolling update. An index has at most two live tasks: an
+ * up-to-date task (`fresh`) and the task to be replaced (`old`).
  */
 export interface UpdateSlot {
   slot: Slot;
-  /** The live task that has the desired template and is not being moved off its node. */
+  /**
+   * The task that a rolling update keeps at this index of the job. It is live, has the desired template, and
+   * is not being moved to another node.
+   */
   fresh?: TaskFacts;
   old?: TaskFacts;
   available: boolean;

@@ -40,7 +40,9 @@ export interface StatusInput {
   job: Job;
   facts: readonly TaskFacts[];
   outcome?: Outcome;
-  /** The assignment of indexes to nodes. Set only for PerNode jobs. */
+  /**
+   * The node that each task index is assigned to. Set only for PerNode jobs, which run one task on each node.
+   */
   places?: NodeAssignments;
   nowMs: number;
 }
@@ -115,8 +117,8 @@ function withKstatus(
 const failureType = 'ReplicaFailure';
 
 /**
- * Adds a ReplicaFailure condition to the status when some actions failed. The condition reports `error` until
- * a reconcile succeeds.
+ * Returns the job status with a ReplicaFailure condition that reports `error`. Used when the controller
+ * failed to carry out some of its changes to the job's tasks. The condition stays until a reconcile succeeds.
  */
 export function withFailure(
   { status: before }: Job,

@@ -78,20 +78,21 @@ export interface TaskFacts {
   /** Whether an earlier attempt at the same index failed, or one of this task's containers was restarted. */
   hasFailed: boolean;
   /**
-   * Whether the task deliberately uses the job's previous template and has not failed. The controller creates
-   * such tasks during an update, while no task of the new version is available (see proportional-scaling.ts).
+   * Whether the task was deliberately created from the job's previous template, and has not failed. During an
+   * update, the controller creates such tasks as long as no task with the new template is available (see
+   * proportional-scaling.ts).
    */
   kept: boolean;
   /**
-   * The number of container restarts in this task, if the task is live and has restartPolicy OnFailure. With
-   * that policy, a failed container is restarted and does not fail the task.
+   * The number of container restarts in a live task with restartPolicy OnFailure. With that policy, a failure
+   * restarts the container instead of failing the task, so each restart stands for one failed run.
    */
   failedRuns: number;
   /** The task's start and end times. Set only if the task has terminated. */
   runPeriodMs?: { from: number; to: number };
   /**
-   * The next time at which a field of this object will change merely because time passes. An example is the
-   * time at which the task starts to count as lost or as available.
+   * The next time at which one of these facts about the task will change merely because time passes. For
+   * example, a ready task starts to count as available after minReadySeconds.
    */
   changesAtMs?: number;
 }
@@ -167,8 +168,9 @@ function failedRunsOf({ spec, status }: Task): number {
 }
 
 /**
- * Returns the time at which a task in phase Unknown is considered lost. Returns undefined if the task's node
- * is reachable, or if the task must not be replaced.
+ * A task is in phase Unknown while its node is unreachable. Returns the time at which the controller gives up
+ * on such a task and treats it as lost. Returns undefined if the node is reachable, or if the task must not
+ * be replaced.
  */
 function lossTimeOf(job: Job, { spec, status }: Task): number | undefined {
   // A PerNode task is never considered lost, because it cannot be replaced on another node.
@@ -206,8 +208,8 @@ function availabilityTimeOf({ spec }: Job, { status, metadata }: Task, nowMs: nu
   if (status.phase !== 'Running' || ready?.status !== 'True') return undefined;
   const isReplacement = metadata.annotations?.[awayFromAnnotation] !== undefined;
   const minReadySeconds = Math.max(spec.update.minReadySeconds, isReplacement ? handoverSeconds : 0);
-  // If the minimum ready time is zero, the task is available immediately. Do not use the task's ready
-  // timestamp, which is in the future if the agent's clock is ahead.
+  // If minReadySeconds is zero, the task is available immediately. Return the current time rather than the
+  // time at which the task became ready. That timestamp comes from the agent's clock, which may be ahead.
   if (minReadySeconds === 0) return nowMs;
   const sinceMs = timeOf(ready.lastTransitionTime) ?? timeOf(metadata.creationTimestamp) ?? nowMs;
   return sinceMs + minReadySeconds * 1000;

@@ -74,9 +74,11 @@ export function decideBalancing(view: BalancerView): BalancerStep[] {
 }
 
 /**
- * Returns the changes to each Service's pending condition, which explains why the Service has no address yet.
- * A change adds, updates or removes the condition. `steps` holds the actions already planned for this
- * reconcile. If one of them modifies a Service, that Service's condition is left for the next reconcile.
+ * Returns the steps that add, update or remove each Service's pending condition. This condition explains why
+ * a Service has no load balancer address yet.
+ *
+ * `steps` holds the steps already planned for this reconcile. A Service that one of those steps modifies is
+ * skipped until the next reconcile.
  */
 export function decideExplanations(
   services: readonly Service[],

@@ -2,8 +2,9 @@
  * Tracks which nodes can announce load balancer addresses on the local network. Such a node must be Ready and
  * must be renewing its lease.
  *
- * A node renews its lease more often while it announces an address (see `announcerTimeoutSeconds`). Its
- * failure is therefore detected within seconds, long before the node is marked unreachable.
+ * While a node announces an address, it renews its lease more often than usual (see
+ * `announcerTimeoutSeconds`). If the node fails, the missed renewals reveal this within seconds, long before
+ * the node is marked unreachable.
  */
 
 import { rangeOrNone } from '../../api/kinds/nodes/node-ranges.ts';

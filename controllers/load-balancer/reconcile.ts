@@ -122,8 +122,8 @@ function endpointNodes(service: Service, { cache }: Caches): Set<string> {
 }
 
 /**
- * Returns the pool from the cluster's ConfigMap. An invalid value is reported in an event and treated as an
- * empty pool.
+ * Reads the pool of load balancer addresses from its ConfigMap. If the value is invalid, records an event and
+ * returns an empty pool.
  */
 function poolOf({ cache, events }: Pick<ReconcileContext, 'cache' | 'events'>): AddressPool | undefined {
   const record = cache(ConfigMap).get(keyOf({ metadata: poolRecord }));
@@ -142,12 +142,12 @@ interface Refused {
 }
 
 /**
- * Applies all changes to the Services, even if some fail. Afterwards, throws the first transient error so
- * that the reconcile is retried.
+ * Applies all changes to the Services, and continues after a failure. At the end, throws the first transient
+ * error so that the reconcile is retried.
  *
- * If the API server rejects a write, the rejection is returned instead of thrown. A rejection may be
- * permanent, so throwing it would keep the reconcile in retry backoff. That backoff would delay this
- * controller's checks of node heartbeats.
+ * Writes that the API server rejected are returned instead of thrown, because a rejection may be permanent.
+ * Throwing it would keep the reconcile in retry backoff. The same reconcile checks node heartbeats, so those
+ * checks would be delayed.
  */
 async function writeAll(steps: readonly BalancerStep[], context: ReconcileContext): Promise<Refused[]> {
   const refused: Refused[] = [];
@@ -155,8 +155,8 @@ async function writeAll(steps: readonly BalancerStep[], context: ReconcileContex
   for (const step of steps)
     await write(step, context).catch((error: unknown) => {
       if (!isApiRejection(error)) failures.push(error);
-      // Do not report it if the API server rejects an update of the Service's condition. An event already
-      // explains why the Service is pending.
+      // The `explain` step sets a condition that says why the Service has no address yet. If the API server
+      // rejects that write, ignore the rejection. An event already gives users the same explanation.
       else if (step.type !== 'explain') refused.push({ service: step.service, message: messageOf(error) });
     });
   if (failures.length > 0) throw failures[0];
@@ -164,8 +164,8 @@ async function writeAll(steps: readonly BalancerStep[], context: ReconcileContex
 }
 
 /**
- * Returns whether the API server has a lease renewal for the node that the cache lacks. If so, the node may
- * be healthy even though its cached lease looks expired.
+ * Returns whether the node has renewed its Lease since the Lease was cached. If so, the node may be healthy
+ * even though the cached Lease looks expired.
  */
 async function hasRenewedLease(name: string, { cache, client }: ReconcileContext): Promise<boolean> {
   const key = { namespace: nodeLeaseNamespace, name };

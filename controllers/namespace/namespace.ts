@@ -44,7 +44,8 @@ export async function reconcileNamespace(
     const objects = await deleteAllOfKind(resource, name, client);
     if (objects.length > 0) remains.push({ resource, objects });
   }
-  // Wait for other controllers to remove their spec.finalizers. That update triggers another reconcile.
+  // Other controllers may still have entries in the namespace's spec.finalizers. If so, wait. Removing an
+  // entry triggers another reconcile.
   const isHeld = namespace.spec.finalizers?.some((finalizer) => finalizer !== 'kubernetes');
   if (remains.length === 0) return isHeld ? undefined : release(namespace, client);
   const conditions = remainingContentConditions(namespace.status.conditions, remains, clock.now());
@@ -54,7 +55,8 @@ export async function reconcileNamespace(
 }
 
 /**
- * Returns all namespaced resources, including custom resources, which are listed live from the API server.
+ * Returns all namespaced resource types, both built-in and custom. The CRDs are read directly from the API
+ * server, not from a cache.
  */
 async function contentKinds(client: Client): Promise<Resource<KubeObject>[]> {
   const { items } = await client.list(CustomResourceDefinition);

@@ -1,7 +1,8 @@
 /**
- * The network policy controllers. `network-peers` resolves the label selectors in rules to pod addresses,
- * once per distinct selector, and publishes them in EndpointSlices for the node agents.
- * `network-policy-notices` warns once if a policy selects tasks on which it cannot be enforced.
+ * The two network policy controllers:
+ * - `network-peers` resolves the label selectors in policy rules to pod addresses, once per distinct
+ *   selector. It publishes the addresses in EndpointSlices, which the node agents read.
+ * - `network-policy-notices` warns once if a policy selects tasks on which it cannot be enforced.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { systemNamespace } from '../../api/kinds/names.ts';
@@ -29,8 +30,9 @@ import { peerAddresses } from './decide.ts';
 const peersManager = 'network-policy-controller.gantry.dev';
 const byGroup = 'peer-group';
 /**
- * The name of a cache index of NetworkPolicies. The index key is the namespace in which a policy's rules
- * select peer pods. The key is `*` if a rule uses a namespace selector.
+ * The name of a cache index that finds the NetworkPolicies whose rules select peer pods in a given namespace.
+ * The index key is that namespace. A policy with a namespace selector in one of its rules is indexed under
+ * `*`.
  */
 const byPeerNamespace = 'peer-place';
 const anywhere = '*';

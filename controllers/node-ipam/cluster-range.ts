@@ -12,8 +12,8 @@ export interface ClusterRange {
 }
 
 /**
- * The default flag values, which allow 4096 node subnets. The range does not overlap the default networks of
- * Docker, Podman or common Kubernetes setups.
+ * The defaults for the cluster CIDR and the size of each node's subnet. They allow 4096 nodes. The CIDR does
+ * not overlap the default networks of Docker, Podman or common Kubernetes setups.
  */
 export const defaultClusterRange = {
   clusterCidr: '10.64.0.0/12',

@@ -35,7 +35,10 @@ interface Problem {
 }
 
 export interface RangePlan {
-  /** The subnets to store in the node ranges ConfigMap. */
+  /**
+   * The subnets to store in the ConfigMap `gantry-node-ranges`, which records the subnets that are allocated
+   * to nodes.
+   */
   ranges: NodeRange[];
   /** The subnets to write to nodes that have no podCIDR yet, one per IP family. */
   allocated: { node: Node; ranges: string[] }[];
@@ -114,8 +117,8 @@ function decideFamily({ family, nodes, recorded, cluster }: FamilyView): FamilyP
     const podCidrs = rangesOf(node);
     const own = podCidrs.find(ofFamily);
     if (range !== undefined && own === range) take(node, range);
-    // An earlier reconcile recorded this subnet in the ConfigMap but did not write it to the Node. Keep the
-    // subnet, because the node's agent may already be using it.
+    // An earlier reconcile allocated this subnet and recorded it in the ConfigMap of node subnets, but did
+    // not write it to the Node. Keep the subnet, because the node's agent may already be using it.
     else if (range !== undefined && podCidrs.length === 0 && wantsRange(node)) {
       take(node, range);
       plan.allocated.set(node, range);
@@ -204,8 +207,8 @@ function wantsRange(node: Node): boolean {
 
 /**
  * Returns the node's internal IP address as a single-address range, so that the address can be excluded from
- * task subnets. Suppose that some node were given a task subnet that contains this address. That node could
- * no longer reach the machines whose addresses are in the subnet.
+ * task subnets (podCIDRs). If a node's task subnet contained a machine's address, that node could not reach
+ * the machine.
  */
 function machineRange(node: Node, family: Family): AddressRange[] {
   const range = rangeOfAddress(internalAddress(node, family) ?? '');

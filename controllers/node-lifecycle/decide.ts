@@ -1,9 +1,10 @@
 /**
- * Decides, once per second, how to handle nodes that become unreachable, recover or are deleted. It is a pure
- * function from the cluster's state and the controller's previous state to actions and the next state.
+ * Decides, once per second, how to handle nodes that become unreachable, recover or are deleted. This is a
+ * pure function. It takes the cluster's state and the controller's previous state, and returns the actions to
+ * take and the controller's next state.
  *
  * - Lease expired: the node is tainted and marked Ready=Unknown, and its tasks become Unknown. The tasks are
- *   marked for eviction (Disconnected=True) at the rate that the zone's health allows.
+ *   marked for eviction (Disconnected=True), at a rate that depends on the health of the node's zone.
  * - Lease renewed: the taint is removed. The agent reports conditions and phases again.
  * - Node deleted: its tasks are deleted without a grace period. Its lease is then deleted.
  *
@@ -45,7 +46,10 @@ export interface ClusterView {
   nowMs: number;
 }
 
-/** In-memory state that is carried from one decision to the next. It is lost when the process exits. */
+/**
+ * The state that the node lifecycle controller keeps in memory between reconciles. It is lost when the
+ * process exits.
+ */
 export interface LifecycleState {
   /** The last time this controller is known to have been running. Used to detect process pauses. */
   awakeAtMs: number;
@@ -257,9 +261,10 @@ function taskActions(
 }
 
 /**
- * Returns actions that force-delete the tasks of deleted nodes. Terminated tasks are retained, because they
- * hold no resources and users may want to inspect them. AtMostOnce tasks are retained until the node's lease
- * expires, because the agent may still be running.
+ * Returns actions that force-delete the tasks of deleted nodes, with two exceptions:
+ * - Terminated tasks are kept, because they hold no resources and users may want to inspect them.
+ * - Tasks with runPolicy AtMostOnce are kept until the node's lease expires, because the agent may still be
+ *   running them.
  */
 function fences(
   { nodes, tasks, nowMs }: ClusterView,
@@ -281,8 +286,9 @@ function fences(
 }
 
 /**
- * Returns actions that delete the expired leases of deleted nodes that have no active tasks. Node pools give
- * every machine a new name, so these leases would otherwise accumulate.
+ * Returns actions that delete leftover node leases. A lease is deleted if it has expired, its Node is gone,
+ * and all tasks on that node have terminated. Node pools give every machine a new name, so such leases would
+ * otherwise accumulate.
  */
 function leftoverLeases(
   { leases, tasks, nowMs }: ClusterView,

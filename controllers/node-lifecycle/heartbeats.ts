@@ -65,8 +65,8 @@ export function heartbeatStateOf(
 }
 
 /**
- * Returns whether the node's Ready condition is Unknown. It does not matter if the condition was set by this
- * controller or by a previous leader.
+ * Returns whether the node's Ready condition is Unknown. The condition may have been set by this instance of
+ * the controller or by a previous leader.
  */
 export function isMarkedUnreachable({ status }: Node): boolean {
   return conditionOf(status.conditions, 'Ready')?.status === 'Unknown';

@@ -67,8 +67,8 @@ export class NodeLifecycle {
   async #step(signal: AbortSignal): Promise<void> {
     const { actions, memory } = decideNodes(this.#view(), this.#memory, this.#options.rates ?? defaultRates);
     this.#memory = memory;
-    // Run the batches of actions in order. Actions on nodes come before actions on their tasks, so that no
-    // new task is bound to an unreachable node.
+    // Run the batches of actions in order. Actions on a node are listed before actions on its tasks. The aim
+    // is to mark a node as unreachable before its tasks are replaced, so that no replacement is bound to it.
     for (const batch of batches(actions)) {
       if (signal.aborted) return;
       await Promise.all(batch.map((action) => this.#act(action)));

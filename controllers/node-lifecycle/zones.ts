@@ -14,12 +14,15 @@
 export type ZoneState = 'normal' | 'partial' | 'full';
 
 export interface EvictionRates {
-  /** The number of nodes per second whose tasks are evicted in a healthy zone. */
+  /** The eviction rate in a healthy zone: how many failed nodes per second may have their tasks evicted. */
   normalPerSecond: number;
   partialPerSecond: number;
   /** The fraction of nodes that must be down for a zone to count as partially disrupted. */
   unhealthyShare: number;
-  /** A partially disrupted zone with at most this many nodes stops all evictions. */
+  /**
+   * The maximum number of nodes in a small zone. If so many of a small zone's nodes are down that it counts
+   * as partially disrupted, no tasks are evicted from that zone.
+   */
   smallZoneNodes: number;
 }
 

@@ -8,20 +8,23 @@ import { timestamp } from '../../api/meta/object-meta.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { longestPauseMs } from './machine-step.ts';
 
-/** The smallest change that counts as a jump. Smaller changes are normal clock adjustments. */
+/**
+ * The smallest change of the system clock that counts as a jump. Smaller changes are normal clock
+ * adjustments.
+ */
 const leastJumpMs = 5_000;
 
 export class ClockJumps {
   /**
-   * For each pool name, the offset between the wall clock and the monotonic clock when the pool's status was
-   * last written.
+   * Maps each pool's name to the wall clock time minus the monotonic time, as measured when the pool's status
+   * was last written. A change in this difference means that the system clock has jumped.
    */
   readonly #offsetsMs = new Map<string, number>();
 
   /**
-   * Returns two values. `pool` is the node pool with the timestamps in its status adjusted for any jump of
-   * the system clock. `kept` is a callback that the caller must invoke after storing the adjusted status, so
-   * that the same jump is not applied twice.
+   * Corrects the timestamps in a node pool's status after a jump of the system clock. Returns the corrected
+   * pool as `pool`, and a callback as `kept`. Call `kept` after storing the corrected status, so that the
+   * same jump is not corrected twice.
    */
   follow(pool: NodePool, clock: Clock): { pool: NodePool; kept: () => void } {
     const { name } = pool.metadata;
@@ -41,9 +44,9 @@ export class ClockJumps {
 }
 
 /**
- * Shifts the timestamps in a pool's status by `byMs`. A timestamp may still be impossibly far in the future,
- * if the clock jumped while this process was not observing it. Such a timestamp is clamped to the latest
- * plausible time.
+ * Shifts the timestamps in a node pool's status by `byMs`, to compensate for a jump of the system clock. This
+ * process may have missed an earlier jump, which can leave a timestamp impossibly far in the future. Such a
+ * timestamp is reset to the latest plausible time.
  */
 function shifted(
   status: NodePool['status'],

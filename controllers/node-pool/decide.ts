@@ -76,10 +76,9 @@ export function decidePool(pool: NodePool, view: PoolView): PoolDecision {
         retainedForData.get(machine.id) ??
         unreachableMessage({ machine, node }, terms) ??
         statusMessageOf(machine, prefix, view),
-      // A node can join the pool without the label that identifies its machine. Check whether an unlabeled
-      // node could be running on this machine. The `matches` list pairs machines with nodes, and is ordered
-      // by the time at which each machine was requested or joined. Only the entries after this machine
-      // therefore need checking.
+      // A Node can join the pool without the label that identifies its machine. Check whether such a Node
+      // could be running on this machine. It would have joined after this machine was requested. `matches` is
+      // sorted by the time of each request or join, so only the later entries need checking.
       mayHaveUnlabeledNode:
         machine.node === undefined &&
         matches.slice(at + 1).some((other) => lacksMachineId(other.machine, prefix)),
@@ -162,9 +161,8 @@ function statusMessageOf(machine: Machine, prefix: string, view: PoolView): stri
 }
 
 /**
- * If the pool has more machines than it needs, marks surplus machines whose provisioning has failed for
- * deprovisioning. Even these machines must be deprovisioned, because the provider may have partly created
- * them.
+ * If the pool has too many machines, gives up on surplus machines whose provisioning has failed. They are
+ * marked for deprovisioning rather than just forgotten, because the provider may have partly created them.
  */
 function withoutSurplus(matches: Match[], wanted: number, terms: MachineTimeouts): Match[] {
   let surplus =
@@ -179,8 +177,9 @@ function withoutSurplus(matches: Match[], wanted: number, terms: MachineTimeouts
 }
 
 /**
- * Counts the joined nodes that will stay in the pool. A node that has been unreachable for longer than
- * `lostAfter` counts only if it holds volume data. The scheduler uses the same rule.
+ * Counts the nodes that have joined the cluster and will stay in the pool. Excludes nodes that have been
+ * unreachable for longer than `lostAfter`, unless they hold volume data. The scheduler counts the pool's
+ * nodes the same way.
  */
 function stayingCount(matches: readonly Match[], view: PoolView): number {
   const stays = ({ machine, node }: Match): boolean =>

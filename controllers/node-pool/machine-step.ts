@@ -36,7 +36,10 @@ export interface MachineObservation {
   shouldRemove: boolean;
   /** Whether the machine holds the only copy of a volume. */
   holdsData: boolean;
-  /** The result of the provider call for the machine's current phase, if that call has finished. */
+  /**
+   * The result of the call to the machine provider that the machine's current phase requires. Undefined until
+   * that call has finished.
+   */
   result: ProviderResult | undefined;
   isCallInFlight: boolean;
   /** A status message for the machine, such as why it has not been removed yet. */
@@ -51,7 +54,10 @@ export interface MachineObservation {
 export interface MachineTimeouts {
   nowMs: number;
   arrivesWithinMs: number;
-  /** The timeout for a new machine to join, as written in the pool's spec, for use in messages. */
+  /**
+   * How long a new machine may take to join the cluster. This is the original text from the node pool's spec,
+   * for use in messages.
+   */
   arrivesWithin: string;
   lostAfter: string;
 }

@@ -32,8 +32,8 @@ export interface Match {
 }
 
 /**
- * Pairs each machine in the pool's status with its Node object. Also adds an entry for each node that joined
- * the pool although the pool did not request a machine for it.
+ * Pairs each machine in the pool's status with its Node object. Also adds an entry for each of the pool's
+ * nodes that matches no machine that the pool requested.
  */
 export function matchNodes(pool: NodePool, nodes: readonly Node[], nowMs: number): Match[] {
   const left = new Map(nodes.filter((node) => mayBeOf(pool, node)).map((node) => [node.metadata.name, node]));
@@ -43,9 +43,9 @@ export function matchNodes(pool: NodePool, nodes: readonly Node[], nowMs: number
     return node;
   };
   const known = (pool.status.machines ?? []).map(
-    // Match each machine to its node. If the machine has already joined the cluster, use the node that is
-    // recorded in the pool's status. Otherwise prefer a node that is labeled with the machine's ID over the
-    // node whose name the provider returned.
+    // Match each machine to its node. A machine that has already joined the cluster keeps the node recorded
+    // in the pool's status. For other machines, look first for a node labeled or named with the machine's ID,
+    // and then for the node name that the provider returned.
     (machine): Match => ({ machine, node: isProvisioning(machine) ? undefined : take(machine.node) }),
   );
   for (const match of known) match.node ??= take(labelled(left.values(), match.machine.id));
@@ -64,8 +64,8 @@ export function matchNodes(pool: NodePool, nodes: readonly Node[], nowMs: number
 }
 
 /**
- * Returns whether the node may belong to this pool. It cannot if it has the label of another pool, regardless
- * of the node's name.
+ * Returns false if the node's pool label names a different pool. Such a node never belongs to this pool,
+ * whatever the node's name is.
  */
 function mayBeOf({ metadata }: NodePool, node: Node): boolean {
   return (node.metadata.labels?.[poolLabel] ?? metadata.name) === metadata.name;
@@ -110,9 +110,9 @@ interface MatchContext {
 const skewMs = 60_000;
 
 /**
- * Returns whether this entry in the pool's machine list is for a node that joined without a machine id issued
- * by the pool. Without that id, the controller cannot tell which machine the node runs on. It could be any of
- * the machines that are still being provisioned.
+ * Returns whether this entry in the pool's machine list stands for an unidentified node. The pool issues an
+ * ID for each machine, but this node joined without one. The node could therefore be running on any of the
+ * machines that are still being provisioned.
  */
 export function lacksMachineId({ id, node }: Machine, prefix: string): boolean {
   return id === node && !id.startsWith(prefix);

@@ -1,6 +1,7 @@
 /**
- * Counts provisioning failures, collects events, and requests new machines. After each failure, fewer
- * machines are requested and the backoff grows, until a machine joins successfully.
+ * Requests new machines for a node pool, counts the provisioning failures, and collects the Events to record
+ * on the pool. After each failure, it waits longer and requests fewer machines, until a machine joins the
+ * cluster.
  */
 import { updateJoinTimeEstimate } from '../../api/kinds/autoscaling/pool-join-time.ts';
 import type { Machine, NodePool } from '../../api/kinds/resources.ts';
@@ -93,8 +94,9 @@ export class ProvisioningTracker {
   }
 
   /**
-   * Updates the estimate of how long a machine takes to be provisioned. The Node's creation time counts as
-   * the time at which the machine joined, because this process may not observe the Node until much later.
+   * Updates the estimate of how long it takes to provision a machine. The measurement ends at the creation
+   * time of the machine's Node, not at the current time. This process may first see the Node long after it
+   * was created.
    */
   #noteArrival(machine: Machine, node: Match['node']): void {
     const joinedMs = Math.min(this.#nowMs, Date.parse(node?.metadata.creationTimestamp ?? '') || this.#nowMs);
@@ -105,9 +107,9 @@ export class ProvisioningTracker {
   }
 
   /**
-   * Records that a requested machine did not join the cluster. This normally counts as a provider failure,
-   * unless a machine that was requested later has joined. To find such a machine, the method relies on the
-   * pool's status, which lists machines in request order.
+   * Records that a requested machine did not join the cluster. This counts as a failure of the machine
+   * provider, with one exception: if a machine that was requested later has joined, only a warning event is
+   * recorded. The check relies on the pool's status listing the machines in request order.
    */
   #miss({ id }: Machine, message: string): void {
     const machines = this.#pool.status.machines ?? [];

@@ -1,8 +1,10 @@
 /**
- * The node pool controller. It provisions the number of machines that the scheduler requests
- * (`status.wanted`), and drains and deprovisions the nodes that the scheduler selects (`status.leaving`).
- * Each machine is recorded in the pool's status with a unique id before the provider is called, so that after
- * a crash the same request is repeated and no machine is leaked.
+ * The node pool controller. The scheduler decides how many machines a pool needs (`status.wanted`) and which
+ * nodes to remove (`status.leaving`). This controller provisions those machines, and drains and deprovisions
+ * those nodes.
+ *
+ * Before it calls the machine provider, the controller records the machine in the pool's status with a unique
+ * ID. After a crash it repeats the request with the same ID, so no machine is leaked.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { poolFinalizer } from '../../api/kinds/names.ts';
@@ -82,9 +84,10 @@ function factsOf({ metadata, spec, status }: Node): unknown {
 }
 
 /**
- * Returns the node pools to reconcile when the tasks on this node change. A pool must be reconciled if it is
- * draining the node. It must also be reconciled if the node holds volume data, because that data may be the
- * only reason why the pool retains the node.
+ * Returns the node pools to reconcile when the tasks on this node change. The node's pool is returned in two
+ * cases:
+ * - The pool is draining the node.
+ * - The node stores volume data, which may be the pool's only reason to keep the node.
  */
 function leavingFrom(node: string | undefined, { cache }: Caches): string[] {
   if (node === undefined) return [];

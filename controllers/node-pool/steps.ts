@@ -20,8 +20,8 @@ export type Step =
 /** Marks a node that has received its pool's labels and taints. The value is the machine id. */
 export const joinedAsAnnotation = 'gantry.dev/joined-as';
 /**
- * Marks nodes that this controller cordoned for deprovisioning, to distinguish them from nodes that a user
- * cordoned.
+ * The node pool controller sets this annotation when it cordons a node in order to remove it. The annotation
+ * distinguishes such a node from one that a user cordoned.
  */
 export const leavingAnnotation = 'gantry.dev/leaves-pool';
 

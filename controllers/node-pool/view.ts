@@ -3,9 +3,15 @@ import type { Machine, Node, PersistentVolume, Task } from '../../api/kinds/reso
 import type { ProviderResult } from './machine-step.ts';
 
 export interface PoolView {
-  /** The nodes that may belong to the pool. */
+  /**
+   * The candidates for membership in the node pool. Besides the pool's known nodes, this includes nodes that
+   * the provider has just reported.
+   */
   nodes: readonly Node[];
-  /** Looks up any node in the cluster by name, such as one that a provider has just returned. */
+  /**
+   * Looks up a node by name in the whole cluster, not only in this pool. For example, the name may belong to
+   * a machine that the pool's provider has just provisioned.
+   */
   nodeNamed: (name: string) => Node | undefined;
   nowMs: number;
   /**

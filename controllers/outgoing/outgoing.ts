@@ -31,8 +31,8 @@ export interface Outgoing {
    */
   targetOf: (host: string, port: number) => Target | undefined;
   /**
-   * Returns a DNS lookup function that rejects forbidden addresses. Use that function when connecting to
-   * `port` on any host other than a Service.
+   * Returns a DNS lookup function that rejects forbidden addresses. Use it for connections to `port`, unless
+   * the destination is a Service in the cluster.
    */
   lookupFor: (port: number) => LookupFunction;
 }
@@ -41,7 +41,10 @@ export interface OutgoingOptions extends Pick<AddressGuardOptions, 'allowed' | '
   namespace: string;
 }
 
-/** The kinds that a controller must cache before it can call the `outgoing` function. */
+/**
+ * The kinds that a controller must cache to use `outgoing`, which authorizes connections to user-supplied
+ * addresses.
+ */
 export const outgoingCachedKinds: readonly Resource<KubeObject>[] = [
   Node,
   EndpointSlice,
@@ -75,9 +78,9 @@ export function outgoing({ namespace, ...options }: OutgoingOptions, { cache }: 
 }
 
 /**
- * Returns the addresses of tasks that are protected by a NetworkPolicy of type Ingress. Tasks in `namespace`
- * itself are excluded. The control plane refuses to connect to these addresses, because nodes may not enforce
- * the policy on traffic from the control plane.
+ * Returns the addresses of the tasks outside `namespace` that a NetworkPolicy of type Ingress protects. The
+ * control plane refuses to connect to these addresses on behalf of `namespace`. Such a connection could
+ * bypass the policy, because nodes may not enforce it on traffic from the control plane.
  */
 function policyProtectedAddresses(namespace: string, { cache }: Caches): string[] {
   return cache(NetworkPolicy)
@@ -105,8 +108,8 @@ function machineAddresses({ cache }: Caches): string[] {
 }
 
 /**
- * Returns whether this port on a node's address is considered public. A port is public if a host-network task
- * on that node declares it, as the ingress proxy does.
+ * Returns whether a port on a node's address is public, so that webhooks and probes may connect to it. A port
+ * is public if a host-network task on that node declares it. An example is a port of the ingress proxy.
  */
 function isOffered({ address, port }: { address: string; port: number }, { cache }: Caches): boolean {
   const nodes = cache(Node)

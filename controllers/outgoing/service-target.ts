@@ -14,8 +14,9 @@ export interface Target {
   address: string;
   port: number;
   /**
-   * Whether one of the target task's containers declares this port. Connections to a node's address are
-   * normally blocked. If the task uses its node's address, a connection to a declared port is allowed anyway.
+   * Whether one of the target task's containers declares this port. This matters for a task on the host
+   * network, whose address is its node's address. The control plane normally refuses to connect to a node's
+   * address, but makes an exception for a declared port.
    */
   isDeclared: boolean;
 }

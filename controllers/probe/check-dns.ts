@@ -5,7 +5,7 @@ import { parseDnsServer } from '../../api/kinds/probes/dns-server.ts';
 import type { Probe } from '../../api/kinds/resources.ts';
 import type { Outgoing } from '../outgoing/outgoing.ts';
 
-/** Performs the lookup. Returns an error message if the check fails, or undefined if it passes. */
+/** Performs a Probe's DNS lookup. Returns an error message if the check fails, or undefined if it passes. */
 export async function checkDns(
   { name, type, answer, server }: NonNullable<Probe['spec']['dns']>,
   { outgoing, signal }: { outgoing: Outgoing; signal: AbortSignal },
@@ -36,7 +36,7 @@ export async function checkDns(
  */
 function formatRecord(record: unknown): string {
   if (typeof record === 'string') return record;
-  // A TXT record arrives in chunks of up to 255 bytes.
+  // The resolver returns a TXT record as an array of chunks, each of up to 255 bytes.
   if (Array.isArray(record)) return record.join('');
   const { priority, weight, port, exchange, name } = record as Record<string, string | number | undefined>;
   return [priority, weight, port, exchange ?? name].filter((part) => part !== undefined).join(' ');

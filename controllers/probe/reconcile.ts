@@ -24,7 +24,10 @@ interface ProbeState {
   uid: string | undefined;
   generation: number | undefined;
   status: ProbeStatus;
-  /** The time of the last check. This field and `writtenMs` are both monotonic clock times. */
+  /**
+   * `checkedMs` is the time of the last check, and `writtenMs` is the time of the last status write. Both
+   * come from the monotonic clock.
+   */
   checkedMs: number;
   writtenMs: number;
 }

@@ -30,8 +30,8 @@ export function statusAfterCheck(
     ...(failures === 0 ? {} : { failures }),
     lastProbeTime: timestamp(nowMs),
     ...(certificateEndTime === undefined ? {} : { certificateEndTime }),
-    // Start the availability history at the first successful check. If the probed target has never been up,
-    // it is assumed that the target is still being set up.
+    // Start the availability history at the first successful check. Earlier failures are not recorded,
+    // because the target is probably still being set up.
     ...(isSuccess || before.history
       ? { history: recordCheckResult(before.history ?? {}, isSuccess, nowMs) }
       : {}),

@@ -27,9 +27,9 @@ export function termsOf({ metadata, spec }: Queue): QueueTerms {
 }
 
 /**
- * Converts a job to an applicant, the form in which the admission algorithm sees a request for queue
- * capacity. `priorityOf` returns the value of the named PriorityClass, or of the default class if the name is
- * undefined.
+ * Converts a job to an `Applicant`, which describes the job's request for queue capacity to the admission
+ * algorithm. `priorityOf` returns the value of the named PriorityClass, or of the default class if the name
+ * is undefined.
  */
 export function applicantOf(job: Job, priorityOf: (className: string | undefined) => number): Applicant {
   const { metadata, spec, status } = job;
@@ -63,8 +63,8 @@ export function standaloneApplicant(task: Task): Applicant {
   const { metadata, spec } = task;
   const isWaiting = waitsForQueue(task);
   const held = isWaiting ? 0 : 1;
-  // A task that is also blocked by a scheduling gate other than the queue's does not request queue capacity
-  // yet.
+  // A task that waits for its queue has one scheduling gate for that purpose. If it also has other gates, it
+  // does not request queue capacity until they are removed.
   const hasOtherGates = isWaiting && (spec.schedulingGates ?? []).length > 1;
   const wanted = metadata.deletionTimestamp === undefined && !hasOtherGates ? 1 : 0;
   // A placeholder task, which holds capacity for a Reservation, must not preempt any job before the
@@ -145,9 +145,9 @@ export function launchedOf(tasks: readonly Task[]): Leftover[] {
 }
 
 /**
- * Returns whether a task or Pod has no job and no queue label. A task like this can exist even in a namespace
- * that has a queue. It may have been created before the namespace got its queue, or by an older Gantry
- * version that did not add the label.
+ * Returns whether a task or Pod belongs to no job and has no queue label. Such a task can exist even in a
+ * namespace that is assigned to a queue. The task may be older than that assignment, or an older Gantry
+ * version may have created it without the label.
  */
 export function isUnqueued({ metadata: { labels = {} }, spec }: Task): boolean {
   return (
@@ -174,8 +174,9 @@ export function preexistingOf(
 }
 
 /**
- * Returns whether a Mesos framework launched the task. The owner reference alone is not enough, because users
- * can change it. So this function also checks labels that users cannot change, such as the job name label.
+ * Returns whether a Mesos framework launched the task. The task must be owned by a Framework, but users can
+ * change owner references. The task must therefore also lack the job name label and the standalone task
+ * label, which users cannot change.
  */
 export function isOfFramework(task: Task): boolean {
   const isOfJob = task.metadata.labels?.[jobNameLabel] !== undefined;

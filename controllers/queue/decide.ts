@@ -44,10 +44,11 @@ export interface QueueDecision {
   status: Queue['status'];
   admissions: readonly { job: Job; admission: NonNullable<Job['status']['admission']> }[];
   /**
-   * The tasks without a job that the queue has admitted. Their queue scheduling gate should now be removed.
+   * The standalone tasks (tasks that belong to no job) that the queue has admitted. The caller must remove
+   * the queue's scheduling gate from these tasks.
    */
   released: readonly Task[];
-  /** Standalone tasks to delete because the queue is reclaiming their capacity. */
+  /** The tasks without a job that must be deleted, because their queue is reclaiming their capacity. */
   preempted: readonly Task[];
 }
 
@@ -95,12 +96,12 @@ export function decideQueues({
 }
 
 /**
- * Returns the lowest priority among the admitted jobs and tasks that use a Reservation. The Reservation is
- * identified by `task`, which is one of its placeholder tasks. A placeholder task runs nothing and only holds
- * capacity. Returns Infinity if `task` is not a placeholder.
+ * A Reservation holds capacity with placeholder tasks, which run nothing. Given such a placeholder, returns
+ * the lowest priority among the admitted jobs and tasks that use its Reservation. Returns Infinity if `task`
+ * is not a placeholder.
  *
- * The caller uses the result to stop a waiting placeholder from preempting the jobs and tasks that use its
- * own Reservation.
+ * The caller uses this priority to keep a waiting placeholder from preempting the users of its own
+ * Reservation.
  */
 function lowestUser(task: Task, applicants: readonly Applicant[]): number {
   const reservation = reservationOf(task);
@@ -113,9 +114,9 @@ function lowestUser(task: Task, applicants: readonly Applicant[]): number {
 }
 
 /**
- * Allocates queue capacity to tasks. Tasks that fit in the capacity of a Reservation are left out of the
- * allocation, because the queue is already charged for the Reservation. Those tasks are added to the result
- * afterwards.
+ * Divides the capacity of the queues among tasks. A task that fits in a Reservation needs no further
+ * capacity, because its queue is already charged for the Reservation. Such tasks do not compete with the
+ * others, and are added to the result at the end.
  */
 function sharesOf(
   queues: readonly QueueTerms[],
@@ -158,7 +159,7 @@ function sharesOf(
 }
 
 /**
- * Simulates the steady state: the admissions after all preempted tasks have terminated, assuming that no jobs
+ * Predicts what the queues will have admitted once all preempted tasks have terminated. Assumes that no jobs
  * are added or removed.
  */
 export function settledQueues(view: QueueView): QueueDecision[] {

@@ -30,9 +30,10 @@ export interface Applicant {
   wanted: number;
   minMember: number;
   /**
-   * `tasks` is the number of the job's tasks that the queue has admitted. `reserved` is the number of further
-   * tasks to admit once preempted tasks have terminated. `held` is the number of tasks that are admitted or
-   * still terminating.
+   * Three counts of the job's tasks:
+   * - `tasks`: the tasks that the queue has admitted.
+   * - `reserved`: further tasks that the queue will admit once the tasks preempted for them have terminated.
+   * - `held`: the tasks that occupy capacity, because they are admitted or still terminating.
    */
   tasks: number;
   reserved: number;
@@ -53,8 +54,8 @@ export interface Shares {
   /** The number of tasks that each job may run from now on, by job uid. */
   tasks: ReadonlyMap<string, number>;
   /**
-   * Maps a job's uid to the number of additional tasks that the job may run after the preempted tasks have
-   * terminated.
+   * The number of additional tasks that each job may run later, by job uid. These tasks must wait until
+   * preempted tasks have terminated and freed their capacity.
    */
   reserved: ReadonlyMap<string, number>;
   /** The projected usage of each queue, including the tasks that this allocation admits. */
@@ -64,7 +65,10 @@ export interface Shares {
 export interface Applications {
   queues: readonly QueueTerms[];
   jobs: readonly Applicant[];
-  /** Tasks whose job has been deleted. These tasks will terminate without any action by the queue. */
+  /**
+   * The tasks whose job has been deleted. They terminate anyway, so the queue does not have to reclaim their
+   * capacity.
+   */
   leftovers?: readonly Leftover[];
   /** Tasks launched by Mesos frameworks. The queue never reclaims their capacity. */
   launched?: readonly Leftover[];
@@ -97,8 +101,8 @@ class ShareAllocator {
   readonly #leftovers: readonly Leftover[];
   readonly #launched: readonly Leftover[];
   /**
-   * The total resources that were admitted or reserved for all jobs before this run of the admission
-   * algorithm.
+   * The total resources that the queues had already admitted or reserved for jobs when this admission pass
+   * began.
    */
   readonly #previouslyAdmitted: ResourceAmounts = {};
   /** The projected resource usage of the queues after all preempted tasks have terminated. */
@@ -202,10 +206,11 @@ class ShareAllocator {
   }
 
   /**
-   * Preempts one task, or a whole gang, from the queue whose usage is furthest above its guaranteed capacity.
-   * Within that queue, the victim comes from the job that is last in admission order. `short` lists the
-   * resources that must be freed. Returns false if no queue uses more than its guaranteed amount of those
-   * resources.
+   * Frees some of the resources named in `short` by preempting one task or one whole gang. Returns false if
+   * no queue uses more than its guaranteed amount of those resources.
+   *
+   * The victim comes from the queue that exceeds its guarantee the most. Within that queue, it comes from the
+   * job that is last in admission order.
    */
   #reclaim(borrowers: readonly Borrower[], short: readonly string[]): boolean {
     const inTurn = borrowers.toSorted(
@@ -232,8 +237,8 @@ class ShareAllocator {
   }
 
   /**
-   * Lets a job run more tasks by granting it one portion of the spare capacity. A portion is a number of
-   * tasks. Returns false if the job needs no more tasks, or if the portion does not fit.
+   * Allows the job to run more tasks on spare capacity. One call grants a limited number of tasks, called a
+   * portion. Returns false if the job needs no more tasks, or if there is not enough capacity for a portion.
    */
   #grantPortion(queue: QueueTerms, job: Applicant, isAlone: boolean): boolean {
     const { requests, wanted, minMember } = job;
@@ -264,9 +269,9 @@ class ShareAllocator {
   }
 
   /**
-   * Frees enough capacity for `job` to run more tasks, by preempting lower-priority jobs. `portion` is the
-   * number of additional tasks. The job that is last in the queue is preempted first. If not enough capacity
-   * can be freed, the method undoes the preemptions and returns false.
+   * Preempts lower-priority jobs until `job` can run `portion` more tasks. Preemption starts with the job
+   * that is last in the queue. If this cannot free enough capacity, the method undoes the preemptions and
+   * returns false.
    */
   #freeCapacity(
     queue: QueueTerms,
@@ -286,8 +291,8 @@ class ShareAllocator {
   }
 
   /**
-   * Reduces the number of tasks granted to a job by one. If that would leave a gang with fewer than minMember
-   * tasks, reduces the number to zero.
+   * Lowers by one the number of tasks that the queue allows this job to run. A gang cannot run with fewer
+   * than minMember tasks, so a number below minMember becomes zero.
    */
   #takeFrom(queue: QueueTerms, job: Applicant): void {
     const count = this.#countOf(job) - 1;
@@ -297,10 +302,10 @@ class ShareAllocator {
   /**
    * Computes how many tasks of each job can be admitted now.
    *
-   * The fair-share algorithm has already granted each job a number of tasks. Some of those tasks may have to
-   * wait, because other tasks have not terminated yet and still use the capacity. The grants are therefore
-   * applied in order, for as long as they fit. The remaining granted tasks are recorded as reserved, and are
-   * admitted later.
+   * The fair-share algorithm has already granted each job a number of tasks. However, tasks that have not
+   * terminated yet may still occupy some of the granted capacity. This method goes through the grants in
+   * order, and admits the tasks that fit. The other granted tasks are recorded as reserved, and are admitted
+   * later.
    */
   #immediateShares(): Shares {
     const ledger = new Ledger(this.#queues, this.#previouslyAdmitted);
@@ -319,8 +324,9 @@ class ShareAllocator {
       const queue = terms.get(job.queue)!;
       const [before, counted] = [tasks.get(job.uid)!, held.get(job.uid)!];
       const most = counted - before + ledger.headroom(queue, job.requests);
-      // Admit no more tasks than the job's final share allows. The fair-share algorithm grants tasks in
-      // steps, and a later step may have reassigned some of this job's capacity to another job.
+      // Cap the number of admitted tasks at the job's final fair share. An earlier step of the fair-share
+      // algorithm may have granted the job more, before a later step gave some of that capacity to another
+      // job.
       const now = Math.min(this.#countOf(job), before + Math.min(count, most));
       if (now <= before || now < job.minMember) continue;
       tasks.set(job.uid, now);

@@ -1,10 +1,10 @@
 /**
- * Tracks each queue's usage of the shared capacity, which is the sum of all queue guarantees. If no queue has
- * a guarantee for a resource, only the queues' limits constrain that resource.
+ * Tracks each queue's resource usage. The queues share a total capacity, which is the sum of their
+ * guarantees. If no queue has a guarantee for a resource, only the queues' limits constrain that resource.
  *
- * When a guarantee is lowered or newly added, jobs may already be using more than the sum of the guarantees.
- * In that case, the shared capacity is raised to the jobs' total usage. No task is preempted until another
- * queue claims its guaranteed capacity.
+ * After a guarantee is lowered or first added, jobs may already use more than this sum. Their total usage
+ * then counts as the shared capacity, so the change alone preempts no task. Tasks are preempted only when
+ * another queue needs its guaranteed capacity.
  */
 import { addAmounts, type ResourceAmounts } from '../../api/meta/quantity.ts';
 
@@ -45,8 +45,8 @@ export class Ledger {
   }
 
   /**
-   * Returns how many more tasks with these requests fit within both the queue's limit and the shared
-   * capacity.
+   * Returns how many more tasks with these requests the queue can admit. They must fit within the queue's own
+   * limit, and within the capacity that all queues share.
    */
   headroom(queue: QueueTerms, requests: ResourceAmounts): number {
     return Math.min(this.headroomInLimit(queue, requests), fitting(requests, this.#shared, this.#taken));
@@ -76,8 +76,10 @@ export class Ledger {
   }
 
   /**
-   * Returns the queue's weighted dominant share (Dominant Resource Fairness, NSDI'11), counting only usage
-   * above its guarantee. The queue with the lowest share is served first.
+   * Returns how much the queue uses beyond its guarantee, as a weighted dominant share (Dominant Resource
+   * Fairness, NSDI'11). For each resource, the excess usage is taken as a fraction of the shared capacity.
+   * The result is the largest fraction divided by the queue's weight. The queue with the lowest result is
+   * served first.
    */
   borrowedShare(queue: QueueTerms): number {
     let share = 0;

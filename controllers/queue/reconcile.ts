@@ -122,14 +122,15 @@ async function reconcileQueues({ cache, client, events }: Context): Promise<unde
     )
   )
     return;
-  // List the queues first, and the jobs and tasks afterwards. Another writer may allocate capacity in a queue
-  // after the queues were listed. This controller's update of that queue's status then fails with a conflict.
+  // List the queues before the jobs and tasks. If another writer allocates capacity in a queue in the
+  // meantime, the listed queue is out of date. This controller's status update then fails with a conflict,
+  // instead of overwriting that allocation.
   const { items: queues } = await client.list(Queue);
   const { items } = await client.list(Job, { fieldSelector: 'spec.queue!=' });
   const tasks = [
     ...tasksIn(queues).filter((task) => !isOfFramework(task) && !isStandalone(task)),
     ...(await launchedTasks(client)),
-    // List standalone tasks from the API server, because the cache may not yet show the tasks that were
+    // List the tasks that have no job from the API server. The cache may not yet show which of them were
     // admitted most recently.
     ...(await client.list(Task, { labelSelector: `${queueLabel},${standaloneLabel}` })).items,
   ];
@@ -168,9 +169,8 @@ function needsWrite(decision: QueueDecision): boolean {
 }
 
 /**
- * Returns whether the job's `status.admission` needs to be written. If the job needs tasks, the field is
- * written even when the queue admits none of them. The presence of the field shows that the job's queue
- * exists.
+ * Returns whether the job's `status.admission` needs to be written. A job that wants to run tasks gets this
+ * field even if its queue admits none of them, because the field's presence shows that the queue exists.
  */
 function isChange({ job, admission }: Admission): boolean {
   const { admission: before } = job.status;
@@ -194,8 +194,8 @@ function newlyReserved(admissions: readonly Admission[]): number {
 
 /**
  * Writes a queue's admission decisions. Each transaction also increments a counter in the queue's status,
- * which changes the queue's resourceVersion. If two controllers make decisions from the same version of the
- * queue, one of them therefore fails with a conflict.
+ * which changes the queue's resourceVersion. This guards against two controllers that decide from the same
+ * version of the queue: the second write fails with a conflict.
  */
 async function write(decision: QueueDecision, client: Client): Promise<void> {
   const { queue, status, admissions, released, preempted } = decision;

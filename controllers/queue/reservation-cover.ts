@@ -51,13 +51,16 @@ export interface QueueContent {
   applicants: readonly Applicant[];
   tasks: readonly Task[];
   /**
-   * Other tasks that are charged to the queue, such as tasks of Mesos frameworks. They are not expected to
-   * terminate soon.
+   * Additional tasks that are charged to the queue, such as tasks that Mesos frameworks have launched. These
+   * tasks are expected to keep running.
    */
   launched: readonly Leftover[];
 }
 
-/** Returns the Reservation placeholder tasks that are bound to a node and charged to a queue. */
+/**
+ * Returns the placeholders among a queue's tasks that are currently holding capacity on a node. A placeholder
+ * is a task that runs nothing and only holds capacity for a Reservation.
+ */
 export function placedUnits(tasks: readonly Task[]): Task[] {
   return tasks.filter(
     (task) =>

@@ -16,7 +16,10 @@ import { type QueueView, settledQueues } from './decide.ts';
 
 export interface WhyWaiting {
   message: string;
-  /** Suggested changes, each phrased as `if …`, with the number of tasks that would then be admitted. */
+  /**
+   * Changes that would let the queue admit more of the job's tasks. `text` describes the change and starts
+   * with `if`. `tasks` is the number of tasks that would then be admitted.
+   */
   ideas: { text: string; tasks: number }[];
 }
 
@@ -26,8 +29,8 @@ interface Suggestion {
 }
 
 /**
- * `maxJobs` is the maximum number of suggestions of the form "if this job finished". `maxTries` is the
- * maximum number of jobs that are evaluated to find those suggestions.
+ * Limits on the suggestions that tell a user what would let a waiting job be admitted. At most `maxJobs`
+ * suggestions have the form "if this other job finished". At most `maxTries` jobs are evaluated to find them.
  */
 const maxJobs = 3;
 const maxTries = 100;
@@ -123,7 +126,10 @@ function largerQueues(view: QueueView, { queue, used, requests }: QueueUsage): S
   });
 }
 
-/** Suggests lowering the task's requests to what remains under the queue's limit. */
+/**
+ * Suggests smaller resource requests for the job's tasks, so that a task fits in the unused part of the
+ * queue's limit.
+ */
 function smallerTasks(
   view: QueueView,
   { job, queue, used, requests }: QueueUsage & { job: Job },
@@ -148,8 +154,8 @@ function smallerTasks(
 }
 
 /**
- * Returns a copy of the job in which the requests in `smaller` override the container's resource requests. A
- * job with several containers is returned unchanged.
+ * Returns a copy of a single-container job, with the container's resource requests overridden by those in
+ * `smaller`. A job with several containers is returned unchanged.
  */
 function withRequests(job: Job, smaller: Record<string, string>): Job {
   const { template } = job.spec;

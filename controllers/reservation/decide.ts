@@ -39,13 +39,13 @@ export interface ReservationView {
   /** Forecasts the capacity available to the Reservation at the given time. */
   forecastAt: (ms: number) => Forecast;
   /**
-   * Takes one of the placeholder tasks that hold the Reservation's capacity, and returns the time when its
-   * node became unreachable. Returns undefined if the node is reachable.
+   * Returns the time when the node of `unit` became unreachable, or undefined if the node is reachable.
+   * `unit` is a placeholder task, which holds capacity for the Reservation.
    */
   unreachableSince: (unit: Task) => number | undefined;
   /**
-   * Returns whether a placeholder task is on a node that its node pool would deprovision when the node is
-   * idle. A placeholder task runs nothing, and only holds capacity for the Reservation.
+   * Returns whether the task's node is autoscaled, so that its node pool would remove it when idle. The task
+   * is one of the Reservation's placeholders, which run nothing and only hold capacity.
    */
   isOnAutoscaledNode: (unit: Task) => boolean;
   nowMs: number;
@@ -54,8 +54,8 @@ export interface ReservationView {
 export interface ReservationDecision {
   delete: readonly Task[];
   /**
-   * The Reservation's placeholder tasks that must be resized. A placeholder task only holds capacity on a
-   * node. These placeholders are already scheduled, but need different resource requests.
+   * The placeholder tasks to resize: they are already scheduled, but need different resource requests. A
+   * placeholder task runs nothing, and only holds capacity for the Reservation.
    */
   resize: readonly Task[];
   create: readonly Draft<Task>[];
@@ -72,7 +72,10 @@ export interface ReservationDecision {
  * preempted tasks terminate before the Reservation starts.
  */
 const leadMs = 60_000;
-/** A placeholder task is replaced once its node has been unreachable for this long. */
+/**
+ * A Reservation holds capacity through placeholder tasks. A placeholder is replaced once its node has been
+ * unreachable for this long.
+ */
 const lostAfterMs = 60_000;
 /** How often to re-evaluate a Reservation that lacks capacity. */
 const retryMs = 60_000;
@@ -83,9 +86,9 @@ interface Acceptance {
   message: string;
   earliestMs?: number | undefined;
   /**
-   * A Reservation holds capacity through placeholder tasks. This field is set if some placeholders need new
-   * machines, and their creation is therefore deferred until `untilMs`. `meanwhile` is the number of
-   * placeholders to create before that time.
+   * Set if the Reservation needs new machines that should not be provisioned yet. A Reservation holds
+   * capacity through placeholder tasks. Only `meanwhile` placeholders are created at first, on the permanent
+   * nodes. The rest are created at `untilMs`.
    */
   deferred?: { meanwhile: number; untilMs: number };
 }
@@ -124,7 +127,10 @@ export function decideReservation(view: ReservationView): ReservationDecision {
   });
 }
 
-/** Marks the Reservation as Waiting while a queue has not admitted some of its placeholder tasks. */
+/**
+ * Marks the Reservation as Waiting if any of its placeholder tasks is still waiting to be admitted by a
+ * queue. Placeholder tasks run nothing and hold the Reservation's capacity.
+ */
 function withQueue(acceptance: Acceptance, units: readonly Task[]): Acceptance {
   const waiting = units.filter(waitsForQueue);
   const queue = waiting[0]?.metadata.labels?.[queueLabel];
@@ -134,9 +140,9 @@ function withQueue(acceptance: Acceptance, units: readonly Task[]): Acceptance {
 }
 
 /**
- * Adds a status condition with the reason NotAllowed to the decision for a Reservation, and returns the
- * result. Used when the API server rejects one of the placeholder tasks that hold the Reservation's capacity.
- * The cause of such a rejection is a quota or an invalid Reservation spec.
+ * Returns `decision` with a NotAllowed condition added to the Reservation's status. A Reservation holds its
+ * capacity with placeholder tasks. This function is called when the API server refuses to create one, because
+ * of a quota or an invalid Reservation spec.
  */
 export function withRefusal(
   decision: ReservationDecision,
@@ -258,8 +264,8 @@ function outcome(
 }
 
 /**
- * Returns the start and end times for the status. For a daily Reservation, these are the current or next
- * occurrence.
+ * Returns the start and end times to report in a Reservation's status. For a Reservation that repeats daily,
+ * they are the times of its current or next occurrence.
  */
 function timesOf(
   { spec }: Reservation,

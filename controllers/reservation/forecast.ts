@@ -23,8 +23,8 @@ export interface ForecastCluster {
   /** The names of the nodes that their node pool would deprovision if no tasks were running on them. */
   passing: ReadonlySet<string>;
   /**
-   * Returns the tasks that hold resources on the named node, excluding this Reservation's own placeholder
-   * tasks.
+   * Returns the tasks that use resources on the named node. Excludes the placeholder tasks that only hold
+   * capacity for the Reservation being forecast.
    */
   tasksOn: (node: string) => readonly Task[];
   /** Returns the time by which the task will have terminated. */
@@ -32,8 +32,9 @@ export interface ForecastCluster {
 }
 
 /**
- * The input of a forecast. `spec` gives the number, size and placement constraints of the placeholder tasks
- * that hold the Reservation's capacity. `priority` determines which other tasks they can preempt.
+ * The input for forecasting whether a Reservation will fit. A Reservation holds capacity through placeholder
+ * tasks. `spec` gives their number, size and placement constraints. `priority` determines which other tasks
+ * they can preempt.
  */
 export interface ForecastRequest {
   spec: Reservation['spec'];
@@ -42,13 +43,13 @@ export interface ForecastRequest {
 
 export interface Forecast {
   /**
-   * The number of the Reservation's placeholder tasks that fit at the given time, including on machines that
-   * node pools can provision.
+   * A Reservation holds capacity with placeholder tasks. This is the number of those tasks that fit at the
+   * time that the forecast is for. It includes tasks that fit on machines that node pools could provision.
    */
   count: number;
   /**
-   * How many of the Reservation's placeholder tasks fit on permanent nodes, which are not deprovisioned when
-   * idle.
+   * A Reservation holds capacity with placeholder tasks. This is how many of them fit on permanent nodes,
+   * meaning nodes that the autoscaler does not remove when idle.
    */
   onPermanentNodes: number;
   /**
@@ -57,16 +58,19 @@ export interface Forecast {
    */
   most: number;
   /**
-   * The reason why some of the Reservation's placeholder tasks do not fit, for example that nodes are
-   * cordoned. Undefined if there is no reason other than that the cluster as a whole is too small.
+   * Why the Reservation's placeholder tasks, which hold its capacity, do not all fit. For example, nodes may
+   * be cordoned. Undefined if the only reason is that the cluster is too small.
    */
   shortfallReason: string | undefined;
   /**
-   * The earliest time at which all of the Reservation's placeholder tasks fit. It is never before the time
-   * that the forecast was requested for. Undefined if no such time is known.
+   * The earliest time at which the cluster can hold all of the capacity that the Reservation requests. It is
+   * never earlier than the `atMs` argument of `forecast`. Undefined if no such time is known.
    */
   earliestMs: number | undefined;
-  /** The node pools whose machines can hold one of the Reservation's placeholder tasks. */
+  /**
+   * The node pools whose machines are suitable for the Reservation. A machine is suitable if it can run one
+   * of the placeholder tasks with which the Reservation holds capacity.
+   */
   pools: readonly NodePool[];
 }
 
@@ -135,8 +139,9 @@ function suits({ spec }: ForecastRequest, pool: NodePool): boolean {
 }
 
 /**
- * Returns the additional capacity that a node pool can still provision. Machines that are starting, draining
- * or unreachable count as still to be provisioned, because they will soon be ready or be replaced.
+ * Returns the additional capacity that a node pool can provide: one machine for each node that is missing
+ * from `spec.max`. Nodes that are not Ready or are cordoned count as missing, because they will soon be ready
+ * or be replaced.
  */
 function provisionableCapacity({ metadata, spec }: NodePool, nodes: readonly Node[]): MachineCapacity {
   const there = nodes.filter((node) => node.metadata.labels?.[poolLabel] === metadata.name && isOpen(node));
@@ -145,8 +150,8 @@ function provisionableCapacity({ metadata, spec }: NodePool, nodes: readonly Nod
 }
 
 /**
- * Returns the names of the nodes that their node pools deprovision when the nodes are idle. In each pool,
- * these are all nodes except the oldest `spec.min` nodes.
+ * Returns the names of the nodes that a node pool may remove when they are idle. Each pool keeps its
+ * `spec.min` oldest nodes, and may remove the others.
  */
 export function removableNodes(nodes: readonly Node[], pools: readonly NodePool[]): Set<string> {
   const ageOf = ({ metadata }: Node): string => `${metadata.creationTimestamp} ${metadata.name}`;
@@ -211,8 +216,8 @@ function staysFor({ spec, status }: Task, limit: number): boolean {
 }
 
 /**
- * Returns the latest time at which the task will terminate, from its own deadline or its job's. Returns
- * Infinity if there is no deadline.
+ * Returns the time by which the task must terminate: its own deadline or its job's deadline, whichever is
+ * earlier. Returns Infinity if neither has a deadline.
  */
 export function endOf({ spec, status }: Task, job: Job | undefined): number {
   const { activeDeadlineSeconds } = spec;
@@ -232,8 +237,9 @@ function fits(size: ResourceAmounts, capacity: ResourceAmounts, taken: ResourceA
 }
 
 /**
- * Returns the earliest of `times` for which the predicate `holds` is true. A binary search works because
- * tasks only terminate in a forecast, so free capacity never shrinks over time.
+ * Returns the earliest of `times` for which the predicate `holds` is true. Uses a binary search, so the
+ * predicate must stay true once it is true. That is the case in a capacity forecast: tasks end but none
+ * start, so free capacity only grows.
  */
 function firstOf(times: readonly number[], holds: (ms: number) => boolean): number | undefined {
   let [low, high] = [0, times.length];

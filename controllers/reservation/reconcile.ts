@@ -29,8 +29,8 @@ import { silentSince, unitOfSize } from './units.ts';
 const byNode = 'node of reservations';
 const byUnit = 'unit';
 /**
- * The maximum delay between reconciles. It is bounded because the system clock may be adjusted during a long
- * wait.
+ * The maximum delay between two reconciles of a Reservation. Without a maximum, the controller could sleep
+ * through a change of the system clock and act at the wrong time.
  */
 const longestWaitMs = 600_000;
 
@@ -71,8 +71,8 @@ function usedReservation({ metadata }: Task): string[] {
 }
 
 /**
- * Enqueues every Reservation. A node or pool change can provide missing capacity or remove capacity that a
- * Reservation holds.
+ * Enqueues every Reservation when a Node or NodePool changes. The change may add capacity that a Reservation
+ * is waiting for, or remove capacity that a Reservation holds.
  */
 function allReservations(_changed: Node | NodePool, caches: Caches): string[] {
   return caches.cache(Reservation).list().map(keyOf);
@@ -142,12 +142,11 @@ function passingOf({ cache }: Pick<Context, 'cache'>): Set<string> {
 }
 
 /**
- * Resizes one of a Reservation's placeholder tasks in place. A placeholder task only holds capacity on a
- * node.
+ * Resizes a placeholder task in place. A placeholder task holds capacity on a node for a Reservation.
  *
- * The resize fails if the node lacks capacity, or if the queue must first admit the larger size. The
- * placeholder is then deleted, so that it is recreated with the new size. It is not deleted while other tasks
- * run on its capacity.
+ * The resize fails if the node lacks capacity, or if the queue must first admit the larger size. This
+ * function then deletes the placeholder, so that it is recreated with the new size. It skips the deletion
+ * while other tasks run on the placeholder's capacity.
  */
 async function resizeUnit(
   unit: Task,

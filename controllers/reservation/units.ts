@@ -12,8 +12,8 @@ import type { Draft } from '../../client/client.ts';
 import { hasUnreachableTaint } from '../node-lifecycle/decide.ts';
 
 /**
- * Builds one placeholder task of a Reservation. If `isNonPreempting` is true, the placeholder takes only free
- * capacity and does not preempt other tasks yet.
+ * Builds a placeholder task, which holds capacity for a Reservation. If `isNonPreempting` is true, the
+ * placeholder may use only free capacity, and may not preempt other tasks.
  */
 export function unitDraft(reservation: Reservation, index: number, isNonPreempting: boolean): Draft<Task> {
   const { metadata, spec } = reservation;
@@ -70,8 +70,8 @@ export function hasSize({ spec }: Task, { resources }: Reservation['spec']): boo
 }
 
 /**
- * Returns a patch for the `tasks/resize` subresource, which resizes a placeholder task without moving it or
- * disturbing the tasks that use its capacity.
+ * Returns a `tasks/resize` patch for a placeholder task, which holds a Reservation's capacity on a node. The
+ * resize happens in place, so it does not disturb the tasks that use the reserved capacity.
  */
 export function unitOfSize({ metadata, spec }: Task, { resources }: Reservation['spec']) {
   const containers = spec.containers.map((container) => ({
@@ -86,8 +86,8 @@ export function isNonPreempting({ metadata, spec }: Task): boolean {
 }
 
 /**
- * Returns the time, in milliseconds since the epoch, at which the node of a Reservation's placeholder task
- * became unreachable. A placeholder task only holds capacity. Returns undefined if the node is reachable.
+ * Takes a placeholder task, which holds capacity for a Reservation. Returns the time at which the task's node
+ * became unreachable, in milliseconds since the epoch. Returns undefined if the node is reachable.
  */
 export function silentSince({ spec }: Task, node: Node | undefined): number | undefined {
   if (spec.nodeName === undefined || !node || !hasUnreachableTaint(node)) return undefined;

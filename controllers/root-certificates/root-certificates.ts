@@ -12,14 +12,14 @@ import { controller, type ReconcileContext } from '../../client/controller.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
 
 /**
- * The CA bundle as PEM, or a function that reads it from a file. A CA rotation replaces that file, so only
- * the function form picks up rotations.
+ * The CA bundle as a PEM string, or a function that reads the bundle from a file. Pass a function to pick up
+ * CA rotations, which replace the file.
  */
 export type RootCertificates = string | (() => Promise<string>);
 
 /**
- * Returns the controller. If `certificate` is unset, the controller publishes no ConfigMaps, and clients use
- * their system trust store instead.
+ * Returns the controller that publishes the API server's CA certificate in a ConfigMap in every namespace. If
+ * `certificate` is unset, the controller publishes nothing, and clients use their system trust store instead.
  */
 export const rootCertificatesController = (certificate?: RootCertificates) =>
   controller(Namespace)

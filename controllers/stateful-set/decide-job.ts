@@ -33,9 +33,9 @@ export function desiredJobSpec(
   const { replicas, updateStrategy, minReadySeconds = 0, ordinals } = set.spec;
   const { partition = 0, maxUnavailable = 1 } = updateStrategy.rollingUpdate ?? {};
   const first = ordinals?.start ?? 0;
-  // If the job already has a task template for this revision, reuse it. Building the template again could
-  // give a different result, if the nodes have gained pod networking in the meantime. A different template
-  // would cause all pods to be replaced.
+  // If the job already has a task template for this StatefulSet revision, reuse it. The template depends on
+  // whether the nodes support pod networking, and that may have changed since it was built. A rebuilt
+  // template could therefore differ, which would replace all pods.
   const known = [job?.spec.template, job?.spec.update.keep?.template];
   const templateFor = (revision: ControllerRevision): JobSpec['template'] =>
     known.find((template) => template?.metadata.labels?.[revisionLabel] === revision.metadata.name) ??

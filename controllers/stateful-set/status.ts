@@ -19,8 +19,9 @@ export function statefulSetStatus(
   const updateRevision = update.metadata.name;
   const updatedReplicas = of(updateRevision);
   const isRolling = spec.updateStrategy.type === 'RollingUpdate';
-  // The rollout is complete only if the total, updated and ready pod counts all equal `spec.replicas`.
-  // Otherwise it would look complete after the last old pod is deleted but before the new pod starts.
+  // The rollout is complete only if the total, updated and ready pod counts all equal `spec.replicas`. It is
+  // not enough that no old pods remain, because the replacement for the last old pod may not have started
+  // yet.
   const numbers = [replicas, updatedReplicas, counts.readyReplicas];
   const isComplete = isRolling && numbers.every((number) => number === spec.replicas);
   const currentRevision = isComplete ? updateRevision : current.metadata.name;

@@ -53,7 +53,8 @@ async function reconcileNode(node: Node, context: Context): Promise<{ requeueAft
   const { now, nextMs } = decideTaintEvictions(node, cache(Task).by(nodeIndex, name), clock.now());
   for (const { task, taint } of now)
     await ignoringChanges(() => evict(task, `node ${name} has taint ${taint.key}:NoExecute`, context));
-  // Check again shortly, because an eviction is skipped if the task changed concurrently.
+  // The eviction of a task is skipped if the task was modified concurrently. Reconcile the node again
+  // shortly, to retry any skipped evictions.
   if (now.length > 0) return { requeueAfterMs: againMs };
   return nextMs === undefined ? undefined : { requeueAfterMs: nextMs };
 }

@@ -47,7 +47,10 @@ export function annotatedSizing(
   }
 }
 
-/** Parses the annotation. Throws if it is not valid JSON or not a valid `spec.resources`. */
+/**
+ * Parses a workload's `gantry.dev/resources` annotation, which has the format of a job's `spec.resources`.
+ * Throws if the text is not valid JSON or does not match that format.
+ */
 function parsed(text: string, { spec: { template } }: Job): JobResources {
   const { mode = 'Recommend', min, max, ...others } = JSON.parse(text) as Partial<JobResources>;
   const [unknown] = Object.keys(others);

@@ -53,9 +53,9 @@ const ownMargin = 1.15;
 const worthwhile = 0.9;
 
 /**
- * For each task, caches a resource recommendation for which the task is known to need no resize. The task
- * then does not have to be checked against that recommendation again. This saves work, because in most
- * reconciles most tasks need no change.
+ * Maps each task to the last resource recommendation that did not require resizing it. While the task and the
+ * recommendation stay the same, the resize check is skipped. This saves work, because in most reconciles most
+ * tasks need no change.
  */
 const fitting = new WeakMap<Task, Recommendation>();
 

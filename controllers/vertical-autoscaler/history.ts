@@ -38,9 +38,9 @@ export function historyOf({ atMs, runs, containers }: UsageHistory): string {
 }
 
 /**
- * Restores the usage history from the `history` string of a stored recommendation. The samples do not decay
- * for the time that has passed since the string was written. Returns undefined if the string is missing or
- * malformed.
+ * Restores the usage history that was serialized in a recommendation's `history` field. Samples normally lose
+ * weight as they age, but the time spent in storage does not count toward their age. Returns undefined if the
+ * field is missing or malformed.
  */
 export function evidenceOf({ history = '', since }: Recommendation, nowMs: number): Restored | undefined {
   const stored = parsed(history);

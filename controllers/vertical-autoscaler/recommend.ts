@@ -64,11 +64,15 @@ const caution: Record<SizedResource, ForecastSafety> = {
 };
 const [margin, leastMargin] = [1.15, 1.1];
 const smallest: Record<SizedResource, number> = { cpu: 10, memory: 16 * 1024 ** 2 };
-/** Recommendations are rounded up to whole millicores and MiB, with three significant digits. */
+/**
+ * The unit to which a recommendation is rounded up: a millicore for CPU, and a MiB for memory. A
+ * recommendation has three significant digits.
+ */
 const units: Record<SizedResource, number> = { cpu: 1, memory: 1024 ** 2 };
 /**
- * The minimum gap between a recommendation's target and its lowerBound. The gap is 10 millicores for CPU. It
- * is zero for memory, because a container that is short of memory cannot simply be throttled.
+ * A recommendation's lowerBound is at least this far below its target. For CPU, the gap is 10 millicores,
+ * because a container that is slightly short of CPU is only throttled. Memory cannot be throttled, so its gap
+ * is zero.
  */
 const tolerable: Record<SizedResource, number> = { cpu: 10, memory: 0 };
 /**
@@ -220,9 +224,9 @@ function stillHolds(known: ContainerRecommendation, fresh: Amounts): boolean {
     if (was === undefined || now === undefined) return was === now;
     if (isAbove(lower[name], fresh.most[name]) || isAbove(upper[name], fresh.most[name])) return false;
     if (isAbove(fresh.least[name], lower[name])) return false;
-    // Normally, the previous recommendation is kept if the new one differs only slightly. That tolerance does
-    // not apply when a minimum or maximum caps the recommendation. In that case, the two must be exactly
-    // equal.
+    // Normally, the previous recommendation is kept if the new one differs only slightly. However, if either
+    // was capped by a minimum or maximum, the previous one is kept only if the new one is capped and exactly
+    // equal to it.
     const isCapped = fresh.uncappedTarget[name] !== undefined;
     if (isCapped || capped[name] !== undefined) return isCapped && was === now;
     const isNarrower = (fresh.upperBound[name] ?? 0) < (upper[name] ?? 0) * hysteresis.upper;

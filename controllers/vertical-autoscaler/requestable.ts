@@ -1,6 +1,7 @@
 /**
- * Computes the range of resource requests that a job's containers can use. New tasks could not start if their
- * requests violated a LimitRange or were too large for every node.
+ * Computes the minimum and maximum resource requests that the vertical autoscaler may set for a job's
+ * containers. Requests must satisfy the namespace's LimitRanges and must not exceed the largest node.
+ * Otherwise new tasks could not start.
  */
 import { type Job, LimitRange } from '../../api/kinds/resources.ts';
 import {

@@ -1,6 +1,7 @@
 /**
- * Accumulates the usage history of a job's containers and how long they have been observed. Each reconcile
- * adds to the history. Periods without measurements neither add to it nor make it decay. Pure functions.
+ * Accumulates the usage history of a job's containers, and tracks how long each container has been observed.
+ * Each reconcile adds measurements to the history, and older measurements gradually lose weight. During a
+ * period without measurements, the history stays unchanged. Pure functions.
  */
 import {
   type ForecastDecay,
@@ -21,7 +22,7 @@ export interface UsageHistory {
   sinceMs: number;
   /** The time of the latest update to this history. */
   atMs: number;
-  /** The number of measured tasks that ran to completion. */
+  /** The number of the job's tasks that ran to completion while their usage was being measured. */
   runs: number;
   containers: Readonly<Record<string, ContainerUsageHistory>>;
 }
@@ -29,9 +30,9 @@ export interface UsageHistory {
 const hourMs = 3600_000;
 
 /**
- * The half-lives at which the weight of old usage samples decays. The general half-life is 24 hours, which
- * captures daily usage patterns. Peaks have separate half-lives. Memory peaks decay more slowly than CPU
- * peaks, because a container with too little memory is OOM-killed.
+ * How fast old usage samples lose weight. `halfLifeMs` is 24 hours, so that the history captures daily usage
+ * patterns. Peak usage has its own half-life, `peakHalfLifeMs`. Memory peaks are remembered for longer than
+ * CPU peaks, because a container with too little memory is OOM-killed.
  */
 const fading: Record<'cpu' | 'memory', ForecastDecay> = {
   cpu: { halfLifeMs: 24 * hourMs, peakHalfLifeMs: 6 * hourMs },
@@ -39,8 +40,8 @@ const fading: Record<'cpu' | 'memory', ForecastDecay> = {
 };
 
 /**
- * The longest period of usage that one reconcile can add to the history. The limit applies even if more time
- * has passed since the previous reconcile.
+ * Each reconcile records resource usage for the time since the previous reconcile. That period is capped at
+ * this value.
  */
 export const maxObservationMs = 300_000;
 
@@ -52,8 +53,8 @@ export function withMeasured(
   if (measured.size === 0) return evidence && paused(evidence, nowMs);
   const before = evidence ?? { sinceMs: nowMs, atMs: nowMs, runs: 0, containers: {} };
   const { sinceMs, atMs } = before;
-  // Treat at most `maxObservationMs` as having passed since the last update. A longer gap may be a clock
-  // jump. Applying decay for the whole gap could erase the recorded peaks in a single step.
+  // Recorded usage peaks decay over time. Apply the decay for at most `maxObservationMs`, even if the last
+  // update was longer ago. A longer gap may be a clock jump, and its decay could erase the peaks in one step.
   const watched = paused(before, Math.max(atMs, nowMs - maxObservationMs)).containers;
   const passedSeconds = Math.min(maxObservationMs, Math.max(0, nowMs - atMs)) / 1000;
   const seen = [...measured].map(([name, { cpu, memory }]): [string, ContainerUsageHistory] => {
@@ -76,8 +77,8 @@ export function withMeasured(
 }
 
 /**
- * Advances the usage history's timestamps to `nowMs`. Samples normally lose weight as they age, but this
- * function applies no decay for the skipped time.
+ * Advances the timestamps of a usage history to `nowMs` without aging its samples. Older samples normally
+ * count for less, but the time skipped here does not reduce their weight.
  */
 export function paused({ containers, ...evidence }: UsageHistory, nowMs: number): UsageHistory {
   const moved = Object.entries(containers).map(([name, { seconds, cpu, memory }]) => [

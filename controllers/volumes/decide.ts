@@ -147,8 +147,8 @@ export type VolumeAction =
 
 export interface VolumeFacts {
   /**
-   * Whether the PersistentVolumeClaim that the volume refers to exists, and has the UID that the volume's
-   * claimRef specifies.
+   * Whether the PersistentVolumeClaim in the volume's claimRef exists. The UID must match as well as the
+   * name.
    */
   hasClaim: boolean;
   /** Whether the volume's node exists, so that its agent can delete the data. */

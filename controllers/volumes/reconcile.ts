@@ -91,8 +91,8 @@ async function reconcileClaim(claim: PersistentVolumeClaim, context: Context): P
 }
 
 /**
- * Returns whether any task uses the claim. If the cache shows none, confirms that with a live list before the
- * claim can be deleted.
+ * Returns whether any task uses the PersistentVolumeClaim. An unused claim may be deleted, and the cache may
+ * be stale. If the cache shows no such task, the function therefore also lists the tasks from the API server.
  */
 async function isUsed(
   key: string,

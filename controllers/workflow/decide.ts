@@ -12,7 +12,10 @@ type StepStatus = NonNullable<Workflow['status']['steps']>[number];
 
 export interface WorkflowDecision {
   start: readonly WorkflowStep[];
-  /** The workflow's status after the steps in `start` have been started. */
+  /**
+   * The status to write for the workflow. It assumes that the steps listed in the `start` field have been
+   * started.
+   */
   status: Workflow['status'];
   /** The time at which a finished workflow's TTL expires and it should be deleted. */
   expiresMs?: number;
@@ -47,7 +50,10 @@ function statusOfJob(name: string, { status }: Job): StepStatus {
   return { name, phase: 'Failed', message: failed.message ?? '' };
 }
 
-/** Returns the status of a step that has no job yet. The phase is Running if the step is ready to start. */
+/**
+ * Returns the status of a workflow step whose job has not been created yet. If the step is ready to start,
+ * its phase is already reported as Running.
+ */
 function statusBefore(
   { name, after = [], when }: WorkflowStep,
   steps: ReadonlyMap<string, StepStatus>,

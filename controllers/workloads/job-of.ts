@@ -26,8 +26,8 @@ type TaskSpec = Job['spec']['template']['spec'];
 export const revisionLabel = 'controller-revision-hash';
 
 /**
- * Returns the two candidate names for a workload's Gantry Job. The second is used if an unrelated job already
- * has the first.
+ * A Kubernetes workload, such as a Deployment, runs its pods through a Gantry Job. Returns the preferred name
+ * for that Job and a fallback name. The fallback is used if an unrelated job already has the preferred name.
  */
 export function jobNamesOf({ kind, name }: { kind: string; name: string }): [string, string] {
   const first = jobNameOf(name);
@@ -46,8 +46,9 @@ function jobNameOf(name: string): string {
 }
 
 /**
- * Returns the `spec.update.follow` setting for the Gantry Job that runs a workload's pods. The value comes
- * from the workload's gantry.dev/follow annotation.
+ * Converts a workload's gantry.dev/follow annotation to the `spec.update.follow` field of the Gantry Job that
+ * runs its pods. With the value `settings`, a change to a referenced ConfigMap or Secret triggers a rolling
+ * update.
  */
 export function followOf({ metadata }: KubeObject): { follow?: 'settings' } {
   return metadata.annotations?.[followAnnotation] === 'settings' ? { follow: 'settings' } : {};

@@ -11,7 +11,8 @@ export type Events = Pick<EventRecorder, 'record'>;
 /** Returns a reference to the Kubernetes workload that owns the job, if any. */
 export function workloadOf(job: Job): KubeObject | undefined {
   const owner = controllerOf(job);
-  // Skip Gantry owners such as CronJob and Workflow, which record their own events.
+  // Skip owners from Gantry's own API group, such as its CronJob and Workflow. They record their own events,
+  // so the job's events need not be copied to them.
   if (!owner || owner.apiVersion === job.apiVersion) return undefined;
   const { apiVersion, kind, name, uid } = owner;
   const { namespace } = job.metadata;

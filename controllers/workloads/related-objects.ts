@@ -6,8 +6,9 @@ import { controllerOf, type KubeObject } from '../../api/meta/object-meta.ts';
 import type { KeyMapping } from '../../client/controller.ts';
 
 /**
- * Returns a function that maps a task to the `namespace/name` of the workload that owns the task's job.
- * Workloads of any kind other than the given one are ignored.
+ * Returns a function that maps a task to the `namespace/name` of its workload, such as a DaemonSet. The
+ * workload owns a Job, and that Job owns the task. The function returns nothing if the workload is not of the
+ * given `kind`.
  */
 export function ownersOfJob<T extends KubeObject>({ kind }: Resource<T>): KeyMapping<Task> {
   return ({ metadata: { namespace }, spec }, caches) => {

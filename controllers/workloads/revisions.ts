@@ -41,9 +41,9 @@ export interface Numbering<T extends Versioned> {
 }
 
 /**
- * Ensures that the newest ControllerRevision matches the workload's template, and returns that revision. If
- * necessary, creates a revision or renumbers an old one. In that case, returns undefined, and the watch event
- * for the write triggers another reconcile.
+ * Returns the newest ControllerRevision if it matches the workload's template. Otherwise creates a matching
+ * revision, or renumbers an old matching one to be the newest, and returns undefined. The watch event for
+ * that write triggers another reconcile.
  */
 export async function newestRevision<T extends Versioned>(
   owner: T,

@@ -39,7 +39,10 @@ interface Work<T extends Workload> {
   versions?: Resource<KubeObject>;
   /** Maps a ReplicaSet or ControllerRevision that has no owner to the workloads that can adopt it. */
   adopters?: KeyMapping<KubeObject>;
-  /** Maps a task that belongs to no job to the workloads that own it or can adopt it. */
+  /**
+   * Given a task that does not belong to a Gantry Job, returns the workloads (such as ReplicaSets) that own
+   * the task or can adopt it.
+   */
   others?: KeyMapping<Task>;
   /**
    * Reconciles one workload and returns its new status, or undefined to leave the status unchanged. Not

@@ -1,10 +1,11 @@
 /**
- * The response to `POST /actions`, which performs an action such as a node drain. The response consists of
- * lines of plain text, which are sent as the action produces them.
+ * The response to `POST /actions`, which performs an action such as a node drain. The action's output is
+ * streamed as lines of plain text.
  *
- * The HTTP status is not sent until the action finishes or first reports progress. If the action fails before
- * reporting progress, the status is therefore 4xx or 5xx. Only a node drain reports progress. If a drain
- * fails after reporting progress, the last line of the response starts with `error: `.
+ * The HTTP status is sent when the action finishes or first reports progress. Only a node drain reports
+ * progress. A failure is reported in one of two ways:
+ * - Before any progress, the status is 4xx or 5xx.
+ * - After progress, the status has already been sent, so the last line of the response starts with `error: `.
  */
 import { PassThrough, type Readable } from 'node:stream';
 import { ApiError, asApiError } from '../../api/meta/api-error.ts';

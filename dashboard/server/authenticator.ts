@@ -13,8 +13,9 @@ export interface Authenticator {
    */
   originOf(request: IncomingMessage): string;
   /**
-   * Checks the request's key (bearer token). Throws ApiError Unauthorized if the key is malformed or known to
-   * be wrong.
+   * Performs a quick check of the request's key (bearer token), without looking up its user. Throws ApiError
+   * Unauthorized if the key is malformed. A local dashboard also throws if the key differs from its access
+   * key.
    */
   requireKey(key: string): void;
   /**

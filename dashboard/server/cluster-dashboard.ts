@@ -23,7 +23,9 @@ export interface ClusterDashboardOptions {
   server: string;
   /** Returns the current CA bundle of the API server, in PEM format. */
   ca: () => Promise<string>;
-  /** The Unix socket that the API server passes requests to. */
+  /**
+   * The Unix socket on which the dashboard server listens. The API server forwards dashboard requests to it.
+   */
   socket: string;
   /** The directory that contains the built web pages. */
   files: string;

@@ -43,7 +43,7 @@ export function fieldsIn(text: string): Record<string, unknown> {
     if (typeof value === 'object' && value !== null && !Array.isArray(value))
       return value as Record<string, unknown>;
   } catch {
-    // Invalid JSON gets the same error as JSON that is not an object.
+    // Ignore the parse error. The BadRequest error below also covers invalid JSON.
   }
   throw new ApiError('BadRequest', 'the request body must be a JSON object');
 }

@@ -60,16 +60,16 @@ export class ResponseCache {
   }
 
   /**
-   * Sends a response that is the same for all authorized users. A user gets the shared response only if the
-   * API server has recently authorized that user for the URL.
+   * Sends a response from a cache that all authorized users share. A user gets the cached response only if
+   * the API server recently authorized that user for this URL.
    */
   async sendToReader(reply: HttpReply, make: Make, reader: string): Promise<HttpReply> {
     const { url } = reply.request;
     const proof = `${reader} ${url}`;
     const nowMs = this.#forgetOld();
-    // The cached response is shared between users, so it may have been requested with the credentials of
-    // another user who has since lost a permission. If that shared request fails, retry with the current
-    // user's credentials.
+    // Users share cached responses, so the API request behind this response may use another user's
+    // credentials. That request can fail if the other user has lost a permission. If it fails, retry with the
+    // current user's credentials.
     const shared =
       this.#authorizedAtMs.has(proof) && (await this.#latest(url, reply, make).catch(() => undefined));
     if (shared) return sendResponse(reply, shared);

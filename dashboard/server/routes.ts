@@ -77,9 +77,9 @@ const readable = [
   ...['jobs', 'frameworks', 'tasks'].map((kind) => `${own}/namespaces/:namespace/${kind}/:name`),
 ];
 /**
- * The query parameters that read the past state of objects. Responses to such requests are cached separately
- * for each user. A past state can include objects from a deleted namespace that had the same name as a
- * current one. Not every user is allowed to see those objects.
+ * The query parameters that request the past state of objects. Responses to such requests are cached per
+ * user, because not every user may see the same history. For example, if a namespace was deleted and
+ * recreated, its history can include objects from the deleted namespace.
  */
 const pastParameters = ['at', 'versions', 'resourceVersion', 'continue'];
 const logPath = `${own}/namespaces/:namespace/tasks/:name/log`;
@@ -148,8 +148,8 @@ function admit(request: IncomingMessage, { authenticator, open = [] }: Dashboard
 function servePages(server: HttpServer, files: string, cache: ResponseCache): void {
   for (const [path, [file, type]] of pages)
     server.get(path, async (_request, reply) => {
-      // The shell page's terminal emulator needs inline styles, so allow them in that page's Content Security
-      // Policy. Other pages keep the stricter policy. The shell page contains nothing but the terminal.
+      // Allow inline styles in the shell page's Content Security Policy, because its terminal emulator needs
+      // them. That page contains nothing but the terminal. All other pages keep the stricter policy.
       if (file === 'shell.html')
         reply.header('content-security-policy', `${policy}; style-src 'self' 'unsafe-inline'`);
       reply.type(type).header('cache-control', 'no-cache');

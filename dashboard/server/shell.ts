@@ -89,7 +89,10 @@ async function join(socket: WebSocket, open: () => Promise<ChannelSocket>): Prom
   }
 }
 
-/** Forwards frames until the source closes. Resolves with the exit code, if the source reported one. */
+/**
+ * Forwards the frames of a shell session from one socket to the other, until `from` closes. Resolves with the
+ * shell's exit code if `from` sent one.
+ */
 async function pass(from: ChannelSocket, to: ChannelSocket): Promise<number | undefined> {
   let code: number | undefined;
   for await (const { channel: number, payload } of from.frames()) {

@@ -1,6 +1,6 @@
 /**
- * Authenticates dashboard users by their cluster tokens. The API server checks the token again on every
- * request, so an expired token gives no access even while it is cached here.
+ * Authenticates dashboard users by their cluster tokens, and caches the result. A cached token gives no
+ * access after it expires, because the API server checks the token again on every request.
  */
 import { createHash } from 'node:crypto';
 import { ApiError } from '../../api/meta/api-error.ts';
@@ -27,8 +27,8 @@ export class TokenAuthenticator implements Authenticator {
   readonly #known = new Map<string, CachedViewer>();
 
   /**
-   * `open` connects to the cluster with a token. It must reject with ApiError Unauthorized if the token is
-   * invalid.
+   * The `open` callback connects to the cluster with a user's token. It must reject with ApiError
+   * Unauthorized if the token is invalid.
    */
   constructor(open: (token: string) => Promise<Viewer>, clock: Clock) {
     this.#open = open;

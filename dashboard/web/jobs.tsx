@@ -12,8 +12,8 @@ import { type Polled, usePolledList } from './polled.ts';
 import { addressOf } from './routing.ts';
 
 /**
- * Poll intervals. These cluster-wide lists are polled less often than single objects are. CronJobs,
- * Workflows and Mesos frameworks use the longer interval.
+ * Poll intervals for the cluster-wide lists on the jobs page. These lists are polled less often than single
+ * objects. The lists of CronJobs, Workflows and Mesos frameworks use the longer of the two intervals.
  */
 const everyMs = 8000;
 const seldomMs = 20_000;

@@ -18,8 +18,9 @@ export interface PollOptions {
 }
 
 /**
- * Large responses put more load on the cluster, so they are polled less often. To get the pause between polls
- * in milliseconds, divide the response's length in characters by this constant.
+ * The maximum average rate of polled data, in characters per millisecond. Large responses put more load on
+ * the cluster, so they are polled less often. For example, a response of 100,000 characters is followed by a
+ * pause of 10 seconds.
  */
 const mostCharactersPerMs = 10;
 const longestPauseMs = 60_000;

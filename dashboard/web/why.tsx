@@ -12,7 +12,7 @@ interface WhyResponse {
   /** Reasons why the explanation in this response may be incomplete. */
   warnings?: string[];
   message?: string;
-  /** The scheduler's explanation, shown if there is no `message`. */
+  /** The scheduler's explanation of why the task is pending. Shown only if the response has no `message`. */
   explanation?: Explanation;
   /** Changes that would let the queue admit the job. */
   ideas?: { text: string; tasks: number }[];

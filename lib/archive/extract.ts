@@ -15,7 +15,9 @@ import { readTar } from './tar-reader.ts';
 export interface ExtractOptions {
   /** The path within the archive that should be extracted. Everything below this path is extracted too. */
   from: string;
-  /** The local destination path. The archive path given in `from` is extracted to this location. */
+  /**
+   * The local path to extract to. The file or directory that `from` selects in the archive is written here.
+   */
   to: string;
   /**
    * Called with a message for each skipped entry: devices, hard links, and symlinks that point outside the
@@ -90,8 +92,9 @@ async function unpack(
       return true;
     case 'symlink':
       if (pointsOutside(entry.linkPath, path)) {
-        // The symlink points outside the target directory. Such a symlink is normally skipped. But if it is
-        // the only entry that the caller asked for, skipping it would extract nothing, so fail instead.
+        // The symlink points outside the target directory, so it is not extracted. Normally it is skipped. If
+        // the symlink itself is what the caller asked to extract, fail instead, because skipping it would
+        // extract nothing.
         if (path === '') throw escapes(entry.path);
         onSkip(
           `skipped ${entry.path}: it is a symbolic link to ${entry.linkPath}, which is outside the directory being copied`,

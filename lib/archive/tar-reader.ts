@@ -41,7 +41,7 @@ export async function* readTar(source: AsyncIterable<Buffer>): AsyncGenerator<Ar
     for await (const stream of parser) {
       const { header, offset } = stream;
       checkHeader(header, offset, parser);
-      // A directory has no body, whatever its size field says.
+      // A directory entry has no content in the archive, even if its header gives a nonzero size.
       const size = header.type === 'directory' ? 0 : header.size;
       lastBodyEnd = offset + blockBytes + size;
       const { name: path, linkname, mode } = header;

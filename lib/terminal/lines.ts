@@ -6,7 +6,8 @@ const maxLineCharacters = 64 * 1024 ** 2;
 
 export async function* lines(stream: AsyncIterable<Uint8Array>): AsyncGenerator<string> {
   const decoder = new TextDecoder();
-  // Collect the pieces and join them once, because a long line arrives in many chunks.
+  // A long line arrives in many chunks. Collect its pieces in an array, and join them only once, when the
+  // line is complete.
   let pieces: string[] = [];
   let characters = 0;
   const takeLine = (end: string): string => {

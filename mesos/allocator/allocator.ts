@@ -94,7 +94,7 @@ export class Allocator {
     this.#refusals.forget(id);
   }
 
-  /** Replaces all queues that the allocator knows with `queues`. */
+  /** Replaces the allocator's set of queues. */
   setQueues(queues: readonly RolePolicy[]): void {
     this.#queues = new Map(queues.map((queue) => [queue.name, queue]));
   }
@@ -147,8 +147,8 @@ export class Allocator {
   }
 
   /**
-   * Returns the offers that have been rescinded since the last call. The caller does not need to release
-   * their resources with `giveBack`.
+   * Returns the offers that have been rescinded since the last call. The allocator releases their resources
+   * itself, so the caller does not need to call `giveBack`.
    */
   takeRescinded(): OfferedResources[] {
     this.#endUnanswered();

@@ -10,10 +10,11 @@ import {
 } from './offered-resources.ts';
 
 /**
- * A cached result: no framework wants an offer of `amounts` (or less) from this node. It saves the allocator
- * from searching the frameworks again, and is valid until `untilMs`.
+ * Records that no framework wanted an offer of `amounts` (or less) from this node. The allocator reuses this
+ * result until `untilMs`, instead of searching the frameworks again.
  *
- *  Every change that may increase a framework's demand gets a sequence number. The `demandSequence` field holds the latest sequence number at the time of the search. If a framework has changed since then, it must be checked again.
+ * Every change that may increase a framework's demand gets a sequence number. `demandSequence` is the latest
+ * such number at the time of the search. A framework with a later change must be checked again.
  */
 export interface Unwanted {
   amounts: ResourceAmounts;
@@ -46,9 +47,9 @@ export class NodeView {
   }
 
   /**
-   * Deduplicates resource amounts. If `amounts` equals the result of the previous call, returns that earlier
-   * object. Otherwise returns `amounts` itself. Equal amounts therefore share one object, and can be compared
-   * by reference when they are checked against the offers that a framework has declined.
+   * Returns one shared object for equal resource amounts. If `amounts` equals the result of the previous
+   * call, returns that earlier object. Otherwise returns `amounts` itself. This lets the allocator compare by
+   * reference when it checks whether a framework has already declined the same amounts.
    */
   intern(amounts: ResourceAmounts): ResourceAmounts {
     const isSame = covers(this.#amounts, amounts) && covers(amounts, this.#amounts);
@@ -57,8 +58,8 @@ export class NodeView {
   }
 
   /**
-   * Returns the outstanding offers that no longer fit in the node's free resources. The resources are
-   * assigned to offers from oldest to newest, so newer offers are the first to stop fitting.
+   * Returns the outstanding Mesos offers that exceed the node's current free resources. Older offers get the
+   * free resources first, so the newest offers are the first to be returned.
    */
   offersThatDoNotFit(): OfferedResources[] {
     const left = { ...this.capacity.free };
@@ -82,19 +83,22 @@ export class FrameworkView {
   readonly made = new Map<string, number>();
   readonly offers = new Set<OfferedResources>();
   /**
-   * `DemandChanges` numbers the cluster changes that may make a framework want more resources. This is the
-   * number of the latest such change for this framework.
+   * The sequence number of the latest change that may make this Mesos framework want more resources.
+   * `DemandChanges` assigns the numbers.
    */
   demandSequence = 0;
 
-  /** Updates the framework's roles and capabilities to those that its scheduler currently specifies. */
+  /** Replaces the framework's roles, suppressed roles and capabilities with the given ones. */
   change({ roles, suppressedRoles = [], capabilities = [] }: FrameworkOfferOptions): void {
     this.roles = new Set(roles);
     this.capabilities = new Set(capabilities);
     this.suppressed = new Set(suppressedRoles);
   }
 
-  /** Returns the framework's usage in a role, including outstanding offers. */
+  /**
+   * Returns the resources that this Mesos framework uses under the given role. Resources in its outstanding
+   * offers count as used.
+   */
   usedIn(role: string): ResourceAmounts {
     const used = { ...this.used.get(role) };
     for (const offer of this.offers) if (offer.role === role) addAmounts(used, offer.amounts);

@@ -17,8 +17,8 @@ interface DeclineFilter {
   amounts: ResourceAmounts;
   untilMs: number;
   /**
-   * The allocation cycle in which this decline filter was added. The filter stays in effect until that cycle
-   * ends, even if its timeout expires sooner.
+   * The allocation cycle in which the framework declined the offer. The resources are not offered to that
+   * framework again before this cycle ends, even if the filter's timeout expires sooner.
    */
   cycle: number;
 }
@@ -30,13 +30,14 @@ interface NodeDeclines extends DeclineFilter {
    */
   times: number;
   /**
-   * The filters that the framework set when it declined earlier offers of this node, and that have not
-   * expired. Each filter applies to a different amount of resources.
+   * The unexpired filters from the framework's earlier declines on this node. In Mesos, a filter keeps
+   * declined resources from being offered to the framework again for a while. Each filter here covers a
+   * different amount of resources.
    */
   before: DeclineFilter[];
 }
 
-/** The filters that one framework set by declining offers for one role, keyed by node name. */
+/** Records which offers one Mesos framework has declined for one role, keyed by node name. */
 type ByNode = Map<string, NodeDeclines>;
 
 /**
@@ -49,7 +50,8 @@ export const firstRank: OfferRank = 0;
 export class DeclineFilters {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
   /**
-   * The filters that frameworks created by declining offers. They are keyed by framework ID and then by role.
+   * A Mesos framework that declines an offer creates a filter, which withholds the declined resources from it
+   * for a while. This map holds all filters, by framework ID and then by role.
    */
   readonly #all = new Map<string, Map<string, ByNode>>();
   #cycle = 1;
@@ -73,8 +75,8 @@ export class DeclineFilters {
   }
 
   /**
-   * Records an offer that expired without a response as if the framework had declined it twice. After two
-   * declines, a framework ranks last for that node's offers, so other frameworks are offered the resources
+   * Records that a framework let an offer expire without responding. This counts as two declines. Two
+   * declines put the framework last in line for the node's offers, so other frameworks get those resources
    * first.
    */
   addUnanswered(offer: OfferedResources, amounts: ResourceAmounts): void {
@@ -109,25 +111,30 @@ export class DeclineFilters {
   }
 
   /**
-   * Returns the framework's rank for this node. Frameworks with lower ranks are offered the node's resources
-   * first. The rank depends on the offers that the framework has declined before.
+   * Returns the framework's position in the order in which this node's resources are offered. Lower ranks
+   * come first. A framework that has declined these resources at least twice ranks behind those that have
+   * not.
    *
-   * This method does not check the framework's decline filters. The caller must first check that no active
-   * filter blocks an offer of these resources.
+   * The caller must first check that none of the framework's decline filters blocks the offer. This method
+   * does not check the filters.
    */
   rank(nodes: ByNode, node: string, amounts: ResourceAmounts): OfferRank {
     const refused = nodes.get(node);
     return refused && refused.times > 1 && covers(refused.amounts, amounts) ? refused.cycle : firstRank;
   }
 
-  /** Marks the end of an allocation cycle. */
+  /**
+   * Called after each allocation cycle, in which the allocator offers free resources to frameworks.
+   * Increments the cycle number.
+   */
   endCycle(): void {
     this.#cycle++;
   }
 
   /**
-   * Resets the count of how often each framework has declined this node's resources. Called after a task was
-   * launched on the node.
+   * Resets the count of how often each framework has declined this node's resources. A framework that has
+   * declined them twice is offered them only after other frameworks, and this reset restores the normal
+   * order. Called after a task is launched on the node.
    */
   endRound(node: string): void {
     for (const roles of this.#all.values()) {
@@ -138,7 +145,10 @@ export class DeclineFilters {
     }
   }
 
-  /** Clears a framework's filters for one role, or for all roles if `role` is omitted. */
+  /**
+   * Clears a Mesos framework's decline filters, which stop resources that it declined from being offered to
+   * it again. Clears the filters of one role, or of all roles if `role` is omitted.
+   */
   forget(framework: string, role?: string): void {
     if (role === undefined) this.#all.delete(framework);
     else this.#all.get(framework)?.get(role)?.clear();
@@ -148,7 +158,10 @@ export class DeclineFilters {
     for (const roles of this.#all.values()) for (const nodes of roles.values()) nodes.delete(node);
   }
 
-  /** Returns the filter's expiry time, or 0 if it has expired. */
+  /**
+   * A framework that declines an offer sets a filter, which blocks similar offers for a time. Returns the
+   * time at which the filter expires, or 0 if it has already expired.
+   */
   #untilMs({ untilMs, cycle }: DeclineFilter, now: number): number {
     return untilMs > now || cycle === this.#cycle ? untilMs : 0;
   }

@@ -1,9 +1,9 @@
 /**
- * Tracks demand changes: changes that may make a Mesos framework want resources that it did not want before.
- * Each change gets a sequence number.
+ * Tracks demand changes. A demand change is any event after which a Mesos framework may want resources that
+ * it did not want before. Each one gets a sequence number.
  *
- * After all frameworks have declined a node's resources, the allocator skips that node. It considers the node
- * again only for frameworks that a later demand change affects.
+ * After all frameworks have declined a node's resources, the allocator skips that node. If a framework's
+ * demand changes later, the allocator considers the node again for that framework only.
  */
 export class DemandChanges {
   #count = 0;
@@ -27,8 +27,8 @@ export class DemandChanges {
   }
 
   /**
-   * Returns the sequence number of the queue's latest demand change. A demand change means that the queue's
-   * Mesos frameworks may now accept more resources.
+   * Returns the sequence number of the latest change that may let the queue's Mesos frameworks accept more
+   * resources.
    */
   of(queue: string): number {
     return this.#ofQueues.get(queue) ?? 0;

@@ -15,7 +15,10 @@ export class OfferThrottle {
   readonly #forMs: number;
   readonly #limits = new Map<string, Limit>();
 
-  /** `forMs` is how long a limit on a framework's outstanding offers stays in effect. */
+  /**
+   * A Mesos framework that lets an offer expire gets a temporary limit on how many offers it may hold.
+   * `forMs` is how long that limit lasts.
+   */
   constructor(clock: Pick<Clock, 'monotonicMs'>, forMs: number) {
     this.#clock = clock;
     this.#forMs = forMs;

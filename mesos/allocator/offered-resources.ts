@@ -14,8 +14,8 @@ export interface OfferedNode extends NodeResources {
 }
 
 /**
- * Resources on a node that are offered to a framework. Offers are compared by identity, so pass this same
- * object to `giveBack`.
+ * Resources on a node that are offered to a framework. The allocator compares offers by object identity. To
+ * return an offer, pass this same object to the allocator's `giveBack` method, not a copy.
  */
 export interface OfferedResources {
   readonly framework: string;
@@ -27,7 +27,7 @@ export interface OfferedResources {
 
 export interface FrameworkOfferOptions {
   roles: readonly string[];
-  /** The subset of `roles` for which the framework wants no offers. */
+  /** The Mesos roles for which the framework currently wants no offers. A subset of `roles`. */
   suppressedRoles?: readonly string[];
   /** Mesos capability names, such as GPU_RESOURCES. */
   capabilities?: readonly string[];
@@ -45,8 +45,8 @@ export interface RolePolicy {
 }
 
 /**
- * The resources that have a Mesos name and appear in offers. Other resources, such as `pods`, must be
- * available on the node but are not listed in offers.
+ * The resources that Mesos has a name for, and that therefore appear in offers. A task also needs other
+ * resources on its node, such as `pods`, but offers do not list those.
  */
 export const offeredResources: readonly string[] = ['cpu', 'memory', 'ephemeral-storage', gpuMilli];
 

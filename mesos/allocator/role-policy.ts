@@ -11,8 +11,8 @@ const least: ResourceAmounts = { cpu: 10, memory: 32 * 1024 ** 2 };
 const essential = Object.keys(least);
 
 /**
- * Returns the queue for a role, such as `research` for `research/crawl`. Subroles share their queue's
- * resources.
+ * Returns the name of the queue that a Mesos role uses, which is the role's first path segment. For example,
+ * the roles `research` and `research/crawl` share the resources of the queue `research`.
  */
 export function queueOf(role: string): string {
   const end = role.indexOf('/');

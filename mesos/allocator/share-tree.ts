@@ -12,9 +12,11 @@ import { addAmounts, type ResourceAmounts } from '../../api/meta/quantity.ts';
 export interface Contender {
   readonly framework: string;
   readonly role: string;
-  /** The framework's usage in this role, including outstanding offers. */
+  /**
+   * The resources that the Mesos framework uses under this role, including those in its outstanding offers.
+   */
   readonly used: ResourceAmounts;
-  /** The number of offers made to the framework in this role so far. */
+  /** The number of offers that the Mesos framework has received under this role so far. */
   readonly offers: number;
 }
 
@@ -26,8 +28,8 @@ interface Branch<Leaf> {
   share: number;
   parent: Branch<Leaf> | undefined;
   /**
-   * The children of this branch. They are sorted when `ShareTree.first()` is first called, and stay sorted
-   * from then on.
+   * The children of this node in the tree of Mesos roles. They are unsorted until the first call to
+   * `ShareTree.first()`, and stay sorted from then on.
    */
   branches: Branch<Leaf>[];
   byName: Map<string, Branch<Leaf>>;
@@ -35,8 +37,9 @@ interface Branch<Leaf> {
 }
 
 /**
- * Each role in the tree has a virtual child with this name. That child is a sibling of the subroles, and
- * holds the frameworks that subscribed to the role itself.
+ * The name of a virtual child that every role has in the tree of roles. The child holds the frameworks that
+ * subscribed to the role itself rather than to a subrole. For example, the frameworks of the role `eng` are
+ * under `eng/.`, which is a sibling of `eng/web`.
  */
 const own = '.';
 
@@ -84,9 +87,9 @@ export class ShareTree<Leaf extends Contender> {
   }
 
   /**
-   * Adds the offered resources to the usage of a framework, which is a leaf of the fair-share tree, and to
-   * the usage of its ancestors. Then moves the framework and each ancestor to the correct position among
-   * their siblings, which are sorted by share.
+   * Counts offered resources as used by a framework and by its ancestors in the fair-share tree. `leaf`
+   * identifies the framework. Siblings in the tree are sorted by share, so the framework and its ancestors
+   * are then moved to their new positions.
    */
   offered(leaf: Leaf, amounts: ResourceAmounts): void {
     let branch = this.#parentBranches.get(leaf);
@@ -192,8 +195,8 @@ function inTurn(left: Ranked, right: Ranked): number {
 }
 
 /**
- * Moves an item toward the end of the list until the list is sorted again. Receiving an offer can only move
- * an item later in the fair-share order, so this function never moves an item toward the front.
+ * Restores the list's fair-share order after `item` has received an offer. An offer can only increase the
+ * item's share, so the item only ever moves toward the end of the list.
  */
 function moveBack<Item extends Ranked>(items: Item[], item: Item): void {
   let at = items.indexOf(item);

@@ -1,9 +1,9 @@
 /**
  * Access control for the Mesos master. The master acts with the permissions of the user who started it.
  *
- * If no credentials are configured, the master accepts requests only from that user's processes on this
- * machine. It then also requires a loopback Host header, which blocks requests from web pages in the user's
- * browser.
+ * If no credentials are configured, a request must meet two conditions:
+ * - It comes from one of that user's processes on this machine.
+ * - Its Host header is a loopback address. This blocks requests from web pages in the user's browser.
  */
 import { isIP, type Socket } from 'node:net';
 import { ApiError } from '../../api/meta/api-error.ts';
@@ -56,9 +56,10 @@ export function requestAuthenticator(
 }
 
 /**
- * Returns a function that checks each connection to a master that has no credentials configured. Listening on
- * the loopback address is not enough, because tasks and other users on this machine can reach that address
- * too. The returned function rejects their connections with MesosHttpError.
+ * Returns a function that checks incoming connections when the Mesos master runs without `--credentials`. The
+ * function throws MesosHttpError unless the caller is a process of the user who started the master. Listening
+ * on the loopback address is not enough, because tasks and other users on this machine can reach that address
+ * too.
  */
 export function operatorOnly(): (socket: Socket) => Promise<void> {
   const callers = new LocalCallers();

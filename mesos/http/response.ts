@@ -18,7 +18,10 @@ export interface MesosRequest {
 export interface MesosResponse {
   status: number;
   headers?: Readonly<Record<string, string>>;
-  /** The response body. A stream stays open until either side closes it. */
+  /**
+   * The response body. If the body is a stream, the response stays open until the client or the master closes
+   * it.
+   */
   body?: string | Buffer | ResponseStream;
 }
 

@@ -49,8 +49,9 @@ export class Launcher {
   readonly #options: LauncherOptions;
   readonly #tasks: QueuedTasks;
   /**
-   * Tasks that may exist in the API server but are not yet known to be bound to a node. Maps each task's key
-   * to its launch request. The value is undefined if a previous master created the task.
+   * The tasks whose launch has not finished. Each Task object may already exist, but it is not yet known to
+   * be bound to a node. Maps each task's key to its launch request, or to undefined if a previous Mesos
+   * master created the task.
    */
   readonly #open = new Map<string, Launch | undefined>();
   /**
@@ -69,8 +70,8 @@ export class Launcher {
     ...limits,
   });
   /**
-   * The keys of tasks that were reported to their scheduler as dropped. A delayed API request could still
-   * create these tasks.
+   * The keys of tasks whose create request timed out. Their Mesos framework has been told that the launch was
+   * dropped, but a delayed request could still create them.
    */
   readonly #givenUp = new Set<string>();
 
@@ -80,8 +81,7 @@ export class Launcher {
   }
 
   /**
-   * Takes over the unfinished launches of the previous Mesos master. These are the tasks that it created but
-   * did not bind to a node.
+   * Takes over unfinished launches: tasks that the previous Mesos master created but did not bind to a node.
    */
   adopt(): void {
     for (const task of this.#options.cluster.tasks.cache.list())
@@ -100,24 +100,24 @@ export class Launcher {
   }
 
   /**
-   * Launches the tasks. Resolves when each task has been bound, has been rejected, or has an unknown outcome
-   * because the API server did not respond. The `settle` method later finds out what happened to the tasks in
-   * the last group.
+   * Launches the tasks. Resolves when every task has been bound or rejected, or its request has gone
+   * unanswered by the API server. The `settle` method later finds out what happened to the unanswered
+   * requests.
    */
   async launch(launches: readonly Launch[]): Promise<void> {
     for (const launch of launches) {
       this.#inFlight.add(launch);
       for (const launchKey of launchKeys(launch)) this.#wanted.add(launchKey);
     }
-    // Keep these launches in one batch. They all target the same node, and separate transactions for that
-    // node would conflict with each other.
+    // Submit these task launches as one batch. They all target the same node, so separate transactions would
+    // conflict with each other.
     await this.#batches.add(...launches);
   }
 
   /**
    * Recovers task launches for which the API server never responded. Looks up each task to find out whether
-   * it was created. A task that exists but is unbound is bound to its node. If the task does not exist, the
-   * launch is reported as failed.
+   * it was created. If the task exists but has no node yet, binds it to the intended node. If the task does
+   * not exist, reports the launch as failed.
    */
   async settle(): Promise<void> {
     const { client, cluster } = this.#options;
@@ -189,9 +189,9 @@ export class Launcher {
   }
 
   /**
-   * Creates each task and binds it to its node in a single write. If a task cannot be bound in that write, it
-   * is created without a node. A second write then binds the task, or marks it as dropped to report that its
-   * launch failed.
+   * Creates the tasks. Where possible, one write both creates a task and binds it to its node. Otherwise the
+   * task is created without a node, and a later write binds it. If binding fails, the task is marked as
+   * dropped, which tells the framework that the launch failed.
    */
   async #createAll(drafts: readonly Draft<Task>[]): Promise<(Task | ApiError)[]> {
     const results = await this.#tasks.createAll(
@@ -247,8 +247,8 @@ export class Launcher {
   }
 
   /**
-   * Sets the phase of a task to Failed because the task cannot be bound. The Task object remains until the
-   * framework's scheduler acknowledges the status update.
+   * Marks a task as Failed because it cannot be bound to its node. The Task object is kept until the Mesos
+   * framework that launched the task acknowledges the failure.
    */
   async #drop(task: Task, message: string): Promise<void> {
     const { client, cluster, logger } = this.#options;

@@ -14,7 +14,7 @@ import { LaunchError, type Launch as LaunchSettings } from '../tasks/launch.ts';
 import { groupDraft, taskDraft } from '../tasks/task-draft.ts';
 import type { RemainingResources } from './remaining-resources.ts';
 
-/** One Gantry task to create. It represents several Mesos tasks if they form a task group. */
+/** A Gantry Task to create for one Mesos task, or for all the Mesos tasks of a task group. */
 export interface Launch {
   framework: string;
   infos: readonly TaskInfo[];
@@ -72,16 +72,16 @@ export function launchesOf(
 }
 
 /**
- * Returns the tasks that an operation would launch. If the operation uses invalid offers, the master must
- * send a status update for each of these tasks.
+ * Returns the tasks that a Mesos offer operation would launch. If the operation refers to invalid offers, the
+ * tasks are not launched, but the master must still send a status update for each of them.
  */
 export function tasksOf({ launch, launch_group }: Operation): readonly TaskInfo[] {
   return launch?.task_infos ?? launch_group?.task_group.tasks ?? [];
 }
 
 /**
- * Splits one operation of an ACCEPT call into steps that succeed or fail independently. Steps that change
- * reserved resources add their changes to the `reserved` argument.
+ * Splits one operation of a Mesos ACCEPT call into steps that succeed or fail independently. If a step
+ * changes which resources are reserved, it adds the difference to `reserved`.
  */
 function stepsOf(operation: Operation, terms: LaunchContext, reserved: ResourceAmounts): OperationStep[] {
   const { launch, launch_group: group } = operation;

@@ -21,8 +21,9 @@ import { createTasks } from './task-writes.ts';
  */
 const tasksPerWrite = 99;
 /**
- * The maximum number of attempts to create tasks when the update of their Queue object hits a write conflict.
- * Conflicts are rare, because other writers update the Queue only when they grant or release quota.
+ * Tasks are created in a transaction that also updates their Queue object. This is the maximum number of
+ * attempts if that update conflicts with another write. Conflicts are rare, because other writers update the
+ * Queue only when they grant or release quota.
  */
 const maxTries = 10;
 

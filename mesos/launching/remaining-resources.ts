@@ -41,7 +41,10 @@ export class RemainingResources {
     return undefined;
   }
 
-  /** Adds the resources that an operation produced, such as the reserved resources from a RESERVE. */
+  /**
+   * Adds resources to those that are still unused in the accepted offers. Call it with the output of a Mesos
+   * operation, such as the reserved resources that RESERVE creates.
+   */
   give(resources: readonly Resource[]): void {
     addAmounts(this.#amounts, encodeResources(resources));
   }

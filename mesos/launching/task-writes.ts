@@ -1,4 +1,7 @@
-/** API calls that create and bind tasks and return a result for each task. */
+/**
+ * Functions that create Task objects and bind them to nodes through the API server. Each function handles
+ * several tasks at once, and returns a separate result for each task.
+ */
 
 import type { Resource } from '../../api/kinds/resources.ts';
 import { Task } from '../../api/kinds/resources.ts';

@@ -19,8 +19,8 @@ export function acknowledgedIn({ metadata }: Task): ReadonlySet<string> {
 }
 
 /**
- * Returns whether the task has terminated and the framework has acknowledged all of its terminal status
- * updates. The task's Mesos task IDs can then be reused.
+ * Returns whether the task has terminated and its framework has acknowledged every terminal status update. If
+ * so, the framework may reuse the Mesos task IDs that this task used.
  */
 export function isSettled(task: Task): boolean {
   const known = acknowledgedIn(task);
@@ -33,8 +33,9 @@ interface Note {
 }
 
 /**
- * Records which terminal status updates a framework has acknowledged, in an annotation on each task. If such
- * a write is lost, the next leading master sends the status update again.
+ * Records which terminal status updates a Mesos framework has acknowledged. The record is an annotation on
+ * each task. If writing the annotation fails, the next Mesos master to become leader sends the status update
+ * again.
  */
 export class Acknowledgements {
   readonly #client: Client;

@@ -166,14 +166,14 @@ interface Outcome {
    * are never attempted.
    */
   validate: (operation: Operation) => string | undefined;
-  /** The error message, if the operations passed validation but could not be applied. Unset otherwise. */
+  /** Set to the error message if the Mesos operations passed validation but could not be applied. */
   failure?: string | undefined;
   agent?: string;
 }
 
 /**
- * Sends status updates for resource operations that have an ID. Launches are reported through task status
- * updates instead.
+ * Reports the outcome of Mesos offer operations, such as RESERVE, to the framework. Only operations that have
+ * an ID are reported. Task launches are skipped, because task status updates report their outcome.
  */
 function reportOperations(
   context: CallContext,
@@ -199,7 +199,10 @@ function reportOperations(
   }
 }
 
-/** Applies a change to an agent's reservations. Returns the error message if it fails. */
+/**
+ * Reserves or releases resources on a Mesos agent. Returns the error message on failure, or undefined on
+ * success.
+ */
 async function changeReserved(
   { reservations, logger }: CallContext,
   agent: string,
@@ -278,8 +281,8 @@ function reconciling(context: CallContext) {
 }
 
 /**
- * Handles KILL. If the task is unknown or has already terminated, responds with a reconciliation update
- * instead.
+ * Handles the Mesos KILL call. If the task is unknown or has already terminated, there is nothing to kill.
+ * The master then sends the framework a status update for the task, as it does for a RECONCILE call.
  */
 async function kill(context: CallContext, session: Session, { kill: call }: SchedulerCall): Promise<void> {
   if (!call) return;

@@ -22,7 +22,7 @@ export interface ClusterCacheOptions {
   random: Random;
   logger: Logger;
   /**
-   * The Kubernetes namespace that holds the master's Framework objects, and the tasks and Reservations of
+   * The namespace in which the Mesos master stores its Framework objects, and the tasks and Reservations of
    * those frameworks.
    */
   namespace: string;
@@ -39,8 +39,8 @@ const indexes: Readonly<Record<string, IndexFunction<Task>>> = {
     task.spec.executorOf && originOf(task) ? [everyone, controllerOf(task)?.uid ?? ''] : [],
 };
 /**
- * The task cache has an index that looks up executor tasks by their framework. This special key looks up the
- * executor tasks of all frameworks at once.
+ * A wildcard key for the cache index that maps each Mesos framework to its executor tasks. Looking up this
+ * key returns the executor tasks of all frameworks.
  */
 const everyone = '*';
 
@@ -165,9 +165,9 @@ export class ClusterCache {
 }
 
 /**
- * Returns whether the watch has caught up with this master's write of a task. `seen` is the task from the
- * watch, and `written` is the task that the master wrote. A task is created once and bound once, so comparing
- * the UID and node name is enough.
+ * Returns whether a task from the watch (`seen`) is at least as recent as the version that this Mesos master
+ * wrote (`written`). Comparing the UID and node name is enough, because a task is created only once and bound
+ * to a node only once.
  */
 function isAsNew(seen: Task, written: Task): boolean {
   return (

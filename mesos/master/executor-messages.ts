@@ -31,8 +31,8 @@ export class ExecutorMessages {
   }
 
   /**
-   * Opens a message stream to each running executor, provided that the scheduler of the executor's framework
-   * is connected to the master. Closes the streams to all other executors.
+   * Opens a message stream to each running Mesos executor whose framework is connected to the master. Closes
+   * the streams to all other executors.
    */
   keep(): void {
     const wanted = new Map(this.#executors().map((task) => [task.metadata.uid ?? '', task]));

@@ -49,8 +49,8 @@ export class Executors {
     const { framework, node, remaining, isGroup = false } = terms;
     const reason = isGroup ? 'REASON_TASK_GROUP_INVALID' : 'REASON_TASK_INVALID';
     const name = executorName(framework, executor.executor_id.value, node.metadata.name);
-    // Each executor has its own Task object, and the executor's tasks refer to that object by name. Reject
-    // the launch if the name is taken by a Task that does not belong to this framework.
+    // Gantry represents each Mesos executor as a Task object, and the executor's tasks refer to that object
+    // by name. Reject the launch if a Task outside this framework already has that name.
     if (this.#isNameTaken(name))
       throw new LaunchError(
         `the task for ExecutorID ${executor.executor_id.value} would be named ${name}, but that name is in use outside this framework; choose another ID`,

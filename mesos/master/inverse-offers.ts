@@ -20,7 +20,7 @@ export interface InverseOffersOptions {
   sessionOf: (framework: string) => Session | undefined;
 }
 
-/** An inverse offer to one framework for one node. */
+/** A request that a Mesos framework vacate one node. Mesos calls this an inverse offer. */
 interface SentInverseOffer {
   framework: string;
   node: string;
@@ -38,7 +38,10 @@ export class InverseOffers {
   readonly #options: InverseOffersOptions;
   /** The inverse offers that were sent, keyed by `framework/node`. */
   readonly #sent = new Map<string, SentInverseOffer>();
-  /** The time at which this master first saw each node cordoned or being deleted. */
+  /**
+   * For each node that is cordoned or being deleted, the time at which this Mesos master first saw it in that
+   * state.
+   */
   readonly #sinceMs = new Map<string, number>();
   #count = 0;
 
@@ -70,7 +73,8 @@ export class InverseOffers {
   }
 
   /**
-   * Forgets the inverse offers of a disconnected framework, so that they are sent again when it reconnects.
+   * Forgets which inverse offers (Mesos requests to give resources back) were sent to a framework that has
+   * disconnected. They are then sent again when the framework reconnects.
    */
   leave(framework: string): void {
     for (const [key, asked] of this.#sent) if (asked.framework === framework) this.#sent.delete(key);

@@ -36,7 +36,7 @@ export interface MasterOptions {
   clock: Clock;
   random: Random;
   logger: Logger;
-  /** The namespace in which to create frameworks. */
+  /** The namespace in which the Mesos master creates Framework objects. */
   namespace: string;
   region?: string;
   mayUseRole?: RoleAccess;
@@ -46,14 +46,14 @@ export interface MasterOptions {
 
 const heartbeatSeconds = 15;
 /**
- * The longest time without an event before the master sends a heartbeat. Some clients consider a master dead
- * after ten seconds without an event.
+ * The Mesos master sends a framework a heartbeat if it has sent no other event for this long. Some Mesos
+ * clients consider the master dead after ten seconds without an event.
  */
 const longestSilenceMs = 5_000;
 /**
- * An offer cycle is one pass in which the master offers free resources to frameworks. `gatherMs` is the
- * minimum delay before a cycle, so that one cycle covers several changes. `roundsPart` is the maximum
- * fraction of its time that the master spends in offer cycles.
+ * Timing of offer cycles. In each cycle, the Mesos master offers the free resources to frameworks.
+ * - `gatherMs` is the minimum delay before a cycle, so that one cycle covers several changes.
+ * - `roundsPart` is the maximum fraction of time that the master may spend in cycles.
  */
 const gatherMs = 50;
 const roundsPart = 0.1;
@@ -72,7 +72,7 @@ export class Master {
   readonly #whenStopped = new Set<() => void>();
   readonly #startedMs: number;
   #deliveredVersion = '';
-  /** The duration of the last offer cycle. */
+  /** The duration of the last offer cycle, in which the master offers free resources to frameworks. */
   #roundMs = 0;
   /**
    * The timer that debounces offer cycles, in which the master offers free resources to frameworks. While the

@@ -1,8 +1,9 @@
 /**
- * Finds tasks that were deleted while no master was the leader, so that their frameworks' schedulers still
- * get a terminal status update. The leader stores a Task resourceVersion on its Lease. All status updates up
- * to that version have been delivered. The next leader finds the missed deletions by starting a watch at that
- * version.
+ * Finds tasks that were deleted while no Mesos master was the leader. Their frameworks must still get a
+ * terminal status update for them.
+ *
+ * The leading master records on its Lease the Task resourceVersion up to which it has delivered all status
+ * updates. The next leader watches Tasks from that version to find the deletions that it missed.
  */
 import { Task } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
@@ -13,8 +14,8 @@ import type { ClusterCache } from './cluster-cache.ts';
 import { trustedTask } from './trusted-objects.ts';
 
 /**
- * The Lease annotation that records the master's progress in sending task status updates. Its value is a Task
- * resourceVersion: all updates up to that version have been delivered.
+ * The Lease annotation that records how far the Mesos master has got in sending task status updates to
+ * frameworks. Its value is a Task resourceVersion. All updates up to that version have been delivered.
  */
 export const deliveredVersionAnnotation = 'gantry.dev/mesos-told-until';
 

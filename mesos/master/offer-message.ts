@@ -57,8 +57,8 @@ function isMultiRole({ spec }: Framework): boolean {
 }
 
 /**
- * Returns whether the framework understands the newer reservation format, in which reservations can be
- * nested.
+ * Returns whether the framework supports Mesos reservation refinement, the format in which reservations can
+ * be nested.
  */
 function isRefined({ spec }: Framework): boolean {
   return spec.capabilities.includes('RESERVATION_REFINEMENT');

@@ -25,16 +25,17 @@ export interface OfferObjectsOptions {
 
 const shownAfterMs = 1000;
 /**
- * The master publishes outstanding offers as Offer API objects. An offer that has been outstanding for this
- * long is always published, even if its framework is busy responding to other offers.
+ * The Mesos master creates Offer API objects to show users which offers have had no response. It normally
+ * skips frameworks that are actively responding to other offers. After this long without a response, an offer
+ * gets an object regardless.
  */
 const leftOutMs = 30_000;
 
 export class OfferObjects {
   readonly #options: OfferObjectsOptions;
   /**
-   * The Offer objects that exist in the API server, keyed by name. Undefined until this master has listed the
-   * Offer objects that the previous master left behind.
+   * The Offer objects that exist in the API server, keyed by name. A previous Mesos master may have left some
+   * behind, so the map starts from a list request. It is undefined until that request completes.
    */
   #shown: Map<string, ObjectMeta> | undefined;
 
@@ -42,7 +43,10 @@ export class OfferObjects {
     this.#options = options;
   }
 
-  /** Creates and deletes Offer objects to match the outstanding offers. */
+  /**
+   * Creates an Offer API object for each Mesos offer that a framework has left unanswered for too long.
+   * Deletes the object once the offer is no longer outstanding.
+   */
   async keep(): Promise<void> {
     const { clock, client, openOffers, sessionOf } = this.#options;
     this.#shown ??= await this.#left();

@@ -1,6 +1,7 @@
 /**
- * Tracks the outstanding offers and their IDs. Feeds cluster state to the allocator and sends the resulting
- * offers to schedulers. Nothing is persisted: a new master makes new offers (docs/design/0014).
+ * Tracks outstanding Mesos resource offers and their IDs. Passes the cluster state to the allocator, which
+ * decides what to offer, and sends the offers to the frameworks' schedulers. Offers are not persisted: after
+ * a failover, the new master makes new ones (docs/design/0014).
  */
 import { regionLabel } from '../../api/kinds/nodes/node-labels.ts';
 import type { Node, Reservation, Task } from '../../api/kinds/resources.ts';
@@ -79,7 +80,7 @@ export class Offers {
     this.#hasNewQueues = true;
   }
 
-  /** Registers a framework that has subscribed or was updated. */
+  /** Adds a Mesos framework to the resource allocator, or updates its roles and capabilities there. */
   join({ id, framework }: Session, suppressedRoles: readonly string[]): void {
     const { roles, capabilities } = framework.spec;
     this.#allocator.setFramework(id, { roles, capabilities, suppressedRoles });
@@ -162,8 +163,8 @@ export class Offers {
 
   #rescind(offered: OfferedResources): void {
     const id = this.#ids.get(offered);
-    // An offer's ID is removed when the master starts to process the framework's response to the offer. If
-    // the ID is already gone, the framework needs no RESCIND event.
+    // An offer without an ID needs no RESCIND event. The framework has already responded to it, and the
+    // master removed the ID when it began to process that response.
     if (id === undefined) return;
     this.#close(id, offered);
     this.#options

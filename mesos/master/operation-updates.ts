@@ -1,7 +1,10 @@
 /**
- * Sends status updates for resource operations that have an ID. FINISHED and FAILED updates are retried until
- * acknowledged; ERROR updates are sent once. Updates are not persisted: after a failover, the effects of an
- * operation are visible only in offers.
+ * Sends frameworks the status updates of Mesos resource operations, such as RESERVE. Only operations that
+ * have an ID get updates. FINISHED and FAILED updates are resent until the framework acknowledges them. ERROR
+ * updates are sent once.
+ *
+ * Updates are not persisted. After a master failover, a framework can learn an operation's outcome only from
+ * the offers that it receives.
  */
 import { randomUUID } from 'node:crypto';
 import type { OperationStatus, Value } from '../../client/mesos/messages.ts';

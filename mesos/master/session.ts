@@ -7,7 +7,9 @@ import type { SchedulerEvent } from '../../client/mesos/messages.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 
-/** The event stream to one scheduler. Events sent after it is closed are dropped. */
+/**
+ * The event stream to one Mesos framework's scheduler. Once the stream is closed, further events are dropped.
+ */
 export interface EventStream {
   /** The Mesos-Stream-Id, which the scheduler must send with every call. */
   readonly id: string;
@@ -26,15 +28,15 @@ export class Session {
   readonly stream: EventStream;
   /** The monotonic time of the last event sent to the scheduler. */
   lastEventMs = 0;
-  /** The monotonic time of the scheduler's last response to an offer. */
+  /** The monotonic time at which the framework's scheduler last responded to an offer. */
   lastResponseMs = Number.NEGATIVE_INFINITY;
   readonly #clock: Clock;
   readonly #logger: Logger;
   /** Resolves when all calls received so far from the framework's scheduler have been processed. */
   #calls: Promise<unknown> = Promise.resolve();
   /**
-   * Some calls, such as KILL, block all later calls until they finish. This promise resolves when the most
-   * recent blocking call has finished.
+   * Some calls from a framework's scheduler, such as KILL, must finish before any later call is handled. This
+   * promise resolves when the most recent such call has finished.
    */
   #barrier: Promise<void> = Promise.resolve();
 

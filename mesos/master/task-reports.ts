@@ -1,6 +1,6 @@
 /**
- * Pure functions that build Mesos task statuses. They also cover tasks that were dropped or never created,
- * for which no agent reports a status.
+ * Pure functions that build Mesos task statuses. This includes statuses for tasks that were never created or
+ * could not be bound to a node, because no agent reports on those tasks.
  */
 import { createHash } from 'node:crypto';
 import type { Task } from '../../api/kinds/resources.ts';
@@ -27,8 +27,8 @@ export function lastReportsOf(task: Task, isNodeGone: boolean): TaskStatus[] {
 }
 
 /**
- * Builds a status update for a Mesos task that has no Task object. The master itself is the source of the
- * update. The update is sent once, and the scheduler does not acknowledge it.
+ * Builds a status update for a Mesos task that has no Task object. The update names the master as its source.
+ * It is sent only once, and the framework does not acknowledge it.
  */
 export function masterStatus(
   { task_id, agent_id }: Pick<TaskInfo, 'task_id'> & Partial<Pick<TaskInfo, 'agent_id'>>,
@@ -50,8 +50,9 @@ function isDropped({ spec, status }: Task): boolean {
 }
 
 /**
- * Returns a status for each Mesos task in a Task object that was dropped because it could not be bound to its
- * node. The state is TASK_DROPPED, or TASK_LOST if the framework is not PARTITION_AWARE.
+ * Handles a Task object that was dropped because it could not be bound to its node. One Task object can hold
+ * several Mesos tasks, and this function returns a status for each. The state is TASK_DROPPED, or TASK_LOST
+ * if the framework is not PARTITION_AWARE.
  */
 function droppedReports(task: Task): TaskStatus[] {
   const { agent = '', capabilities = [], tasks = [] } = originOf(task) ?? {};

@@ -1,9 +1,9 @@
 /**
  * Garbage-collects the tasks of Mesos frameworks. It deletes a task in two cases:
- * - The master has told the framework's scheduler that the task has terminated, but the task has not stopped
- *   on its node.
- * - The task has terminated, and the scheduler has acknowledged its final status update. In this case, the
- *   most recent tasks of each framework are retained, so that their logs stay readable.
+ * - The framework has been told that the task ended, but the task has not stopped on its node. For example,
+ *   the task was reported as lost.
+ * - The task has terminated, and the framework has acknowledged its final status update. Each framework's
+ *   most recent such tasks are retained, so that their logs stay readable.
  */
 import { Task } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
@@ -25,8 +25,8 @@ export class TerminatedTaskCleanup {
   /** The tasks to delete. Maps each task's `namespace/name` to its UID. */
   readonly #toDelete = new Map<string, string>();
   /**
-   * The terminated tasks whose final status update has been acknowledged, grouped by framework. Each inner
-   * map goes from task key to UID, with the oldest task first.
+   * The terminated tasks whose Mesos framework has acknowledged their final status update, keyed by
+   * framework. Each inner map goes from a task's `namespace/name` to its UID, oldest task first.
    */
   readonly #settled = new Map<string, Map<string, string>>();
 

@@ -1,7 +1,8 @@
 /**
- * Delivers task status updates to framework schedulers. The updates of each task are sent in order, one at a
- * time. Each update is retried until the scheduler acknowledges it. When a terminal update is acknowledged,
- * the master records this on the Task object. All other delivery state is derived from the task's status.
+ * Delivers task status updates to the schedulers of Mesos frameworks. Each task's updates are sent in order,
+ * one at a time. An update is retried until the scheduler acknowledges it. When the scheduler acknowledges a
+ * task's terminal update, the Mesos master records that on the Task object. All other delivery state is
+ * derived from the task's status.
  */
 import type { Task } from '../../api/kinds/resources.ts';
 import type { Client } from '../../client/client.ts';
@@ -31,11 +32,11 @@ export const retry = { baseMs: 10_000, maxMs: 600_000 };
 /** The unacknowledged status updates of one task. */
 interface UpdateStream {
   waiting: TaskStatus[];
-  /** The UUID of the task's last status update that the framework acknowledged. */
+  /** The UUID of the last status update that the framework has acknowledged for this task. */
   acknowledgedUuid?: string | undefined;
   /**
    * `dueMs` is the monotonic time at which to resend the task's oldest unacknowledged status update.
-   * `pauseMs` is the delay from that retry to the next one.
+   * `pauseMs` is how long to wait after that before resending it again.
    */
   dueMs: number;
   pauseMs: number;
@@ -44,8 +45,8 @@ interface UpdateStream {
 export class Updates {
   readonly #options: UpdatesOptions;
   /**
-   * The status updates that are waiting to be acknowledged, with one stream per task. Keyed by framework ID
-   * and then by Mesos task ID.
+   * The task status updates that Mesos frameworks have not acknowledged yet, in one queue per task. Keyed by
+   * framework ID, then by Mesos task ID.
    */
   readonly #streams = new Map<string, Map<string, UpdateStream>>();
 
@@ -61,7 +62,8 @@ export class Updates {
     if (framework === undefined) return;
     const known = acknowledgedIn(object);
     const reports = type === 'deleted' ? lastReportsOf(object, this.#isNodeGone(object)) : reportsOf(object);
-    // A status without a UUID is not a state change, so no update is sent for it.
+    // Send an update only for a status that has a UUID. Only statuses that report a change of the task's
+    // state have one.
     for (const status of reports)
       if (status.uuid !== undefined && !known.has(status.task_id.value)) this.#add(framework, status);
     if (type !== 'deleted') return;
@@ -83,14 +85,17 @@ export class Updates {
   }
 
   /**
-   * Returns a task's latest status update that the framework has not acknowledged. This is used when the Task
-   * object has already been deleted.
+   * Returns the latest status update of a task that still awaits the framework's acknowledgement. Callers use
+   * this when the Task object has already been deleted.
    */
   latestUnacknowledged(framework: string, taskId: string): TaskStatus | undefined {
     return this.#streams.get(framework)?.get(taskId)?.waiting.at(-1);
   }
 
-  /** Whether any deleted task has unacknowledged updates. Such updates exist only in this master's memory. */
+  /**
+   * Whether a framework has yet to acknowledge a status update for any deleted task. Such updates exist only
+   * in this master's memory.
+   */
   get hasUnacknowledgedDeletions(): boolean {
     const { cluster } = this.#options;
     for (const [framework, streams] of this.#streams)
@@ -104,7 +109,7 @@ export class Updates {
     this.#streams.delete(framework);
   }
 
-  /** Resends the updates whose retry time has passed. */
+  /** Resends each unacknowledged task status update that is due for a retry. */
   repeat(): void {
     const nowMs = this.#options.clock.monotonicMs();
     for (const [framework, streams] of this.#streams) {

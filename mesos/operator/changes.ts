@@ -38,8 +38,8 @@ export async function drain(master: MasterView, agent: string): Promise<undefine
 
 export async function cordon(master: MasterView, agent: string, unschedulable: boolean): Promise<undefined> {
   const { cluster, client } = master.facts;
-  // The Mesos agent ID comes from the caller, and is used as a node name in the path of an API request. So
-  // first check that a node with this name exists.
+  // Check that the node exists first. The caller supplies the Mesos agent ID, and an unchecked ID must not
+  // end up as the node name in the path of an API request.
   if (!cluster.nodes.cache.get(agent))
     throw new ApiError('NotFound', `No agent found with ID ${JSON.stringify(agent)}`);
   await client.patch(Node, { name: agent }, { type: 'merge', body: { spec: { unschedulable } } });

@@ -22,7 +22,10 @@ export class EventFeed implements ResponseStream {
   /** The last state sent for each task, keyed by framework and task. */
   readonly #lastSent = new Map<string, string>();
   readonly #agents = new Set<string>();
-  /** A fingerprint of the last state sent for each framework, by framework ID. */
+  /**
+   * For each framework ID, a fingerprint of the framework's state as last sent to the client. It is used to
+   * detect changes.
+   */
   readonly #frameworks = new Map<string, string>();
 
   constructor(master: MasterView, coding: Coding) {
@@ -62,8 +65,8 @@ export class EventFeed implements ResponseStream {
   }
 
   /**
-   * Returns whether the subscriber may see the task. This must also work if the task's framework no longer
-   * exists, because a framework is deleted before its tasks terminate.
+   * Returns whether the client of this event stream may see the task. The task's Mesos framework may already
+   * be gone, because a framework is deleted before its tasks terminate.
    */
   #canSee(task: TaskState): boolean {
     const { framework } = this.#master.speakerOf(task.framework);

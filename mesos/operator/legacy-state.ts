@@ -78,7 +78,7 @@ export function taskJson({ member, framework, agent, executor, status, role, ...
   };
 }
 
-/** Returns a framework's JSON without its tasks. */
+/** Returns the JSON summary of a Mesos framework. The summary omits the framework's tasks. */
 export function frameworkSummary(state: FrameworkState): Json {
   const { framework, isConnected, used, offered } = state;
   const { metadata, spec } = framework;

@@ -27,8 +27,8 @@ export async function handleOperatorRequest(
 
 function readCall(body: Buffer, coding: Coding): OperatorCall {
   const jsonCall = coding === 'application/json' ? readJson(body) : undefined;
-  // Most JSON calls skip schema validation, so they may omit required fields. Maintenance calls are the
-  // exception. They are validated because parts of them are stored verbatim.
+  // Most operator API calls in JSON are not validated against the schema, so they may omit required fields.
+  // Maintenance calls are validated, because parts of them are stored verbatim.
   if (jsonCall && !String(jsonCall.type).endsWith('_MAINTENANCE') && !jsonCall.update_maintenance_schedule)
     return jsonCall;
   try {

@@ -16,8 +16,8 @@ export interface ResourcesCall {
 }
 
 /**
- * Applies a resource operation, such as RESERVE, to a Mesos agent. An outstanding offer is rescinded if the
- * agent no longer has the offered resources after the operation.
+ * Applies a resource operation, such as RESERVE, to a Mesos agent. The operation may take resources that are
+ * currently offered to a framework. Any such offer is rescinded.
  */
 export async function changeResources(
   master: MasterView,

@@ -40,8 +40,8 @@ const maxTries = 10;
 export class Reservations {
   readonly #options: ReservationsOptions;
   /**
-   * For each agent, the latest in-flight change to the agent's reserved resources. The next change waits for
-   * it to finish.
+   * For each agent, a promise for the most recently requested change to its reserved resources. Each change
+   * waits for the previous one, so an agent's changes run one at a time.
    */
   readonly #changes = new Map<string, Promise<void>>();
 
@@ -50,8 +50,8 @@ export class Reservations {
   }
 
   /**
-   * Applies a change to an agent's reserved resources; negative amounts release them. Throws ApiError
-   * Conflict if the agent lacks the capacity.
+   * Reserves or releases resources on a Mesos agent. Positive amounts in `change` are reserved, and negative
+   * amounts are released. Throws ApiError Conflict if the agent lacks the capacity.
    */
   async change(agent: string, change: ResourceAmounts): Promise<void> {
     const before = this.#changes.get(agent) ?? Promise.resolve();
@@ -89,9 +89,8 @@ export class Reservations {
   }
 
   /**
-   * Updates the Reservation object for an agent and a Mesos role. The argument's `room` field holds the
-   * resource amounts to add to the Reservation. Negative amounts release resources. If no resources remain,
-   * deletes the Reservation and returns undefined.
+   * Adds the resource amounts in `room` to the Reservation object of an agent and a Mesos role. Negative
+   * amounts release resources. If no resources remain, deletes the Reservation and returns undefined.
    */
   async #write({ agent, role, room: change }: StoredReservation): Promise<Reservation | undefined> {
     const { client, namespace } = this.#options;

@@ -13,15 +13,15 @@ import type { Resource } from '../../client/mesos/messages.ts';
 export type ReservationInfo = NonNullable<Resource['reservations']>[number];
 
 /**
- * A reserved resource is identified by a JSON key that encodes the resource name and its reservations. This
- * type is the decoded form of that key.
+ * A reserved Mesos resource. Maps of resource amounts use this object, encoded as JSON, as the resource's
+ * key.
  */
 export interface Reserved {
-  /** The name of the node resource that is reserved, or `volume` for a persistent volume. */
+  /** The name of the reserved resource, such as `cpu`, or `volume` for a persistent volume. */
   is: string;
   /**
-   * The stack of Mesos reservations on the resource. The last entry is the reservation in effect. The earlier
-   * entries are reservations for the ancestors of that entry's role.
+   * The stack of Mesos reservations on the resource. The last entry is the one in effect. Earlier entries are
+   * for its ancestor roles, such as `eng` before `eng/web`.
    */
   reservations: ReservationInfo[];
   /** For a persistent volume: its Mesos DiskInfo and its size. */
@@ -31,12 +31,16 @@ export interface Reserved {
 const isReserved = (name: string): boolean => name.startsWith('{');
 const read = new Map<string, Reserved>();
 /**
- * The maximum size of the cache of decoded keys. A key is the JSON-encoded name of a reserved resource. There
- * are few distinct keys, and each is read often.
+ * The name of a reserved Mesos resource is a JSON string, and this module caches the parsed form. This is the
+ * maximum number of cache entries. Caching helps because there are few distinct names, and each is read
+ * often.
  */
 const mostRead = 10_000;
 
-/** Decodes the key of a reserved resource. Returns undefined for an unreserved resource. */
+/**
+ * Decodes the name of a reserved resource. Such a name is a JSON string that holds the underlying resource,
+ * such as `cpu`, and its reservations. Returns undefined if `name` is the name of an unreserved resource.
+ */
 export function reservedAs(name: string): Reserved | undefined {
   if (!isReserved(name)) return undefined;
   const known = read.get(name) ?? (JSON.parse(name) as Reserved);
@@ -70,7 +74,10 @@ export function reservationsOf({ reservations = [], reservation, role = '*' }: R
   return [plainReservation({ ...reservation, role, type: reservation ? 'DYNAMIC' : 'STATIC' })];
 }
 
-/** Normalizes a reservation, so that equal reservations produce the same key. */
+/**
+ * Normalizes a Mesos ReservationInfo by applying defaults and dropping empty fields. Equivalent reservations
+ * then serialize identically, so the result can be used in a key.
+ */
 function plainReservation({
   type = 'DYNAMIC',
   role = '',

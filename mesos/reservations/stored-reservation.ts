@@ -58,8 +58,8 @@ export function storedReservationDraft(
       annotations: { [mesosReservedAnnotation]: JSON.stringify(kept) },
     },
     spec: {
-      // A reservation that consists only of volumes needs no node capacity, because volumes have their own
-      // storage. In that case, request a nominal 1 byte of ephemeral storage.
+      // A Mesos reservation that consists only of volumes needs no node capacity, because volumes have their
+      // own storage. Its Reservation object requests 1 byte of ephemeral storage as a placeholder.
       resources: Object.keys(resources).length > 0 ? resources : { 'ephemeral-storage': '1' },
       affinity: {
         nodeAffinity: { requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms: terms } },
@@ -88,8 +88,8 @@ export function storedReservationOf({
 }
 
 /**
- * Returns whether the Reservation's full capacity is held on the agent. A Reservation holds capacity through
- * a placeholder task. This function looks for that placeholder in `tasks`, which lists the agent's tasks.
+ * Returns whether the agent holds all of the Reservation's capacity. A Reservation holds capacity by having a
+ * placeholder task on the agent. `tasks` must list the agent's tasks.
  */
 export function isHeld(reservation: Reservation, tasks: readonly Task[]): boolean {
   const unit = unitOf(reservation, tasks);
@@ -137,9 +137,10 @@ function isInside({ metadata }: Task, namespace: string | undefined, unit: strin
 }
 
 /**
- * `room` holds the amounts of a Mesos reservation. Returns those amounts, reduced so that they fit into
- * `left`. `left` is the part of the Reservation's capacity on the node that no task uses yet. The amounts of
- * persistent volumes are never reduced.
+ * Caps the resource amounts of a Mesos reservation (`room`) at the capacity that is still unused (`left`).
+ * Persistent volumes are never capped.
+ *
+ * A Gantry Reservation object holds the capacity on the node. `left` is the part of it that no task uses.
  */
 function within(room: ResourceAmounts, left: ResourceAmounts): ResourceAmounts {
   const rest = { ...left };
@@ -164,9 +165,11 @@ function usedIn({ metadata }: Task): ResourceAmounts {
 }
 
 /**
- * Records on a new Task which reserved resources it uses. The resources are read from the `resources` field
- * of each entry in `parts`. Throws LaunchError if they are reserved for more than one Mesos role. Each role's
- * reserved resources are held by a separate Reservation, and a task can run in only one Reservation.
+ * Records on a new Task which reserved Mesos resources it uses. `parts` holds the Mesos messages that list
+ * the task's resources.
+ *
+ * Throws LaunchError if the resources are reserved for more than one Mesos role. Each role has its own
+ * Reservation, and a task can run in only one Reservation.
  */
 export function withReservedResources(
   draft: Draft<Task>,

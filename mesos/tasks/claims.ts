@@ -49,7 +49,10 @@ export function claimDraft(
   };
 }
 
-/** Returns the role that a resource is reserved for, which is the role of its last reservation. */
+/**
+ * Returns the Mesos role that a resource is reserved for. A resource can have a list of reservations, and the
+ * last one determines the role.
+ */
 export function roleOf({ reservations = [], role = '*' }: Resource): string {
   return reservations.at(-1)?.role ?? role;
 }

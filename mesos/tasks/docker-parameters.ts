@@ -1,7 +1,7 @@
 /**
  * Translates the supported `docker run` options in a Mesos ContainerInfo, in two passes. The first pass
- * handles options that have an equivalent Mesos field. The second pass applies the remaining options to the
- * resulting container.
+ * converts options that have an equivalent in the Mesos TaskInfo, such as `--env`. The second pass applies
+ * the other options to the container spec that is built from that TaskInfo.
  */
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import type { ContainerInfo, TaskInfo } from '../../client/mesos/messages.ts';
@@ -72,7 +72,8 @@ const containerParameters: Readonly<Record<string, ContainerParameter>> = {
 };
 
 /**
- * Applies the Docker options that have an equivalent Mesos field. Throws LaunchError for unsupported options.
+ * Converts the task's `docker run` options to the equivalent fields of its Mesos TaskInfo, where such fields
+ * exist. Throws LaunchError for an unsupported option.
  */
 export function applyTaskParameters(info: TaskInfo): TaskInfo {
   return parametersOf(info).reduce((changed, { key, value, path }) => {

@@ -13,14 +13,17 @@ type Variable = NonNullable<Container['env']>[number];
 interface Place {
   /** The Mesos executor ID. */
   executor: string;
-  /** The task's sandbox subdirectory. Undefined if the task is not in a task group. */
+  /**
+   * The task's subdirectory in the Mesos sandbox (its working directory). Set only for a task in a Mesos task
+   * group.
+   */
   sandbox: SandboxPlace;
 }
 
 /**
- * The annotation that holds the Mesos task ID. It is not used for task groups. Because the ID is in an
- * annotation and not in the spec, similar tasks have identical specs. Identical specs reduce the API server's
- * work.
+ * The annotation that holds the Mesos task ID. The task's environment variables refer to this annotation
+ * instead of containing the ID. Similar tasks then have identical specs, which reduces the API server's work.
+ * Members of a task group do not read their IDs from it.
  */
 export const taskIdAnnotation = 'gantry.dev/mesos-task-id';
 
@@ -52,7 +55,8 @@ function givenVariables(
     field('MESOS_AGENT_ID', 'spec.nodeName'),
     field('MESOS_SLAVE_ID', 'spec.nodeName'),
     text('MESOS_ALLOCATION_ROLE', role),
-    // The value refers to another variable, `$(MESOS_TASK_ID)`. The node agent expands that reference.
+    // The value of MESOS_CONTAINER_NAME contains the reference `$(MESOS_TASK_ID)`, which the node agent
+    // expands.
     ...(container?.type === 'DOCKER'
       ? [{ name: 'MESOS_CONTAINER_NAME', value: 'mesos-$(MESOS_TASK_ID)' }]
       : []),

@@ -35,8 +35,8 @@ export function executorName(framework: Framework, executorId: string, agent: st
 }
 
 /**
- * Returns the Task object to create for a custom executor. Throws LaunchError if the executor uses
- * unsupported features.
+ * Builds the Task object that runs a Mesos framework's custom executor. Throws LaunchError if the executor
+ * uses unsupported features.
  */
 export function executorDraft(executor: ExecutorInfo, launch: Launch): Draft<Task> {
   const { executor_id: id, command, container, resources = [], shutdown_grace_period: grace } = executor;

@@ -1,6 +1,6 @@
 /**
- * Converts the status that a custom executor reported for a task to the status update that its scheduler
- * receives.
+ * A Mesos framework can run its tasks with a custom executor. This module converts that executor's task
+ * status reports to status updates for the framework's scheduler.
  */
 import type { Task } from '../../api/kinds/resources.ts';
 import type { TaskState, TaskStatus } from '../../client/mesos/messages.ts';
@@ -31,7 +31,10 @@ export function executorStatusOf(
     : { ...place, state: 'TASK_STAGING', source: 'SOURCE_MASTER' };
 }
 
-/** Refines TASK_LOST to TASK_GONE or TASK_DROPPED for PARTITION_AWARE frameworks. */
+/**
+ * Returns the task state to report to a Mesos framework. If the agent reported TASK_LOST and the framework
+ * has the PARTITION_AWARE capability, returns the more specific TASK_GONE or TASK_DROPPED.
+ */
 function stateOf({ state, source, reason }: TaskStatus, { capabilities }: Origin): TaskState {
   if (state !== 'TASK_LOST' || source !== 'SOURCE_AGENT' || !capabilities.includes('PARTITION_AWARE'))
     return state;

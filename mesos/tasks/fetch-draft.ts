@@ -1,7 +1,7 @@
 /**
- * Converts the URIs of a Mesos CommandInfo to an init container that downloads them into the sandbox. The
- * init container has the task's security context. It has no image, so it sees the node's files like any other
- * container without an image.
+ * Converts the URIs of a Mesos CommandInfo to an init container that downloads them into the task's sandbox
+ * directory. The init container uses the task's security context. It has no image, and a container without an
+ * image sees the node's files.
  */
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import { formatBytes, resourceAmounts } from '../../api/meta/quantity.ts';
@@ -43,8 +43,9 @@ export function fetchDraft(
 }
 
 /**
- * Returns the requests and limits of the init container that downloads URIs. It requests no memory, because
- * it can use the memory requested by the main container, which has not started yet.
+ * Returns the requests and limits of the init container that downloads a Mesos task's URIs. This container
+ * requests no memory of its own. It runs before the main container, so it can use the memory that the main
+ * container requests.
  */
 function requirementsBeside({ resources }: Container): Container['resources'] {
   const { memory } = resourceAmounts(resources.limits);

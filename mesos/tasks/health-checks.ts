@@ -22,13 +22,18 @@ interface Target {
   portOf: (port: number) => number;
 }
 
-/** The health check target that connects to 127.0.0.1, which is the address that Mesos probes. */
+/**
+ * The address and port to probe for a task that has no network namespace of its own. As in Mesos, probes
+ * connect to 127.0.0.1.
+ */
 const loopback: Target = { host: { host: '127.0.0.1' }, portOf: (port) => port };
 
 /**
- * Returns the address and port to probe for a task that has its own network namespace. Probes connect to the
- * task's IP, because reaching the task's loopback address would require starting a new process for each
- * probe. Some Mesos schedulers specify a host port in a health check. The probe then uses the corresponding
+ * Returns the address and port to probe for a task that has its own network namespace. Mesos probes the
+ * task's loopback address, but reaching that address would require a new process for each probe. Gantry
+ * probes the task's IP instead.
+ *
+ * Some Mesos schedulers specify a host port in a health check. The probe then uses the corresponding
  * container port.
  */
 function ownAddress(ports: Container['ports'] = []): Target {
@@ -44,8 +49,8 @@ function ownAddress(ports: Container['ports'] = []): Target {
 const noTimeoutSeconds = 86_400;
 
 /**
- * Returns the probes for a task. `isIsolated` is whether the task has its own network namespace. If so, the
- * probes use the task's own IP address and its container ports (`ports`).
+ * Converts a Mesos task's checks to Kubernetes probes. `isIsolated` is true if the task has its own network
+ * namespace. The probes then connect to the task's own IP address and container ports (`ports`).
  */
 export function probesOf(
   { health_check: health, check }: TaskInfo,

@@ -1,4 +1,7 @@
-/** Derives the Mesos check results of a running task from its readiness. */
+/**
+ * Converts a running task's readiness to the health check and check results that Mesos status updates
+ * contain.
+ */
 import type { Task } from '../../api/kinds/resources.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import type { TaskStatus } from '../../client/mesos/messages.ts';
@@ -32,9 +35,13 @@ export function healthOf(task: Task, member: Member): Health {
 }
 
 /**
- * Returns true if the task's health check is passing, and false if it passed earlier but is now failing.
- * Returns undefined if the check has never passed. The check counts as having passed earlier if the Ready
- * condition changed after the container started.
+ * Returns the state of the task's health check:
+ * - true: the check is passing.
+ * - false: the check passed earlier, but is failing.
+ * - undefined: the check has never passed.
+ *
+ * To tell the last two apart, it looks at the task's Ready condition. If that condition changed after the
+ * container started, the check must have passed at some point.
  */
 function passesOf(task: Task, member: Member): boolean | undefined {
   const container = containerOf(task, member);

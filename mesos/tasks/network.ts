@@ -20,8 +20,9 @@ export function hasOwnNetwork({ docker, network_infos: networks = [] }: Containe
 }
 
 /**
- * Returns whether the task explicitly needs host networking. If it does not, and the task's Kubernetes
- * namespace forbids host networking, the task gets its own network namespace.
+ * Returns whether a Mesos task explicitly needs host networking, because it uses Docker's HOST network mode
+ * or requests host ports. Other tasks get their own network if their Kubernetes namespace forbids host
+ * networking.
  */
 export function needsHostNetwork({ container, resources = [] }: TaskInfo): boolean {
   return container?.docker?.network === 'HOST' || portsOf(resources).length > 0;
@@ -66,7 +67,7 @@ function mappedPorts(container: ContainerInfo | undefined): Port[] {
 
 function mapped(mappings: readonly PortMapping[], path: string): Port[] {
   return mappings.flatMap(({ host_port: hostPort, container_port: containerPort, protocol = 'tcp' }, at) =>
-    // Some frameworks specify two protocols, such as `udp,tcp`.
+    // Some frameworks put two protocols in one port mapping, such as `udp,tcp`.
     protocol.split(',').map((word) => {
       const known = protocols.find((name) => name === word.trim().toUpperCase());
       if (known) return { containerPort, hostPort, protocol: known };

@@ -29,8 +29,8 @@ export function requirementsOf({ resources = [], limits = {} }: TaskInfo): Requi
 }
 
 /**
- * Returns whether the resource is a persistent volume, which already exists and does not count as sandbox
- * disk space.
+ * Returns whether the Mesos resource is a persistent volume. Such a volume already exists, so its size does
+ * not count toward the disk space of the task's sandbox.
  */
 export function isPersistent({ disk }: Resource): boolean {
   return disk?.persistence !== undefined;

@@ -30,9 +30,9 @@ function userOf(
   const number = userNumber(own ?? framework.spec.user ?? '');
   if (number === knownUsers['nobody']) return { runAsUser: number, runAsGroup: number };
   if (number !== undefined) return { runAsUser: number };
-  // The user name cannot be mapped to a UID. If the name is the framework's user, and was not set in the
-  // task's `command.user`, ignore it. A framework's user name comes from the host that runs the framework's
-  // scheduler, so that user may not exist on any node.
+  // At this point, the user name has no known UID. That is an error only if the task set the name in
+  // `command.user`. Otherwise the name is the framework's default user, and is ignored. That default comes
+  // from the host that runs the framework's scheduler, so the user may not exist on any node.
   if (!own) return {};
   throw new LaunchError(
     `command.user: unknown user ${JSON.stringify(own)}; specify root, nobody or a numeric UID`,

@@ -14,9 +14,8 @@ type ContainerStatus = NonNullable<Task['status']['containerStatuses']>[number];
 export type Terminated = NonNullable<ContainerStatus['state']['terminated']>;
 
 /**
- * The reasons for a container's Waiting state that are unlikely to clear without user action. If a container
- * waits for one of these reasons, its task is immediately reported as a failed launch, as it would be in
- * Mesos.
+ * The container Waiting reasons, such as ErrImagePull, that usually need user action. As in Mesos, a task
+ * whose container waits for one of these reasons is immediately reported as a failed launch.
  */
 const launchProblems: ReadonlySet<string> = new Set([
   'ErrImagePull',
@@ -65,8 +64,8 @@ export function containerOf({ status }: Task, { container }: Member): ContainerS
 }
 
 /**
- * Returns the Mesos state for a lost task. A framework with the PARTITION_AWARE capability gets the more
- * specific `state`. Any other framework gets TASK_LOST.
+ * Returns the Mesos state to report for a lost task. A framework with the PARTITION_AWARE capability gets the
+ * state given in `state`, such as TASK_UNREACHABLE. Any other framework gets the generic TASK_LOST.
  */
 export function lost(
   state: 'TASK_GONE' | 'TASK_GONE_BY_OPERATOR' | 'TASK_UNREACHABLE',
@@ -153,9 +152,8 @@ function exitOf(end: Terminated, { failedProbe }: ContainerStatus): TaskStateInf
 }
 
 /**
- * Returns the reason why the container cannot start, or undefined if there is no permanent problem. An init
- * container fetches the task's files. If that container has failed, its failure is reported in preference to
- * any other problem.
+ * Returns the reason why the container cannot start, or undefined if there is no permanent problem. A failure
+ * of the init container that downloads the task's files takes precedence over any other problem.
  */
 export function launchProblem({ status }: Task, container: ContainerStatus | undefined): string | undefined {
   const initial = status.initContainerStatuses ?? [];

@@ -56,7 +56,8 @@ function statusesBy(
   if (!origin) return [];
   return origin.tasks.map((member) => {
     const reported = executorStatusOf(task, member, origin);
-    // For a deleted task, use the executor's status only if it is terminal.
+    // If the task has been deleted, use the status that its executor reported only if that status is
+    // terminal.
     const counts = deriveState === taskStateInfoOf || (reported !== undefined && isFinal(reported.state));
     return reported && counts ? reported : statusOf(task, member, { origin, deriveState });
   });
@@ -99,8 +100,8 @@ function statusOf(
     agent_id: { value: origin.agent },
     executor_id: { value: origin.executor ?? member.id },
     ...(timestamp === undefined ? {} : { timestamp }),
-    // Omit the UUID for TASK_STAGING. This status is built several times per task launch. The UUID is a hash
-    // of the status, and computing that hash would be most of the cost of building the status.
+    // Omit the UUID from TASK_STAGING statuses to save time. They are built several times per task launch,
+    // and the UUID is a hash that would account for most of the cost.
     ...(state === 'TASK_STAGING'
       ? {}
       : { uuid: uuidOf(statusIdentity(task, member, { ...statusFields, timestamp })) }),
@@ -149,7 +150,10 @@ function timeOf(task: Task, member: Member, state: TaskState): number | undefine
   return Number.isNaN(time) ? undefined : time / 1000;
 }
 
-/** Returns the values that distinguish one status update from another. */
+/**
+ * Returns the values that identify a Mesos status update. Two updates with the same values are the same
+ * update.
+ */
 function statusIdentity(
   { metadata }: Task,
   { id }: Member,
@@ -160,14 +164,17 @@ function statusIdentity(
     timestamp,
   }: TaskStateInfo & { healthy?: boolean; timestamp: number | undefined },
 ): string[] {
-  // A status update is identified by a list of values. For a terminal state, omit the reason, health and
-  // timestamp from that list. Otherwise, a later change to one of those fields would produce a second update
-  // for the same terminal state.
+  // These values determine the UUID of a status update. For a terminal state, leave out the reason, health
+  // and timestamp. Otherwise a later change to one of them would produce a second update for the same
+  // terminal state.
   const changingFields = isFinal(state) ? [] : [reason, `${healthy}`, `${timestamp}`];
   return [metadata.uid ?? '', id, state, ...changingFields];
 }
 
-/** Derives a UUID from the values, so that every master generates the same UUID for the same status. */
+/**
+ * Derives the UUID of a task status update from `words`. The result is deterministic, so every Mesos master
+ * generates the same UUID for the same status.
+ */
 function uuidOf(words: readonly string[]): string {
   const digest = createHash('sha256').update(JSON.stringify(words)).digest();
   return digest.subarray(0, uuidBytes).toString('base64');

@@ -1,4 +1,7 @@
-/** Detects which cgroup version this machine uses. The interface common to both is in control-groups.ts. */
+/**
+ * Detects whether this machine uses cgroup v1 or v2. control-groups.ts defines the interface that covers both
+ * versions.
+ */
 import { readFile } from 'node:fs/promises';
 import { CgroupsV1 } from './cgroups-v1.ts';
 import { CgroupsV2 } from './cgroups-v2.ts';

@@ -38,8 +38,8 @@ export interface Cgroups {
    */
   directory(path: string): string;
   /**
-   * Creates the cgroup and its parents in all hierarchies where limits are set. Existing cgroups are
-   * unchanged.
+   * Creates the cgroup and its parents, in every cgroup hierarchy that the agent uses to set limits. Cgroups
+   * that already exist are left unchanged.
    */
   create(path: string): Promise<void>;
   /**

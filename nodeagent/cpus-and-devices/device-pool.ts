@@ -19,7 +19,10 @@ export class DevicePool {
   readonly #shared: readonly Device[];
   readonly #records: () => readonly TaskRecord[];
 
-  /** `sharedKinds` lists the device kinds (`vendor.com/class`) of which a task may request a fraction. */
+  /**
+   * `sharedKinds` lists the device kinds (`vendor.com/class`) that tasks can share. A task may request a
+   * fraction of such a device.
+   */
   constructor(
     devices: readonly Device[],
     records: () => readonly TaskRecord[],
@@ -70,9 +73,9 @@ export class DevicePool {
   }
 
   /**
-   * Returns the shared GPUs that the container uses. If the container requests a fraction of a GPU, these are
-   * the GPUs named in the task's spec. Otherwise the list is empty. Returns undefined if a named GPU is no
-   * longer on the node.
+   * If the container requests a fraction of a GPU, returns the shared GPUs that the task's spec names.
+   * Returns undefined if one of them is missing from the node. For any other container, returns an empty
+   * list.
    */
   #sharedDevicesOf(
     { resources }: Container,

@@ -49,8 +49,9 @@ export async function credentialLoops(
         onChange: (bundle) => apiAccess.trust(bundle),
       }),
     );
-  // Renew certificates only if `--rotate-certificates` is set. On a control plane machine the agent does not
-  // renew them, because the process that supervises Gantry's components replaces the certificate files there.
+  // Renew certificates only if `--rotate-certificates` is set. The agent on a control plane machine does not
+  // renew its own certificates. On such a machine, Gantry's supervisor process replaces the certificate
+  // files.
   if (flags.rotateCertificates) {
     const certificates = ownCertificates(flags, config);
     loops.push(

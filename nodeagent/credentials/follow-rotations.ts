@@ -43,9 +43,9 @@ export interface NodeFiles {
 }
 
 /**
- * A loop performs this node's steps of a CA or key rotation, and reports its progress in an annotation on the
- * Node object. This is how often the loop runs while nothing changes. The periodic run is needed only to
- * restore the annotation if the Node was recreated.
+ * The resync interval of the loop that performs this node's steps of a CA or key rotation. The loop reports
+ * its progress in an annotation on the Node. The resync is needed only to restore that annotation if the Node
+ * was recreated.
  */
 const intervalMs = 5 * 60_000;
 
@@ -74,9 +74,9 @@ export function followCaRotation(follower: NodeFollower, { caFile, certificates 
 }
 
 /**
- * Returns the loop that renews the tasks' service account tokens during a rotation of the signing key. The
- * caller starts and stops the loop. A rotation has several phases. Tokens are normally renewed in the phase
- * named Reissue. A node that missed that phase renews them in the later phase named Retire.
+ * Returns a loop that renews the tasks' service account tokens when the cluster rotates its token signing
+ * key. The caller starts and stops the loop. Tokens are renewed once per rotation, normally in the rotation's
+ * Reissue phase. If the node missed that phase, they are renewed in the later Retire phase.
  */
 export function followTokenKeyRotation(follower: NodeFollower, access: Pick<ApiAccess, 'renewTokens'>): Loop {
   let renewedFor: number | undefined;

@@ -109,10 +109,10 @@ const isRoot = (label: string | undefined): label is Root =>
   label === 'svc' || label === 'task' || label === 'pod';
 
 /**
- * Returns whether a DNS name, given as a list of labels, has the form of an in-cluster name. A name in the
- * cluster's DNS zone is not necessarily an in-cluster name. The zone is named after the cluster, and the
- * cluster's name may also be a public top-level domain. For example, in a cluster named `dev`, `www.svc.dev`
- * may be a public name.
+ * Returns whether a DNS name, given as a list of labels, has the form of an in-cluster name.
+ *
+ * Checking the DNS zone is not enough. The zone is named after the cluster, and that name may also be a
+ * public top-level domain. For example, in a cluster named `dev`, `www.svc.dev` may be a public name.
  */
 function isClusterName(names: ServiceNames, labels: readonly string[]): boolean {
   const [namespace = '', root] = labels.slice(-2);
@@ -172,8 +172,9 @@ function serviceTargets({ names, hasVirtualIps, random }: ZoneOptions, service: 
 }
 
 /**
- * Returns only the IPv4 EndpointSlices, or all slices if none is IPv4. Many programs listen only on IPv4, and
- * some clients never try a second address. Users who need both IP families can create a dual-stack Service.
+ * Selects the EndpointSlices for DNS lookups of a job's name. Returns the IPv4 slices if there are any, and
+ * otherwise all slices. IPv4 is preferred because many programs listen only on IPv4, and some clients try
+ * only the first address of a DNS answer. Users who need both IP families can create a dual-stack Service.
  */
 function ofOneFamily(slices: readonly EndpointSlice[]): readonly EndpointSlice[] {
   const first = slices.filter(({ addressType }) => addressType !== 'IPv6');

@@ -2,15 +2,16 @@
  * Decides which pressure conditions a node has and which task to evict. Has no side effects: it takes
  * resource measurements and the previous state, and returns a decision and the next state.
  *
- * Tasks that run on overcommitted capacity are evicted first. Other tasks follow by priority band, lowest
- * first (best-effort, batch, production, monitoring). Within a band, the order is the same as in the kubelet.
- * Tasks that use more than they request come first. Ties go to the task with the lower priority, and then to
- * the task that exceeds its request the most.
+ * Tasks are ranked for eviction by these criteria, in order. The last three are the same as in the kubelet.
+ * - Tasks on overcommitted capacity (requested by other tasks, but unused) come first.
+ * - Then the lowest priority band: best-effort, batch, production, monitoring.
+ * - Then tasks that use more than they request.
+ * - Then the lowest priority.
+ * - Then the task that exceeds its request the most.
  *
- * Only one task is evicted at a time. Another task is evicted only if the pressure remains after the previous
- * task has exited. When a hard threshold is crossed, the agent does not wait for tasks that are already
- * terminating. It ranks them with the other tasks, and a terminating task that is chosen loses its grace
- * period.
+ * Only one task is evicted at a time. The next eviction happens only if the pressure remains after that task
+ * has exited. The exception is a hard eviction threshold: the agent then does not wait for terminating tasks,
+ * and ranks them together with the others. If it picks a terminating task, that task loses its grace period.
  */
 import { bandRank } from '../../api/kinds/scheduling/priority-bands.ts';
 import { formatBytes } from '../../api/meta/quantity.ts';
@@ -98,8 +99,8 @@ const pressureOf: Record<Signal, Pressure> = {
   'pid.available': 'PIDPressure',
 };
 /**
- * The order in which signals are handled when several thresholds are met. Hard thresholds always come before
- * soft ones.
+ * When several eviction thresholds are met at once, the agent handles their signals in this order. Regardless
+ * of this order, it handles hard thresholds before soft ones.
  */
 const urgency: readonly Signal[] = [
   'memory.available',

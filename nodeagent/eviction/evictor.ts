@@ -182,8 +182,8 @@ const conditionReasons: readonly { type: Pressure; pressed: string; relaxed: str
 ];
 
 /**
- * Returns whether a task can be evicted. A terminating task still can, because eviction may cut its grace
- * period short.
+ * Returns whether a task can be evicted. This includes a task that is already terminating, because eviction
+ * can shorten its grace period.
  */
 function isEvictable({ record }: { record: TaskRecord }): boolean {
   return !allContainersTerminated(record) && record.stop?.graceSeconds !== 0;

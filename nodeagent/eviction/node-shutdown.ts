@@ -1,11 +1,13 @@
 /**
- * Graceful node shutdown. The node rejects new tasks and terminates running ones by priority band, lowest
- * first. Each band gets a share of the remaining time.
+ * Graceful node shutdown. The steps are:
+ * 1. The node reports Ready=False and rejects new tasks.
+ * 2. Running tasks are terminated one priority band at a time, lowest first. Each band gets a share of the
+ * remaining time. Its tasks get SIGTERM, and then SIGKILL if they have not exited in time.
+ * 3. The agent reports the terminated tasks to the API server.
  *
- *   begin → node Ready=False, new tasks rejected → per band: TERM, wait, KILL → report to the API server
- *
- * Invariant: the shutdown finishes by its deadline, whatever the tasks do. It cannot be cancelled; the node
- * is ready again when the agent next starts. An ordinary exit of the agent leaves tasks running.
+ * Invariant: the shutdown finishes by its deadline, whatever the tasks do. It cannot be cancelled. The node
+ * becomes ready again when the agent next starts. An ordinary exit of the agent is not a node shutdown, and
+ * leaves tasks running.
  */
 import { nextBandToEvict } from '../../api/kinds/scheduling/priority-bands.ts';
 import { type Clock, sleep } from '../../lib/clock.ts';

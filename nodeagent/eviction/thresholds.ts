@@ -70,7 +70,7 @@ export function amountOf(amount: Amount, capacity: number): number {
   return 'units' in amount ? amount.units : amount.share * capacity;
 }
 
-/** Formats an amount as a plain number, or as a percentage such as `5%`. */
+/** Formats the value of an eviction threshold as a plain number, or as a percentage such as `5%`. */
 export function amountText(amount: Amount): string {
   return 'units' in amount ? `${amount.units}` : `${Math.round(amount.share * 10_000) / 100}%`;
 }

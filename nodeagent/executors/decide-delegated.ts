@@ -15,7 +15,7 @@ import {
 } from './terminal-statuses.ts';
 
 export type Step =
-  /** Launches one task, or all tasks of a task group together. */
+  /** Launches one task on a Mesos executor, or all tasks of a Mesos task group together. */
   | { do: 'launch'; executor: string; tasks: DelegatedTask[] }
   | { do: 'kill'; executor: string; delegated: DelegatedTask; within: number }
   | { do: 'end'; delegated: DelegatedTask; verdict: Pick<TaskStatus, 'state' | 'reason' | 'message'> }
@@ -25,13 +25,13 @@ export interface ExecutorsState {
   /** All tasks on the node that Mesos executors run. */
   delegated: readonly DelegatedTask[];
   /**
-   * The agent's on-disk records of the tasks that run in containers. The Mesos executors themselves are among
-   * these tasks.
+   * The agent's on-disk records of the tasks that have their own containers. Each Mesos executor runs as such
+   * a task, so the executors are included.
    */
   records: readonly TaskRecord[];
   /**
-   * Returns whether the executor with this uid is subscribed, which means that it has an open connection for
-   * receiving events from the agent.
+   * Returns whether the Mesos executor with this UID has an open connection for receiving events from the
+   * agent. Mesos calls such an executor subscribed.
    */
   isListening: (uid: string) => boolean;
   nowMs: number;

@@ -20,8 +20,9 @@ const phases: Partial<Record<TaskState, TaskPhase>> = {
 };
 
 /**
- * Converts the executor's oldest queued status update to a Task status. `known` is the task's current status
- * in the API server. Conditions that other components have set there are preserved.
+ * Builds the Task status for a task that a Mesos executor runs. The source is the oldest of the executor's
+ * status updates that the agent has queued. `known` is the task's current status in the API server.
+ * Conditions that other components have set in `known` are preserved.
  */
 export function delegatedStatus(
   { task, said, sinceMs }: DelegatedTask,
@@ -53,7 +54,10 @@ export function delegatedStatus(
   };
 }
 
-/** Converts a Mesos state to a reason: `TASK_KILLED` becomes `Killed`. */
+/**
+ * Converts a Mesos task state to a Kubernetes-style status reason. For example, `TASK_KILLED` becomes
+ * `Killed`.
+ */
 function reasonOf({ state }: TaskStatus): string {
   const [, ...words] = state.split('_');
   return words.map((word) => word[0] + word.slice(1).toLowerCase()).join('');

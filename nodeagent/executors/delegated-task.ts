@@ -26,9 +26,12 @@ export interface DelegatedTask {
   said: TaskStatus[];
   /** The UUIDs of recent status updates, used to ignore duplicates that the executor resends. */
   uuids: string[];
-  /** The task's grace period in seconds. Set only once the task must terminate. */
+  /** The task's termination grace period in seconds. Unset until the task has to be terminated. */
   stopWithin?: number;
-  /** The grace period in seconds of the last KILL event sent to the executor. */
+  /**
+   * The grace period, in seconds, that the agent sent to the Mesos executor in the last KILL event for this
+   * task.
+   */
   killedWithin?: number;
 }
 

@@ -16,9 +16,9 @@ export const firstExecutorPort = 5051;
 const addressesPerPort = 8;
 
 /**
- * Returns a loopback address and port on which the agent can try to listen for an executor. Each value of
- * `attempt` gives a different result, because an endpoint may already be in use. For example, another node's
- * agent may run on this machine, or a program may listen on all addresses.
+ * Returns a loopback address and port on which the agent can try to listen for a Mesos executor. If they are
+ * in use, the caller increments `attempt` to get different ones. They may be in use by another node's agent
+ * on the same machine, or by a program that listens on all addresses.
  */
 export function endpointFor(uid: string, attempt: number): { address: string; port: number } {
   const [one = 0, two = 0, three = 0] = createHash('sha256').update(`${uid}/${attempt}`).digest();

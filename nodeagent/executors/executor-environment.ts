@@ -5,7 +5,7 @@ import type { Caller } from './call-checks.ts';
 import { parsed } from './delegated-task.ts';
 
 /**
- * `recoveryTimeout` is how long an executor may keep running while it is disconnected from the agent.
+ * `recoveryTimeout` is how long a Mesos executor may keep running while it is disconnected from the agent.
  * `longestBackoff` is the maximum delay between the executor's attempts to reconnect.
  */
 const recoveryTimeout = '15mins';

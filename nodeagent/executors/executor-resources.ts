@@ -17,8 +17,8 @@ type Resources = Container['resources'];
 const defaultPidLimit = 1024;
 
 /**
- * `executor` is the Task that runs a Mesos executor. Returns a copy of it in which the first container also
- * has the resources of all of `tasks`.
+ * Adds the resources of `tasks` to the first container of `executor`, which is the Task that runs a Mesos
+ * executor. Returns the result without modifying `executor`.
  */
 export function withTaskResources(executor: Task, tasks: readonly Task[]): Task {
   const [first, ...others] = executor.spec.containers;

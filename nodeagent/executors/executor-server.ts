@@ -148,7 +148,10 @@ export class ExecutorServer {
     return call as ExecutorCall;
   }
 
-  /** Makes this response the executor's event stream. A new subscription replaces the previous connection. */
+  /**
+   * Handles a Mesos executor's subscription: the HTTP response stays open and carries the executor's events.
+   * A new subscription replaces the previous connection.
+   */
   async #subscribe({ headers }: IncomingMessage, response: ServerResponse): Promise<void> {
     const { codings, encodeMessage } = await messages();
     const wanted = headers.accept ?? '*/*';

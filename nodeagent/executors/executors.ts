@@ -36,14 +36,17 @@ import { launchUnconfirmed } from './terminal-statuses.ts';
 export interface ExecutorsOptions {
   node: ExecutorNode;
   rootDirectory: string;
-  /** Returns the records of the tasks that run in containers, including the executors themselves. */
+  /**
+   * Returns the agent's records of the tasks that run in their own containers. These include the tasks that
+   * run Mesos executors, but not the tasks that run inside an executor.
+   */
   records: () => readonly TaskRecord[];
   evict: (uid: string, eviction: Eviction) => void;
   logger: Logger;
   clock: Clock;
 }
 
-/** The callbacks through which the agent learns of changes to tasks that executors run. */
+/** Callbacks that tell the node agent about changes to the tasks that run in Mesos executors. */
 export interface Listener {
   /** Called when a task's status may have changed. */
   onChange: (uid: string) => void;
@@ -65,9 +68,9 @@ export class Executors {
   readonly #tasks: DelegatedTasks;
   readonly #running = new Map<string, RunningExecutor>();
   /**
-   * An executor's container also needs the resources of the tasks that it runs. This cache holds a copy of
-   * each executor's Task object with those resources added. It ensures that callers get the same object as
-   * long as nothing has changed.
+   * Caches a copy of each Mesos executor's Task object, with the resources of the tasks that the executor
+   * runs added to it. The executor's container needs those resources too. With this cache, callers get the
+   * identical object until something changes.
    */
   readonly #grown = new Map<string, { from: Task; tasks: string; to: Task }>();
   readonly #loop: Loop;
@@ -81,7 +84,10 @@ export class Executors {
     this.#loop = new Loop({ name: 'executors', step, intervalMs: checkMs, clock, logger });
   }
 
-  /** Starts managing executors. Call it after the agent has loaded its task records. */
+  /**
+   * Starts managing the node's Mesos executors. Call this after the agent has loaded the saved state of its
+   * tasks.
+   */
   start(listener: Listener): void {
     this.#listener = listener;
     this.#tasks.load();
@@ -114,7 +120,9 @@ export class Executors {
     return tasks.filter(({ spec }) => !spec.executor).map((task) => this.#withResources(task));
   }
 
-  /** Whether every task that a Mesos executor runs on this node has a terminal status in the API server. */
+  /**
+   * Whether the API server has recorded a terminal phase for all tasks that Mesos executors run on this node.
+   */
   get hasReportedTerminalStatuses(): boolean {
     return this.#tasks.list().every(({ task }) => isTerminal(task.status.phase));
   }
@@ -157,7 +165,8 @@ export class Executors {
   }
 
   /**
-   * Returns the running executor. Throws ApiError NotFound if the task is not an executor or is not running.
+   * Returns the Mesos executor that runs as the task with this UID. Throws ApiError NotFound if that task is
+   * not a Mesos executor or is not running.
    */
   running(uid: string): RunningExecutor {
     const executor = this.#running.get(uid);
@@ -171,8 +180,8 @@ export class Executors {
     const onCall = (call: ExecutorCall): void => this.#handleCall(record.uid, executor, call);
     const executor = new RunningExecutor({ record, endpoint, node, clock, onCall });
     await executor.open();
-    // Store the endpoint and register the running executor without an await in between. Otherwise a
-    // concurrent reconcile would treat the executor as exited.
+    // Do not await between the next two statements. A concurrent reconcile would see an executor that has an
+    // endpoint but is not in `#running`, and would conclude that it has exited.
     record.executor = endpoint;
     this.#running.set(record.uid, executor);
   }
@@ -229,9 +238,12 @@ export class Executors {
   }
 
   /**
-   * Opens and closes the HTTP endpoints at which executors connect to the agent. If an executor kept running
-   * while the agent restarted, its endpoint is reopened. If an executor has exited, its endpoint is closed.
-   * Returns false if an endpoint's address is still in use, possibly by the previous agent process.
+   * Keeps one HTTP endpoint open for each running Mesos executor. The executor connects to the agent through
+   * this endpoint. After an agent restart, this method reopens the endpoints of executors that are still
+   * running. It closes the endpoints of executors that have exited.
+   *
+   * Returns false if an endpoint could not be opened. The previous agent process may still be using its
+   * address.
    */
   async #syncEndpoints(records: readonly TaskRecord[]): Promise<boolean> {
     const live = new Map(

@@ -21,7 +21,10 @@ export class MessageRequests {
     this.#executors = executors;
   }
 
-  /** Registers the routes. The `uid` query parameter identifies the executor's Task. */
+  /**
+   * Registers the HTTP routes that send messages to a Mesos executor and stream messages from it. The `uid`
+   * query parameter is the UID of the Task that runs the executor.
+   */
   serve(server: HttpServer): void {
     server.post('/messages/*', async (request, reply) => {
       const { data } = Object(await json(request.raw)) as { data?: unknown };

@@ -70,8 +70,8 @@ export class RunningExecutor {
   }
 
   /**
-   * How long the executor has been running without being connected (subscribed) to the agent. 0 if it is
-   * connected or not running.
+   * How long the running Mesos executor has been without a connection (subscription) to the agent. 0 if the
+   * executor is connected or is not running.
    */
   get disconnectedMs(): number {
     const { record, clock } = this.#options;
@@ -110,8 +110,8 @@ export class RunningExecutor {
   }
 
   /**
-   * Returns whether a process in the executor's cgroup owns the socket's other end. Without cgroups this
-   * cannot be checked, so every peer is accepted.
+   * Returns whether the connection comes from a process in the Mesos executor's cgroup. On a node without
+   * cgroups, this cannot be checked, and the result is always true.
    */
   async #isOwn(socket: Socket): Promise<boolean> {
     const { node, record } = this.#options;

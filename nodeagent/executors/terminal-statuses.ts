@@ -32,7 +32,10 @@ export const launchUnconfirmed: TerminalStatus = {
   message: 'the executor resubscribed without reporting whether it had received this task',
 };
 
-/** Returns the final status of a task after all containers of its executor have exited. */
+/**
+ * Returns the final status of a Mesos task whose executor has terminated, meaning that all of the executor's
+ * containers have exited.
+ */
 export function afterExecutor(executor: TaskRecord, { said }: Pick<DelegatedTask, 'said'>): TerminalStatus {
   const { eviction, stop, containers } = executor;
   if (eviction?.reason === 'ExecutorSilent') {

@@ -21,9 +21,10 @@ export interface Deadline {
 }
 
 /**
- * The fraction of the lease duration for which AtMostOnce tasks may keep running after a lease renewal. The
- * value allows for clock drift: the node's clock may run 10% slow while the control plane's clock runs 10%
- * fast. That gives 0.9 / 1.1, or about 0.81.
+ * How long AtMostOnce tasks may keep running after the node renews its lease, as a fraction of the lease
+ * duration. They must stop before the control plane considers the lease expired, even if the clocks drift.
+ * The value allows the node's clock to run 10% slow and the control plane's 10% fast: 0.9 / 1.1 is just over
+ * 0.8.
  */
 const share = 0.8;
 /**
@@ -45,8 +46,9 @@ export function hasPassed(
 }
 
 /**
- * Formats the fencing deadline as one line of text, for the file in which it is stored. The script that
- * enforces the deadline (guard.ts) reads only the first field of the line.
+ * Formats the fencing deadline as a line of text for the deadline file. The fencing deadline is the time by
+ * which AtMostOnce tasks must stop, unless the node's lease is renewed. The script that enforces it
+ * (guard.ts) reads only the first field of the line.
  */
 export function formatDeadline({ atSeconds, bootId, heardAt }: Deadline): string {
   return `${atSeconds} ${bootId} ${heardAt}\n`;

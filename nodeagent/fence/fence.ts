@@ -45,8 +45,8 @@ export class Fence {
   readonly #bootId = bootId();
   #deadline: Deadline;
   /**
-   * The number of lease renewals that came too late: the deadline for killing AtMostOnce tasks had already
-   * passed.
+   * The node must kill its AtMostOnce tasks if it does not renew its lease by a deadline. This counts the
+   * renewals that came after that deadline.
    */
   #lateRenewals = 0;
   /**
@@ -125,8 +125,8 @@ export class Fence {
       type: 'Claimed',
       status: 'True' as const,
       reason: 'LeaseHeld',
-      // Include a timestamp, so that every write of the Claimed condition changes the task's resourceVersion.
-      // An update with identical content would not change it.
+      // Include a timestamp, so that this status update always changes the task's resourceVersion. A
+      // controller that concurrently tries to declare the task lost then gets a conflict.
       message: `claimed at ${microTimestamp(clock.now())}`,
     };
     const conditions = withCondition(task.status.conditions, claimed, clock.now());

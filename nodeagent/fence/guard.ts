@@ -19,10 +19,10 @@ import { isRunning, type ProcessId } from '../runtime/process-id.ts';
 const endPollMs = 10;
 
 /**
- * The script of the guard process, which kills tasks once their deadline has passed. It is written in POSIX
- * shell, so that it runs in both busybox and dash. A single kill is not enough, because a process may fork
- * before it is killed. The script therefore keeps killing the tasks' processes until the deadline is
- * extended.
+ * The script of the guard process, which kills AtMostOnce tasks if the node does not renew its lease by a
+ * deadline. It is written in POSIX shell, so that it runs in both busybox and dash. A single kill is not
+ * enough, because a process may fork before it is killed. The script therefore repeats the kill every second,
+ * until a lease renewal extends the deadline.
  */
 const script = `
 cd "$1" || exit 1

@@ -8,7 +8,8 @@ import { isPacked, unpack } from './unpack.ts';
 export interface FetchOptions {
   directory: string;
   /**
-   * Returns the path of a file's copy in the shared cache. If this function is unset, no files are cached.
+   * Returns the path of the cached copy of the file whose source is `from`. If this option is unset,
+   * downloads are not cached.
    */
   cached?: (from: string) => Promise<string>;
   /** Receives progress messages, and warnings about skipped archive entries. */

@@ -52,8 +52,10 @@ export const environmentHook: StartHook = async (start) => {
 };
 
 /**
- * Returns the environment variables that describe Services. If the task has `enableServiceLinks: true`, as
- * every Pod does, the result also includes Docker link variables and variables for the `kubernetes` Service.
+ * Returns the environment variables that describe Services, depending on the task's `enableServiceLinks`:
+ * - Unset: variables for the Services in the task's namespace.
+ * - True (the default for Pods): also Docker link variables, and variables for the `kubernetes` Service.
+ * - False: none.
  */
 function variablesOfServices({ node, record }: Start): Record<string, string> {
   const { enableServiceLinks } = record.task.spec;

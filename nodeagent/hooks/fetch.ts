@@ -1,8 +1,10 @@
 /**
- * Makes Gantry's helper programs available to containers that have no image. This hook mounts the programs
- * and Node.js into the container. If the container runs `gantry-fetch` (nodeagent/fetch), the hook also
- * mounts the download cache of the task's namespace. No other command gets write access to that cache. The
- * hook must run after the hooks that mount volumes and shared directories.
+ * A container start hook that makes Gantry's helper programs available to containers that have no image. It
+ * mounts the programs and Node.js into the container. It must run after the hooks that mount volumes and
+ * shared directories.
+ *
+ * If the container runs `gantry-fetch` (nodeagent/fetch), the hook also mounts the download cache of the
+ * task's namespace. No other command gets write access to that cache.
  */
 import { join } from 'node:path';
 import { messageOf } from '../../lib/errors.ts';

@@ -61,9 +61,9 @@ function filesOf({ node, record }: Pick<Start, 'node' | 'record'>): Record<strin
 }
 
 /**
- * Returns the node's resolv.conf. A task with its own network namespace cannot reach nameservers on the
- * node's loopback address. If the node has only such nameservers, that task gets the upstream servers of
- * systemd-resolved instead.
+ * Returns the node's resolv.conf, for use by a task. If all of the node's nameservers are on loopback
+ * addresses, a task with its own network namespace cannot reach them. Such a task gets the upstream
+ * nameservers of systemd-resolved instead.
  */
 function nodeResolvConf(hostNetwork: boolean): ResolvConf {
   const conf = parseResolvConf(textOf('/etc/resolv.conf') ?? '');

@@ -30,8 +30,8 @@ export const networkHook: StartHook = async ({ node, record, spec, tasks }) => {
     const { namespace, ...addresses } = await node.networks.ensure(record.uid, request);
     spec.networkNamespace = namespace;
     await node.policies?.protect(record, addresses);
-    // Store the addresses in the task's record only after its network policy rules are installed. Later
-    // container starts assume that a task with an address already has its rules.
+    // Install the task's network policy rules before storing its addresses in the task record. Later
+    // container starts assume that the rules are installed if the record has an address.
     Object.assign(record, addresses);
     return undefined;
   } catch (error) {

@@ -11,9 +11,9 @@ import type { StartHook } from './hook.ts';
 
 export const portsHook: StartHook = async ({ container, node, record }) => {
   const { spec } = record.task;
-  // Do not check for port conflicts if the task has its own network namespace. Such a task does not bind its
-  // host ports on the node. Instead, the portmap CNI plugin forwards them to the task, from the time when the
-  // task's first container starts.
+  // Skip the port conflict check for a task with its own network namespace, because it does not bind ports on
+  // the node. The portmap CNI plugin forwards its host ports instead. Forwarding begins when the task's first
+  // container starts.
   if (spec.hostNetwork === false) return undefined;
   for (const port of container.ports ?? []) {
     const error = await bindError(port);

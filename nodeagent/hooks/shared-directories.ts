@@ -6,9 +6,8 @@ import { stat } from 'node:fs/promises';
 import type { StartHook } from './hook.ts';
 
 export const sharedDirectoriesHook: StartHook = async ({ node, root, spec }) => {
-  // Shared directories are the host directories given with `gantry up --mount`. Do not mount them if the
-  // container has an image. Also do not mount them if the task runs as a plain host process, because such a
-  // process already sees the node's file system.
+  // Mount the host directories given with `gantry up --mount`, but only into containers that have no image.
+  // Tasks that run as plain host processes need no mounts, because they already see the node's file system.
   if (!node.cgroups || root.from !== 'host') return undefined;
   const mounts = spec.mounts ?? [];
   for (const { path, writable } of node.sharedDirectories ?? []) {

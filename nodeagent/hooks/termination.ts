@@ -66,8 +66,8 @@ function lines(log: string): string {
 }
 
 /**
- * Returns the directory that holds the termination message files of a task's containers. These files have no
- * size limit.
+ * Returns the directory that holds the termination message files of a task's containers. Nothing limits the
+ * size of these files, so the agent includes the directory when it measures the task's disk usage.
  */
 export function terminationMessageDirectory(directory: string): string {
   return join(directory, 'termination');

@@ -12,9 +12,8 @@ export const usersHook: StartHook = async ({ node, record, container, root, spec
   // Every container of the task can then join the namespace.
   if (spec.sharedProcesses && canHaveOwn && !record.task.spec.hostUsers)
     spec.sharedProcesses.userRange = userRangeOf(record, tasks);
-  // A container can join the process namespace of a target container only if it has privileges over the
-  // target's users. The joining container must therefore run in the target's user namespace or in the host's
-  // user namespace.
+  // A container can join another container's PID namespace only if it has privileges in that container's user
+  // namespace. It must therefore run in that same user namespace, or in the host's.
   if (spec.processesOf !== undefined && spec.networkNamespace?.users === undefined) return undefined;
   // Do not give a container with devices its own user namespace, because the device files are owned by users
   // of the host.

@@ -3,7 +3,7 @@ import { statfs } from 'node:fs/promises';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { formatMebibytes } from '../../api/meta/quantity.ts';
 
-/** Tries to free this many bytes of disk space for images. */
+/** Tries to free this many bytes on the disk that stores container images. */
 export type FreeDiskSpace = (bytes: number) => Promise<unknown>;
 
 /**

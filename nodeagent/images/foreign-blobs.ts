@@ -9,9 +9,9 @@ import { isAllowed, readAccess } from './image-access.ts';
 import { blobsOf, listImages } from './image-store.ts';
 
 /**
- * Returns the digests of the locally stored blobs that an image pull must not reuse. These blobs belong only
- * to private images that the pull has no permission to access. `fingerprint` identifies the pull's
- * credentials, and is unset for an anonymous pull.
+ * Returns the digests of the locally stored blobs that an image pull must not reuse. A blob may be reused
+ * only if it is part of a stored image that the pull's credentials give access to. `fingerprint` identifies
+ * those credentials, and is unset for an anonymous pull.
  */
 export async function foreignBlobs(directory: string, fingerprint?: string): Promise<ReadonlySet<string>> {
   const [own, others] = [new Set<string>(), new Set<string>()];

@@ -1,7 +1,8 @@
 /**
- * Access control for images on the node. An image is public if it was loaded from an archive or pulled
- * without a task's credentials. Otherwise it requires credentials that the registry has accepted. Only
- * fingerprints of credentials are stored.
+ * Controls which tasks may use the images that are stored on the node. Any task may use an image that was
+ * loaded from an archive, or pulled without a task's credentials. For any other image, the task needs
+ * credentials that the registry has accepted for that image. The agent stores only fingerprints of those
+ * credentials.
  *
  * Invariant: a tenant cannot use another tenant's private image just because it is on the node (Kubernetes
  * KEP-2535).

@@ -106,9 +106,9 @@ export class ImagePulls {
   }
 
   /**
-   * Returns the digest of the local image with this name. Returns undefined if there is no such image, or if
-   * the registry credential of this pull does not give access to the image. `print` is the fingerprint of
-   * that credential.
+   * Returns the digest of the image that is stored on the node under this name. Returns undefined if there is
+   * no such image, or if the pull's registry credential does not allow access to the image. `print` is the
+   * credential's fingerprint.
    */
   async #usable(name: string, print: string | undefined): Promise<string | undefined> {
     const { directory } = this.#options;
@@ -173,6 +173,9 @@ export class ImagePulls {
 }
 
 interface FetchParams extends Pick<PullParams, 'signal' | 'report'> {
-  /** The fingerprint of the credentials for a private image. Undefined for a public image. */
+  /**
+   * The fingerprint of the task's registry credentials, if the image is pulled with them. Undefined if the
+   * image is available to all tasks on the node.
+   */
   print: string | undefined;
 }

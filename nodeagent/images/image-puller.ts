@@ -1,6 +1,7 @@
 /**
- * Provides images for containers that are about to start. An accessible local image is returned immediately.
- * Other images are pulled in the background, and the task's sync loop is woken when the pull finishes.
+ * Provides images for containers that are about to start. An image is returned immediately if it is already
+ * on the node and the task is allowed to use it. Other images are pulled in the background, and the task's
+ * sync loop is woken when the pull finishes.
  *
  *   requested ─▶ pulling ─▶ ready
  *                   └─▶ failed (ErrImagePull) ─▶ backing off (ImagePullBackOff, 10 s × 2 … 5 min) ─▶ pulling
@@ -240,8 +241,8 @@ export class ImagePuller {
   }
 
   /**
-   * Reports whether the task may use a local image. A private image requires credentials that the registry
-   * has already accepted for that image.
+   * Reports whether the task may use an image that is already on the node. For a private image, the task must
+   * have credentials that the registry has accepted for that image before.
    */
   async #mayUse(digest: string, name: ImageName, { logins }: ImageRequest): Promise<boolean> {
     const access = await readAccess(this.#options.directory, digest);

@@ -53,7 +53,7 @@ export interface ImageRequestsOptions {
   clock: Clock;
 }
 
-/** The minimum interval between two progress messages if only the numbers in the message have changed. */
+/** The minimum interval between progress messages that differ only in their numbers. */
 const progressMs = 500;
 
 export class ImageRequests {
@@ -76,8 +76,8 @@ export class ImageRequests {
     server.get(`${path}/archive`, async (request, reply) => {
       const query = queryOf(request);
       const format = query.get('format') === 'docker-archive' ? 'docker-archive' : 'oci-archive';
-      // `exportImage` deletes the temporary archive when the callback resolves, so the callback must wait
-      // until the archive has been sent.
+      // The callback must not resolve until the archive has been sent, because `exportImage` then deletes the
+      // temporary archive file.
       await exportImage(directory, { reference: referenceIn(request), format }, (archive) =>
         sendAll(reply.type('application/x-tar'), createReadStream(archive)),
       );

@@ -35,7 +35,10 @@ export interface ResolvedImage {
   namedDigest: string;
   /** The repository, in a registry or a mirror, that resolved the image name to a digest. */
   from: Repository;
-  /** Other repositories that may have the image's blobs. */
+  /**
+   * Fallback repositories, in a registry or a mirror, from which to download the image's blobs if `from`
+   * cannot provide them.
+   */
   others: readonly Repository[];
   client: RegistryClient;
   /**

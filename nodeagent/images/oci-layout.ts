@@ -8,9 +8,9 @@ import { layoutIndex, parseManifest, sha256 } from './image-manifest.ts';
 import { blobPath } from './image-store.ts';
 
 /**
- * Creates an OCI image layout at `path` that contains one image. The image's reference name is the literal
- * string `image`. `manifest` must use OCI media types. Each blob comes from the node's image store, unless
- * `own` maps the blob's digest to another file.
+ * Creates an OCI image layout at `path` that contains one image, named `image`. `manifest` must use OCI media
+ * types. Blobs are symlinked from the node's image store. To take a blob from another file instead, map its
+ * digest to that file in `own`.
  */
 export async function linkLayout(
   directory: string,

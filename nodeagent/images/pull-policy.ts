@@ -6,10 +6,12 @@ export type PullPolicy = 'Always' | 'IfNotPresent' | 'Never';
 
 /**
  * Returns the default pull policy for an image name. As in Kubernetes, it is Always for the `latest` tag and
- * IfNotPresent otherwise. `known` is the image that this node already stores under the name, if any.
+ * IfNotPresent otherwise. The exception is an image that a user loaded from an archive, which always gets
+ * IfNotPresent. `known` is the image that this node already stores under the name, if any.
  */
 export function defaultPullPolicy({ tag }: ImageName, known?: NamedImage): PullPolicy {
-  // An image with the tag `latest` is normally always pulled. Unlike Kubernetes, Gantry makes an exception if
-  // a user loaded the image from an archive, so that a pull does not replace it.
+  // The default pull policy for the tag `latest` is Always, as in Kubernetes. Gantry makes one exception: if
+  // a user loaded the image from an archive, the policy is IfNotPresent, so that a pull does not replace that
+  // image.
   return tag === 'latest' && known?.origin !== 'loaded' ? 'Always' : 'IfNotPresent';
 }

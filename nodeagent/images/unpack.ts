@@ -88,7 +88,8 @@ async function readableLayers(
     if (compression === 'gzip') return { ...layer, mediaType: `${mediaType}+gzip` };
     const file = join(scratch, `plain-${index}`);
     await pipeline(decompressedBytes(blob), createWriteStream(file, { mode: 0o600 }));
-    // The digest of an uncompressed layer is its diff ID in the image configuration.
+    // The image configuration lists the digest of each uncompressed layer as a diff ID, so the digest does
+    // not have to be computed.
     const digest = diffIds[index] ?? '';
     files.set(digest, file);
     return { mediaType, digest, size: (await stat(file)).size };

@@ -10,8 +10,9 @@ const newline = 0x0a;
 const blockBytes = 64 * 1024;
 
 /**
- * If the file exists and is larger than `maxBytes`, replaces it with a copy of its last `maxBytes` bytes. The
- * copy has the same mtime, so that a reader of the original file can recognize it (log-reader.ts).
+ * Trims a log file to its last `maxBytes` bytes, by replacing it with a shorter copy. Does nothing if the
+ * file is missing or small enough. The copy keeps the original's mtime, which lets a reader of the original
+ * recognize the copy as the same log (log-reader.ts).
  */
 export async function trimToTail(path: string, maxBytes: number): Promise<void> {
   const before = await stat(path).catch(() => undefined);
@@ -37,8 +38,8 @@ async function nextEntry(path: string, behind: number): Promise<number> {
       const { bytesRead, buffer } = await file.read(Buffer.allocUnsafe(blockBytes), 0, blockBytes, at);
       const end = buffer.subarray(0, bytesRead).indexOf(newline);
       if (end >= 0) return at + end + 1;
-      // The log should be cut at the first newline after the requested offset, but there is none before the
-      // end of the file. Cut at the offset itself, in the middle of the line.
+      // The rest of the file contains no newline, so no later log entry exists. Return the requested offset,
+      // even though the log is then cut in the middle of a line.
       if (bytesRead === 0) return behind;
     }
   } finally {

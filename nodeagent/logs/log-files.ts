@@ -25,8 +25,8 @@ export interface LogPaths {
   /** Lists the log files of one container run, oldest first. */
   of(start: number): Promise<string[]>;
   /**
-   * Each start of a container has a sequence number. Lists the numbers of the starts that have a log, newest
-   * first.
+   * Lists the runs of the container that have a log, newest first. Each run is identified by its sequence
+   * number.
    */
   starts(): Promise<number[]>;
 }

@@ -87,7 +87,10 @@ export function parseEntry(line: Buffer, format: LogFormat): LogEntry {
 
 const lineFeed = Buffer.from('\n');
 
-/** Formats log entries for display. A line made of several entries gets one timestamp, at its start. */
+/**
+ * Formats log entries for display. One line of output may be split across several log entries. Such a line
+ * gets only one timestamp, at its start.
+ */
 export class LogPrinter {
   readonly #timestamps: boolean;
   #atLineStart = true;

@@ -1,8 +1,10 @@
 /**
  * Reads a log starting at a byte offset, for dashboards that poll for new output. The offset counts bytes of
- * the formatted output, not of the log files. Finding the matching file position requires reading the files,
- * so such positions are cached for later requests. A cached position is called a mark.
- * Invariant: while a log has cached marks, its offsets do not change, even if its oldest file is deleted.
+ * the formatted output, not of the log files. Translating an offset to a file position requires reading the
+ * files, so the positions are cached for later requests. A cached position is called a mark.
+ *
+ * Invariant: as long as a log has cached marks, an offset keeps referring to the same output, even if the
+ * log's oldest file is deleted.
  */
 import { type FileHandle, open } from 'node:fs/promises';
 import { type LogEntry, LogLines, LogPrinter } from './log-lines.ts';
@@ -10,8 +12,8 @@ import type { LogSource } from './log-reader.ts';
 
 export interface OffsetQuery {
   /**
-   * The byte offset at which to start reading. It counts bytes of the formatted log output, not of the log
-   * files.
+   * The byte offset at which to start reading. It is a position in the formatted log output, not in the log
+   * files on disk.
    */
   offsetBytes: number;
   limitBytes?: number;
@@ -25,7 +27,7 @@ export interface OffsetQuery {
 interface Mark {
   ino: number;
   atBytes: number;
-  /** The number of bytes of formatted output before this entry. */
+  /** The position of the log entry in the formatted log output, in bytes. */
   textBytes: number;
 }
 
@@ -36,8 +38,8 @@ interface LogFile {
 
 const chunkBytes = 64 * 1024;
 /**
- * The reader caches a position in the log (a mark) each time it has produced this many bytes of output. A
- * later request resumes from a mark, so this value bounds how much of the log must be read again.
+ * The number of output bytes between two cached positions (marks) in a log. A request for a byte offset
+ * starts reading at the preceding mark, so this value limits how much of the log is read again.
  */
 const betweenMarks = 256 * 1024;
 /**
@@ -103,8 +105,8 @@ export class LogOffsets {
   }
 
   /**
-   * Returns the cached file positions of a log, in order. These positions are called marks. Marks that point
-   * into deleted files are dropped.
+   * Returns the cached file positions (marks) for a log, in order. Drops the marks whose log file has been
+   * deleted.
    */
   #marksOf(log: string, files: readonly LogFile[]): Mark[] {
     const known = (this.#marks.get(log) ?? []).filter((mark) => files.some(({ ino }) => ino === mark.ino));
@@ -117,8 +119,9 @@ export class LogOffsets {
 }
 
 /**
- * Adds a log file position (a "mark") to the cache. To keep the cache small, the new mark may replace the
- * last mark. That happens if the new mark is less than `betweenMarks` bytes after the second-to-last mark.
+ * Adds a position in a log file (a "mark") to the list of cached positions. To keep the list short, the new
+ * mark replaces the last one if the marks are close together: that is, if the new mark is less than
+ * `betweenMarks` bytes after the second-to-last one.
  */
 function note(marks: Mark[], mark: Mark): void {
   const [before, last] = [marks.at(-2), marks.at(-1)];

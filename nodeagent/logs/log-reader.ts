@@ -164,7 +164,7 @@ async function* growingFile(
 
 export interface OpenLog {
   handle: FileHandle;
-  /** The number of bytes read so far. */
+  /** The byte offset in the log file at which the next read starts. */
   atBytes: number;
 }
 

@@ -167,7 +167,10 @@ function logQuery(parameters: URLSearchParams, clock: Clock): Omit<StartsQuery, 
   };
 }
 
-/** Parses an `offsetBytes` request. Returns undefined if that parameter is not set. */
+/**
+ * Parses a request to read a log from a byte offset. Returns undefined if the request has no `offsetBytes`
+ * parameter.
+ */
 function offsetQuery(parameters: URLSearchParams, query: LogQuery): OffsetQuery | undefined {
   const offsetBytes = countOf(parameters, 'offsetBytes');
   if (offsetBytes === undefined) return undefined;

@@ -31,8 +31,8 @@ export async function* readStarts(
   let { start, limitBytes: leftBytes = Number.POSITIVE_INFINITY, ...rest } = query;
   for (;;) {
     let source = await logSource({ record, container, start }, place);
-    // Each run of a container has its own log file. The agent counts a new run before it creates that file.
-    // The file may therefore not exist yet, so wait for it.
+    // Each run of a container has its own log file. The agent increments the container's run count before it
+    // creates the new run's file. That file may therefore not exist yet, so wait for it.
     while (query.follow && source.files.length === 0 && source.isLive() && !signal.aborted) {
       await sleep(clock, pollMs, signal);
       source = await logSource({ record, container, start }, place);

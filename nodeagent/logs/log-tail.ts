@@ -15,8 +15,8 @@ const headBytes = 64;
 
 export interface TailStart {
   /**
-   * The byte offset at which the requested lines start. Undefined if the whole file has at most the requested
-   * number of lines.
+   * The byte offset at which the last `count` lines of the log file start. Undefined if the file has no more
+   * than `count` lines.
    */
   atBytes?: number;
   /** The number of complete lines found in the scanned part of the file. */

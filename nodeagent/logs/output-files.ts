@@ -32,8 +32,8 @@ export class OutputFiles {
   readonly #options: OutputFilesOptions;
   readonly #ended = new AbortController();
   /**
-   * The operations that copy each container's output into the Mesos sandbox directory, keyed by container ID.
-   * Each promise resolves when all of the container's output has been copied.
+   * For each container ID, a promise that resolves when all of the container's output has been copied into
+   * the Mesos sandbox directory.
    */
   readonly #copies = new Map<string, Promise<void>>();
 

@@ -1,13 +1,14 @@
 /**
- * While a job scales up from zero, the agent holds incoming client connections open. This module then
- * connects to the job's task, and relays data between the client and the task.
+ * Forwards a client connection to a job that was scaled to zero. The agent holds the connection open while
+ * the job scales up. Once a task is available, this module connects to the task and relays data between the
+ * two connections.
  */
 import { connect, type Socket } from 'node:net';
 import type { Clock } from '../../lib/clock.ts';
 
 /**
- * Opens a TCP connection to `target`. The target is an address and a port in the syntax of the nftables rules
- * for Services, such as `10.0.0.1 . 8080`. Returns undefined if the connection fails or times out.
+ * Opens a TCP connection to `target`, which is an address and a port in nftables syntax, such as `10.0.0.1 .
+ * 8080`. Returns undefined if the connection fails or times out.
  */
 export function connectTo(target: string, clock: Clock): Promise<Socket | undefined> {
   const [host = '', port] = target.split(' . ');

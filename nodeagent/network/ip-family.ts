@@ -13,19 +13,22 @@ export interface FamilySyntax {
    * match fields of the IP header.
    */
   nft: 'ip' | 'ip6';
-  /** The nftables type of an address in a set. */
+  /** The element type for an nftables set that holds addresses of this IP family. */
   element: 'ipv4_addr' | 'ipv6_addr';
   /** The option that selects this family in the `ip` command. */
   option: '-4' | '-6';
   /** The family name to pass to `conntrack -f`. */
   conntrack: 'ipv4' | 'ipv6';
   iptables: 'iptables' | 'ip6tables';
-  /** The prefix length of a single address. */
+  /**
+   * The length of an IP address in bits, which is also the prefix length of a CIDR that holds a single
+   * address.
+   */
   bits: 32 | 128;
   /**
-   * The ICMP settings of this IP family. `name` is the protocol name. `toPort` is used to match ICMP error
-   * messages, each of which quotes the start of the packet that caused the error. `toPort` is the bit offset
-   * of the quoted packet's destination port.
+   * `name` is the name of this IP family's ICMP protocol. `toPort` is a bit offset into an ICMP error
+   * message. Such a message quotes the start of the packet that caused the error, and the offset points to
+   * that packet's destination port.
    */
   icmp: { name: 'icmp' | 'icmpv6'; toPort: number };
   multicast: string;

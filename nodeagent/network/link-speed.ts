@@ -25,9 +25,11 @@ export async function bandwidthCapacity({
 }
 
 /**
- * Finds the interface that has `address`, and returns its speed in bits per second. Returns undefined if the
- * kernel does not know the speed, as on many virtual machines. `directory` is the sysfs directory that lists
- * the interfaces. It may belong to another network namespace.
+ * Returns the speed, in bits per second, of the interface that has `address`. Returns undefined if the kernel
+ * does not know the speed, as on many virtual machines.
+ *
+ * `directory` lists the interfaces in sysfs. It may show another network namespace, so the speed is used only
+ * if the MAC address matches.
  */
 export async function linkSpeed(
   address: string,

@@ -1,7 +1,7 @@
 /**
  * Creates a network namespace and keeps it alive by bind-mounting it to a file. If the task also has a user
- * namespace, the two namespaces are created together. A process that enters the user namespace, as `runc
- * exec` does, is then also allowed to enter the network namespace.
+ * namespace, the two are created together, so that the user namespace owns the network namespace. A process
+ * that has entered the user namespace, as `runc exec` does, may then enter the network namespace too.
  */
 // Uses child_process instead of execa, whose extra CPU cost would slow every task start (docs/design/0008).
 import { spawn } from 'node:child_process';
@@ -20,7 +20,8 @@ export interface NetworkOwner {
 
 /**
  * Creates a network namespace and bind-mounts it at `path`. If `owner` is set, also creates a user namespace
- * and mounts it at `owner.path`. Both files are created here, and neither may already be a mount point.
+ * and bind-mounts it at `owner.path`. This function creates an empty file at each path to mount on. Nothing
+ * may be mounted at either path yet.
  */
 export async function makeNetworkNamespace(path: string, owner?: NetworkOwner): Promise<void> {
   await writeFile(path, '');
@@ -34,7 +35,8 @@ export async function makeNetworkNamespace(path: string, owner?: NetworkOwner): 
     stdio: ['pipe', 'pipe', 'ignore'],
   });
   try {
-    // Wait for `cat` to echo a byte, which shows that `unshare` has finished creating the namespaces.
+    // `unshare` runs `cat` only after it has created the namespaces. Send `cat` a byte and wait for the echo,
+    // which shows that the namespaces exist.
     holder.stdin.write('.');
     await Promise.race([once(holder.stdout, 'data'), once(holder, 'exit').then(refused)]);
     const own = `/proc/${holder.pid}`;

@@ -35,9 +35,9 @@ function burstOf(rate: number): number {
 }
 
 /**
- * Removes the traffic control queues (qdiscs) from the host end of the task's veth pair. The `bandwidth` CNI
- * plugin leaves them in place when it removes a rate limit, because normally the whole interface is deleted
- * at that point.
+ * Removes the traffic control queues (qdiscs) from the host end of the task's veth pair. This is needed to
+ * change the rate limit of a running task. The `bandwidth` CNI plugin does not remove the qdiscs on DEL,
+ * because it expects the whole interface to be deleted.
  */
 export async function removeQueues({ interfaces = [] }: CniResult): Promise<void> {
   const ends = interfaces.filter(({ name, sandbox }) => !sandbox && name.startsWith('veth'));

@@ -27,8 +27,8 @@ export async function claimNetwork(runDirectory: string): Promise<void> {
 /**
  * Removes the node's network configuration. All tasks must have exited first. The call is idempotent.
  *
- * Does nothing if the agent ran in a different network namespace from this process, as the agents of a local
- * cluster do. That namespace is deleted as a whole, so it needs no cleanup.
+ * Does nothing if the agent ran in a different network namespace than this process. That is the case in a
+ * local cluster, where each agent's network namespace is deleted as a whole and needs no cleanup.
  */
 export async function removeNodeNetwork(runDirectory: string): Promise<void> {
   const claimed = await readFile(claimIn(runDirectory), 'utf8').catch(() => undefined);

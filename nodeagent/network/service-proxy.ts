@@ -52,7 +52,8 @@ export interface ServiceProxyOptions {
  */
 const intervalMs = 60_000;
 /**
- * How often the route to the Service CIDR is restored. The kernel drops a route when its interface goes down.
+ * How often the agent reinstalls the route to the Service CIDR. This is needed because the kernel deletes a
+ * route when its interface goes down.
  */
 const routesIntervalMs = 5_000;
 
@@ -72,8 +73,8 @@ export class ServiceProxy {
   readonly #loop: Loop;
   readonly #routes: Loop;
   /**
-   * Maps each of the node's addresses to the Service CIDR of the same IP family. These are the CIDRs that
-   * need a route.
+   * The Service CIDRs for which this node needs a route. Each key is one of the node's addresses, and its
+   * value is the Service CIDR of the same IP family.
    */
   readonly #ranges = new Map<string, string>();
   readonly #demand: Demand;
@@ -120,7 +121,10 @@ export class ServiceProxy {
     this.#demand.start();
   }
 
-  /** Triggers a sync after an input other than Services has changed, such as the task CIDR. */
+  /**
+   * Triggers a sync of the nftables rules. Call this when something other than a Service changes the rules,
+   * such as the node's task CIDR.
+   */
   wake(): void {
     this.#loop.wake();
   }
@@ -147,7 +151,7 @@ export class ServiceProxy {
       const { family } = table;
       const own = rules.filter(({ address }) => familySyntax(address).family === family);
       const [serviceRange] = ofFamily(ranges, family);
-      // Do not create an IPv6 table unless a Service uses IPv6.
+      // Do not create the nftables table for IPv6 unless Services use IPv6.
       if (family === 6 && own.length === 0 && !serviceRange && table.known === undefined) continue;
       try {
         if (own.length > 0 && isOpen) await allowForwarding(family);
@@ -218,8 +222,8 @@ export class ServiceProxy {
   }
 
   /**
-   * Checks that nftables accepts the table of Service rules, without installing it. Only the primary IP
-   * family is checked, because only that family is required.
+   * Checks that nftables accepts the table of Service rules, without installing it. Only the table for the
+   * primary IP family is checked, because the node can run without the secondary family.
    */
   async #probe(): Promise<void> {
     const [nodeAddress = ''] = this.#options.nodeAddresses;

@@ -8,7 +8,10 @@ import { addressText, isInRange, parseRange } from '../../lib/ip-address.ts';
 import { runCommand, tryCommand } from '../command.ts';
 import { familySyntax, syntaxByFamily } from './ip-family.ts';
 
-/** The `protocol` number that marks the route as created by Gantry. */
+/**
+ * The `ip route` arguments that tag a route with Gantry's own routing protocol number. The tag marks the
+ * route as created by Gantry.
+ */
 const ownMark = ['proto', '78'];
 
 interface Route {

@@ -139,7 +139,10 @@ export const useArguments = ({ nft }: FamilySyntax): string[] => [
 const fromNodeMark = '0x4000';
 const markFromNode = `meta mark set meta mark or ${fromNodeMark}`;
 
-/** The name of the bridge that connects tasks with their own network namespace. */
+/**
+ * The name of the node's Linux bridge for tasks. Tasks that have their own network namespace are attached to
+ * this bridge.
+ */
 export const taskBridge = 'gantry-tasks';
 
 /**
@@ -166,9 +169,9 @@ function block(head: string, lines: readonly string[]): string[] {
 }
 
 /**
- * Renders the nftables objects for session affinity. Each endpoint gets a chain and a set. The set holds the
- * addresses of the endpoint's clients. The names of the chain and the set contain an ID for the endpoint, and
- * the returned map is keyed by that ID.
+ * Renders the nftables objects for session affinity. Each Service endpoint gets a chain, and a set that
+ * remembers the addresses of its clients. The result is keyed by endpoint ID, which also appears in the names
+ * `endpoint_<id>` and `clients_<id>`.
  */
 function affinityChains(rules: readonly ServicePortRule[]): Map<string, string[]> {
   const found = new Map<string, string[]>();
@@ -247,8 +250,8 @@ function rejectHostPorts(rules: readonly ServicePortRule[], nodeAddress: string)
 }
 
 /**
- * Masquerades connections from this node that use one of its load balancer IPs as their source address. Such
- * an IP can move to another node, which would then receive the replies.
+ * Masquerades outgoing connections whose source address is one of this node's load balancer IPs. Without
+ * this, the replies would go to another node if the IP moved there.
  */
 function ownSource(rules: readonly ServicePortRule[]): string[] {
   const addresses = allottedAddresses(rules);

@@ -5,7 +5,10 @@
 import { familySyntax } from './ip-family.ts';
 import type { ServicePortRule } from './virtual-ips.ts';
 
-/** Returns the rules that count packets by their connection's original destination, before NAT. */
+/**
+ * Returns the nftables rules that count the packets sent to Services whose jobs can scale to zero. Each rule
+ * matches the connection's original destination, which is the Service's address and port before NAT.
+ */
 export function useOfServices(rules: readonly ServicePortRule[]): string[] {
   return [
     'type filter hook prerouting priority mangle; policy accept;',

@@ -87,14 +87,14 @@ const isIpv6 = (address: string): boolean => familyOf(address) === 6;
 const answeredFor = '@th,64,128';
 
 export interface SourceGuardOptions extends Pick<LoopOptions, 'clock'> {
-  /** The directory that holds the records of the tasks' networks (see TaskNetworks). */
+  /** The directory in which the agent stores the network configuration of each task (see TaskNetworks). */
   runDirectory: string;
   logger: Logger;
 }
 
 /**
- * How often to check that the source guard's nftables table still exists, and to remove the table's entries
- * for deleted network interfaces.
+ * How often to check that the nftables table with the anti-spoofing rules still exists. Each check also
+ * removes the table's entries for deleted network interfaces.
  */
 const intervalMs = 60_000;
 
@@ -102,9 +102,15 @@ export class SourceGuard {
   readonly #options: SourceGuardOptions;
   readonly #loop: Loop;
   readonly #links = new Map<string, TaskLink>();
-  /** Serializes nft updates, so that replacing the table cannot lose an interface that is being added. */
+  /**
+   * Runs nftables updates one at a time. Otherwise, replacing the whole table could drop a network interface
+   * that another update is adding.
+   */
   readonly #updates = new InFlightLimit(1);
-  /** The definition of the nftables table, as it was written when the whole table was last replaced. */
+  /**
+   * The nftables table definition that the agent installed when it last replaced the whole table. The
+   * periodic resync compares it with the desired definition.
+   */
   #text = '';
   #problem: string | undefined;
 

@@ -11,8 +11,8 @@ import type { ServicePortRule } from './virtual-ips.ts';
 export type ServiceTargets = ReadonlyMap<string, readonly string[]>;
 
 /**
- * The `conntrack` filter arguments for each protocol. Established TCP connections are excluded, because they
- * must stay with their endpoint.
+ * The `conntrack` arguments that select the entries to clean up when a Service's endpoints change, for each
+ * protocol. Established TCP connections are not selected, because they cannot move to another endpoint.
  */
 export const conntrackFilters = { UDP: ['-p', 'udp'], TCP: ['-p', 'tcp', '--state', 'SYN_SENT'] } as const;
 

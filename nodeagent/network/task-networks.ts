@@ -134,8 +134,8 @@ export class TaskNetworks {
   }
 
   /**
-   * Returns the configuration for the `bridge` CNI plugin. The plugin requires a CIDR even for calls that
-   * allocate no address, so a dummy CIDR is used while the node has none.
+   * Returns the configuration for the `bridge` CNI plugin. Uses a dummy CIDR while the node has no task CIDR,
+   * because the plugin requires one even for calls that allocate no address.
    */
   #bridge(given = this.#options.subnets()): PluginConfig {
     const { mtu } = this.#options;
@@ -354,8 +354,8 @@ function namespaceSysctls(families: readonly Family[]): string[] {
 }
 
 /**
- * Unmounts the files of the tasks' network namespaces, as part of `gantry down`. The bridge, rules and
- * addresses need no cleanup here, because they are deleted together with the node's network namespace.
+ * Unmounts each task's network namespace file. `gantry down` calls this. The node's bridge, rules and
+ * addresses need no cleanup here, because they are deleted together with the node's own network namespace.
  */
 export async function unmountTaskNetworks(runDirectory: string): Promise<void> {
   const directory = networkDirectory(runDirectory);

@@ -21,7 +21,10 @@ import { familySyntax } from './ip-family.ts';
 export interface VirtualIpInput {
   services: readonly Service[];
   slicesOf: (namespace: string, service: string) => readonly EndpointSlice[];
-  /** The name of this node, for Services with a `Local` traffic policy. */
+  /**
+   * The name of this node. It is used to find the local endpoints of Services that have a `Local` traffic
+   * policy.
+   */
   node: string;
   /** The node's addresses, on which node ports are exposed. At most one per IP family. */
   nodeAddresses: readonly string[];
@@ -30,7 +33,7 @@ export interface VirtualIpInput {
 type Target = string;
 
 export interface ServicePortRule {
-  /** The address that clients connect to. The targets are in the same IP family. */
+  /** The address that clients connect to. It is in the same IP family as the endpoints in `targets`. */
   address: string;
   protocol: string;
   port: number;
@@ -196,7 +199,7 @@ function affinityOf(
 }
 
 interface TargetQuery {
-  /** The Service address, which determines the IP family of the endpoints. */
+  /** The Service's IP address. Only endpoints of the same IP family are selected. */
   address: string;
   name: string;
   protocol: string;
@@ -205,8 +208,9 @@ interface TargetQuery {
 }
 
 /**
- * Returns the ready endpoints. If there are none, falls back to the terminating endpoints that are still
- * serving. There is no fallback if the job behind the Service scales up from zero on demand.
+ * Returns the endpoints that should receive a Service's traffic. These are the ready endpoints or, if there
+ * are none, the terminating endpoints that are still serving. Terminating endpoints are never used if a new
+ * connection can scale the Service's job up from zero.
  */
 function targetsOf(slices: readonly EndpointSlice[], wanted: TargetQuery): Target[] {
   const { family } = familySyntax(wanted.address);

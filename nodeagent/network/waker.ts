@@ -38,14 +38,20 @@ export interface WakerOptions {
   clock: Clock;
   logger: Logger;
   random?: Random;
-  /** The maximum time to hold a connection. Defaults to two minutes. */
+  /**
+   * The maximum time that a client's connection may wait for a job to scale up from zero. Defaults to two
+   * minutes.
+   */
   holdMs?: number;
   /**
-   * How long to keep retrying a connection that network policies deny. The denial may be temporary, because
-   * the node's policy data may not include a new task yet. Defaults to three seconds.
+   * How long to keep retrying a connection that network policies deny. A denial can be temporary: the node
+   * may not yet have updated its policy rules for a newly started task. Defaults to three seconds.
    */
   deniedRetryMs?: number;
-  /** The maximum number of held connections across all Services. Defaults to 1000. */
+  /**
+   * The maximum number of connections, across all Services, that may wait for a scale-up from zero. Defaults
+   * to 1000.
+   */
   maxHeld?: number;
 }
 
@@ -89,8 +95,9 @@ export class Waker {
   }
 
   /**
-   * The agent listens on local ports to hold connections to Services that are scaled to zero. Returns those
-   * ports for one IP family, so that the nftables table can block direct connections to them.
+   * Returns the local ports, for one IP family, on which the agent accepts connections to Services that are
+   * scaled to zero. Clients must reach these ports only through a Service, so nftables rules block direct
+   * connections to them.
    */
   portsOf(family: Family): number[] {
     const listeners = [...this.#listeners.values()].filter(
@@ -112,9 +119,9 @@ export class Waker {
   }
 
   /**
-   * If a Service port has no endpoints, returns a rule that redirects its traffic to a listener in this
-   * agent. Otherwise returns the rule unchanged, but leaves the listener open to serve the connections that
-   * it already holds.
+   * If a Service port has no endpoints, returns a rule that redirects the port's traffic to a listener in
+   * this agent. Connections wait there while the job scales up from zero. If the port has endpoints, returns
+   * the rule unchanged. The listener then stays open for the connections that it has already accepted.
    */
   async #redirect(rule: ServicePortRule): Promise<ServicePortRule> {
     const { address, port } = await this.#listenerOf(rule);

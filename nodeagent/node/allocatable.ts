@@ -15,7 +15,10 @@ export interface Reserves {
   agent: ResourceList;
 }
 
-/** The eviction signal for each resource. */
+/**
+ * For each resource, the eviction signal whose hard threshold is subtracted from the node's allocatable
+ * amount.
+ */
 const signals: Record<string, Signal> = {
   memory: 'memory.available',
   'ephemeral-storage': 'nodefs.available',

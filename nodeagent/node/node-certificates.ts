@@ -81,8 +81,8 @@ async function read(path: string): Promise<string> {
 }
 
 /**
- * Throws ApiError BadRequest if the client certificate belongs to a different node, because every API request
- * would be Forbidden.
+ * Throws ApiError BadRequest if the agent's client certificate was issued for a different node. With such a
+ * certificate, every API request would fail with Forbidden.
  */
 export function checkCertificateMatchesNode(
   { clientCertificate }: Pick<ClusterConfig, 'clientCertificate'>,
@@ -122,8 +122,9 @@ export function certificateCondition(
 }
 
 /**
- * Returns the files and identities needed to renew the node's client certificate and serving certificate.
- * Throws ApiError BadRequest unless the two certificates are stored in separate files.
+ * Returns what the agent needs to renew the node's client certificate and serving certificate: the file paths
+ * of each, and the identity to request for it. Throws ApiError BadRequest unless the two certificates are
+ * stored in separate files.
  */
 export function ownCertificates(
   flags: { name: string; address: string; pkiDirectory: string },

@@ -33,10 +33,13 @@ export interface NodeFacts {
   memoryBytes: number;
   /** The kernel's boot ID, which changes on every boot. */
   bootId?: string;
-  /** The agent's private directories. Paths inside these directories are not revealed to users. */
+  /**
+   * The agent's private directories. Paths inside them are hidden in the container start errors that users
+   * see.
+   */
   ownDirectories?: readonly string[];
   logDirectory: string;
-  /** Retains the logs of deleted tasks. If unset, logs are deleted with their task. */
+  /** The component that retains the logs of deleted tasks. If unset, logs are deleted with their task. */
   keptLogs?: RetainedLogs;
   imageDirectory: string;
   /** The directory for task files, with one subdirectory per task. */
@@ -45,7 +48,7 @@ export interface NodeFacts {
   claims?: ClaimDirectories;
   /** The host paths that tasks may mount. Defaults to none. */
   allowedHostPaths?: readonly AllowedPath[];
-  /** The host directories that are mounted into every container without an image. */
+  /** The host directories to mount into containers that specify no image. */
   sharedDirectories?: readonly AllowedPath[];
   /** The cluster DNS settings for tasks. Unset if this node has no DNS server. */
   resolution?: TaskResolution;
@@ -53,7 +56,7 @@ export interface NodeFacts {
    * Creates network namespaces for tasks with `hostNetwork: false`. Unset if the node does not support them.
    */
   networks?: TaskNetworks;
-  /** Enforces network policies. Unset if the node has no task network. */
+  /** Enforces network policies. Unset if the node cannot give tasks their own network namespaces. */
   policies?: NodePolicies;
   /** Returns the Services that are exposed through environment variables to the tasks of a namespace. */
   linkedServices?: (namespace: string) => readonly Service[];
@@ -84,9 +87,15 @@ export interface NodeFacts {
      */
     shutDown(uid: string): boolean;
   };
-  /** Gantry's helper programs, which containers without an image can run. If unset, they are unavailable. */
+  /**
+   * Gantry's helper programs. They are available to containers that specify no image. If unset, containers
+   * cannot run them.
+   */
   programs?: AgentPrograms;
-  /** The download caches for `gantry-fetch --cache`. If unset, files are downloaded every time. */
+  /**
+   * The download caches for `gantry-fetch --cache`, a helper program that downloads files inside containers.
+   * If unset, files are downloaded every time.
+   */
   fetchCaches?: FetchCaches;
   /** Manages the node's cgroups. Unset with the `unconfined` driver, which runs tasks as plain processes. */
   cgroups?: Cgroups;
@@ -96,8 +105,8 @@ export interface NodeFacts {
    */
   disk?: string;
   /**
-   * Kills tasks with runPolicy AtMostOnce if the node's lease expires. If unset, such tasks cannot run on
-   * this node.
+   * Kills tasks with runPolicy AtMostOnce when the node's lease expires. If this field is unset, the node
+   * cannot run AtMostOnce tasks.
    */
   fence?: Fence;
 }

@@ -73,7 +73,10 @@ export class NodeLease {
    * start managing tasks.
    */
   readonly settled: Promise<void>;
-  /** Resolves with the other agent's address if another agent is renewing the lease. */
+  /**
+   * Resolves if a different agent turns out to be renewing this node's lease. The value is that agent's
+   * address.
+   */
   readonly taken: Promise<string>;
   #settle = (): void => {};
   #take: (agent: string) => void = () => {};
@@ -125,8 +128,8 @@ export class NodeLease {
       await this.#renew(known, signal);
       this.#settle();
     } catch (error) {
-      // After a Conflict or NotFound error, the cached Lease is outdated. This happens if another client
-      // wrote the Lease, or if the response to an earlier renewal was lost.
+      // A Conflict or NotFound error means that the agent's cached copy of the Lease is outdated. Either
+      // another client changed the Lease, or an earlier renewal succeeded but its response was lost.
       const isOutdated = this.#lease && hasReason(error, 'Conflict', 'NotFound');
       this.#lease = undefined;
       if (isOutdated) return this.#tryRenew(signal);

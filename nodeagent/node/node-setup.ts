@@ -46,8 +46,8 @@ export interface AgentContext {
   logger: Logger;
   programs: AgentPrograms;
   /**
-   * Returns the agent's stored state of each task on the node. The agent's components are created before the
-   * NodeAgent object, so they must not call this function until that object exists.
+   * Returns the agent's stored state of each task on the node. Do not call this during setup: it needs the
+   * NodeAgent object, which is created after the agent's components.
    */
   records: () => TaskRecord[];
 }

@@ -36,25 +36,24 @@ export interface NodeIdentity {
   devices?: NonNullable<NodeStatus['devices']>;
   driver: DriverName;
   /**
-   * Whether the node accepts all tasks even though it runs them without isolation (the `unconfined` driver).
-   * If false, such a node accepts only tasks that tolerate the gantry.dev/unconfined taint. Has no effect
-   * with other drivers.
+   * Applies only to a node with the `unconfined` driver, which runs tasks without isolation. If true, the
+   * node accepts all tasks. If false, it accepts only tasks that tolerate the gantry.dev/unconfined taint.
    */
   plainForAll?: boolean;
-  /** A human-readable explanation of why this driver was chosen. */
+  /** A human-readable explanation of why the agent chose its container runtime driver. */
   driverReason: string;
   /**
-   * The time at which this agent process started. The agent's first status update always sets
-   * lastHeartbeatTime to a later time. `gantry join` uses that to detect that the agent is up.
+   * The time at which this agent process started. The agent's first update of the Node status sets a
+   * lastHeartbeatTime that is later than this time. `gantry join` detects from that heartbeat that the agent
+   * is up.
    */
   startedMs?: number;
 }
 
 export interface NodeState {
   /**
-   * The node's conditions, such as those for resource pressure and network features. The Ready condition is
-   * added separately. So is the Unconfined condition, which reports that tasks run without container
-   * isolation.
+   * The node's conditions, such as those for resource pressure and network features. Two conditions are not
+   * included here and are added separately: Ready, and Unconfined (tasks run without container isolation).
    */
   conditions: NewCondition[];
   images: Image[];
@@ -171,8 +170,8 @@ const heartbeatMs = 5 * 60_000;
 function heartbeat({ conditions }: NodeStatus, nowMs: number, startedMs = 0): string {
   const { lastHeartbeatTime = '' } = conditionOf(conditions, 'Ready') ?? {};
   const lastMs = Date.parse(lastHeartbeatTime);
-  // Check whether this agent process wrote the last heartbeat. Allow one second, because timestamps are
-  // truncated to whole seconds.
+  // Check whether the last heartbeat was written after this agent process started. Allow one second of
+  // tolerance, because timestamps are truncated to whole seconds.
   const isOwn = lastMs + 1000 > Math.min(startedMs, nowMs);
   return isOwn && nowMs - lastMs < heartbeatMs ? lastHeartbeatTime : timestamp(nowMs);
 }

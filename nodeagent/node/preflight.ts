@@ -31,7 +31,10 @@ export interface Preflight {
 export interface PreflightOptions {
   rootDirectory: string;
   cgroupParent: string;
-  /** The endpoint of an existing containerd. If set, containerd need not be installed. */
+  /**
+   * The endpoint of a containerd that is already running. If set, the preflight check does not require the
+   * containerd program to be installed.
+   */
   criEndpoint?: string | undefined;
 }
 
@@ -123,7 +126,8 @@ async function overlayProblem(rootDirectory: string): Promise<string | undefined
     join(home, name),
   );
   try {
-    // Remove any mount left by an agent that was killed during this check.
+    // An earlier agent process may have been killed during this overlay mount test. Remove any mount that it
+    // left behind.
     await removeTaskDirectory(home);
     for (const directory of [lower, upper, work, merged]) await mkdir(`${directory}`, { recursive: true });
     const options = `lowerdir=${lower},upperdir=${upper},workdir=${work}`;

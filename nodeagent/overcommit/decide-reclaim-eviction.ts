@@ -2,12 +2,12 @@
  * Decides which overcommitted task to evict. An overcommitted task uses capacity that regular tasks have
  * requested but are not using. It is evicted when the regular tasks need that capacity. Pure functions.
  *
- * Memory must be freed in advance, because an eviction takes time. The agent estimates how much the regular
- * tasks will grow during that time. If free memory would then fall below a configured minimum, the agent
- * evicts a task.
+ * Memory must be freed in advance, because an eviction takes time. The agent estimates how much more memory
+ * the regular tasks will use by the time an eviction finishes. If free memory would then fall below a
+ * configured minimum, the agent evicts a task.
  *
  * CPU need not be freed in advance, because cgroup weights favor the regular tasks. An overcommitted task is
- * evicted only after a long period of CPU starvation, so that it can run on another node.
+ * evicted only if it has been starved of CPU for a long time. The eviction lets it run on another node.
  *
  * Tasks in the lowest priority band are evicted first. Within a band, tasks that exceed their request come
  * first. Among those, the agent prefers the task that frees enough memory and loses the least work.
@@ -30,8 +30,9 @@ export interface MemoryView {
   /** The free memory available to tasks on the node. */
   leftBytes: number;
   /**
-   * `ownersBytes` is the total memory usage of the regular (not overcommitted) tasks. `requestedBytes` is
-   * their total memory request.
+   * `ownersBytes` is the total memory usage of the node's regular tasks, and `requestedBytes` is their total
+   * memory request. Neither includes overcommitted tasks, which run on capacity that regular tasks request
+   * but do not use.
    */
   ownersBytes: number;
   requestedBytes: number;
@@ -57,8 +58,8 @@ export function evictionForMemory(
   const coming = overcommitted
     .filter(({ isEnding }) => isEnding)
     .reduce((sum, one) => sum + one.memoryBytes, 0);
-  // Assume that the memory usage of the regular (not overcommitted) tasks grows no further than their
-  // requests. Any growth beyond the requests must fit in `reserveBytes`, the memory that the node keeps free.
+  // Expect regular (not overcommitted) tasks to grow at most to their memory requests. Any growth beyond that
+  // must fit in `reserveBytes`, the memory that the node keeps free.
   const owed = Math.max(0, now.requestedBytes - now.ownersBytes);
   const growing = Math.min(owed, growthOf(now, before) * endingSeconds);
   const lackBytes = reserveBytes + growing - now.leftBytes - coming;

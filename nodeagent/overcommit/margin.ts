@@ -11,14 +11,14 @@
 
 export interface Margin {
   /**
-   * The fraction (0 to 1) of regular tasks that are excluded from overcommit, in case their usage spikes. The
-   * unused resources of an excluded task are not offered to other tasks. The tasks with the most unused
-   * resources are excluded first.
+   * Overcommit runs extra tasks on resources that regular tasks have requested but do not use. This field is
+   * the fraction (0 to 1) of regular tasks whose unused resources are held back, in case their usage spikes.
+   * The tasks with the most unused resources are chosen first.
    */
   surging: number;
   /**
-   * The number of evictions of tasks that ran on overcommitted capacity. The next field, `taskDays`, is the
-   * total run time of tasks on such capacity. Both values decay with a half-life of 30 days.
+   * `ends` counts the evictions of tasks that ran on overcommitted capacity. `taskDays` is the total time, in
+   * days, that tasks have run on such capacity. Both values decay with a half-life of 30 days.
    */
   ends: number;
   taskDays: number;
@@ -32,10 +32,12 @@ const dayMs = 24 * 3600_000;
  */
 const memoryDays = 30;
 /**
- * The initial safety margin for overcommit. The margin is the fraction of regular tasks whose unused
- * resources are not offered to other tasks, in case their usage spikes. A margin of 0.5 is a compromise. It
- * is rare for more than half of the tasks to spike at the same time, and the other half still provides a
- * useful amount of resources.
+ * The initial safety margin for overcommit, which runs extra tasks on resources that regular tasks have
+ * requested but are not using. The margin is the fraction of regular tasks that can spike to their full
+ * request before an extra task must be evicted.
+ *
+ * 0.5 is a compromise. More than half of the tasks rarely spike at once, and the other half still leave a
+ * useful amount for the extra tasks.
  */
 const first = 0.5;
 const least = 0.1;
@@ -52,9 +54,9 @@ export function newMargin(atMs: number): Margin {
 }
 
 /**
- * Returns the overcommit safety margin, adjusted for the time since its last update. `budget` is the target
- * eviction rate. Its unit is evictions per task-day, where a task-day is one overcommitted task running for
- * one day.
+ * Returns the overcommit safety margin, updated for the time that has passed. The margin shrinks over time as
+ * long as the eviction rate is at most `budget`. The rate is measured in evictions per task-day. A task-day
+ * is one task running on overcommitted capacity for one day.
  */
 export function marginAfterTime(
   before: Margin,

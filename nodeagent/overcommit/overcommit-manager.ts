@@ -51,8 +51,8 @@ export interface OvercommitOptions {
    */
   halfLifeMs: number;
   /**
-   * The target eviction rate for tasks that run on overcommitted capacity. The rate is the number of
-   * evictions per 24 hours that these tasks run.
+   * The target eviction rate for tasks that run on overcommitted capacity, in evictions per 24 hours of task
+   * run time.
    */
   evictionsPerDay: number;
   /** The node's allocatable CPU and memory. */
@@ -63,8 +63,8 @@ export interface OvercommitOptions {
    */
   reserveBytes: number;
   /**
-   * The memory limit of the cgroup that contains all tasks. The next field, `availableBytes`, returns the
-   * machine's available memory.
+   * The memory limit of the cgroup that contains all tasks. The next field, `availableBytes`, is a function
+   * that reads how much memory is available on the whole machine.
    */
   memoryBytes: number;
   availableBytes: () => Promise<number | undefined>;
@@ -108,8 +108,8 @@ export class OvercommitManager {
   readonly #watch: Loop;
   readonly #saving: Loop;
   /**
-   * The offset to add to the monotonic clock's time. The sum can be compared with the timestamps in the usage
-   * forecasts that the agent loaded from disk.
+   * Usage forecasts are timestamped with the monotonic clock's time plus this offset. The offset makes new
+   * timestamps continue from those that the agent saved to disk before it restarted.
    */
   readonly #offsetMs: number;
   #state: OvercommitState;
@@ -120,8 +120,9 @@ export class OvercommitManager {
     this.#options = options;
     this.#clock = options.clock ?? systemClock;
     this.#state = learnt ?? { forecasts: {}, margin: newMargin(this.#clock.now()), told: zeroAmounts };
-    // Use a clock that continues from the timestamp in the saved state, instead of the system clock. Recorded
-    // usage peaks then decay only while the agent runs, and changes to the system clock do not affect them.
+    // Measure time with the monotonic clock, continuing from the timestamp in the saved state. The agent's
+    // record of each task's peak usage decays over time. With this clock, the peaks decay only while the
+    // agent runs, and changes to the system clock do not affect them.
     this.#offsetMs = this.#state.margin.atMs - this.#clock.monotonicMs();
     const loop = { clock: this.#clock, logger: options.logger };
     this.#watch = new Loop({ ...loop, name: 'lent-memory', intervalMs: watchMs, step: () => this.watch() });
@@ -145,7 +146,10 @@ export class OvercommitManager {
     await this.#save().catch(() => {});
   }
 
-  /** The resources to offer for overcommit in the node's status. */
+  /**
+   * The resources that tasks have requested but are not expected to use. The node's status offers them to
+   * other tasks (overcommit).
+   */
   get reclaimable(): ResourceList {
     return quantities(this.#state.told);
   }
@@ -279,8 +283,8 @@ async function loadState(directory: string): Promise<OvercommitState | undefined
     } = JSON.parse(await readFile(fileIn(directory), 'utf8')) as OvercommitState;
     const numbers = [margin.ends, margin.taskDays, margin.atMs, before.cpuMilli, before.memoryBytes];
     if (!forecasts || !numbers.every(Number.isFinite)) return undefined;
-    // Earlier agent versions did not save the `surging` field of the overcommit safety margin. If the saved
-    // state lacks that field, start with a new margin.
+    // State saved by earlier agent versions has no `surging` field in its overcommit safety margin. In that
+    // case, discard the saved margin and start a new one.
     const known = Number.isFinite(margin.surging) ? margin : newMargin(margin.atMs);
     return { forecasts, margin: known, told: before };
   } catch {
@@ -292,14 +296,17 @@ function isLent({ task }: TaskRecord): boolean {
   return task.spec.lent === true;
 }
 
-/** Returns whether the task's requests stay reserved for it even while it does not use them. */
+/**
+ * Returns whether the task is in the production or monitoring priority band. Such a task always has dedicated
+ * capacity for its requests, and never runs on overcommitted resources.
+ */
 function isOwner({ task }: TaskRecord): boolean {
   return hasDedicatedCapacity(task.spec);
 }
 
 /**
- * Returns the tasks' total requests by resource name. Requests for overcommitted CPU and memory are counted
- * under separate resource names.
+ * Sums the tasks' resource requests, by resource name. A task that runs on overcommitted capacity requests
+ * its CPU and memory under separate resource names, so those amounts are not added to `cpu` and `memory`.
  */
 function requestsOf(records: readonly TaskRecord[]): ResourceAmounts {
   return sumAllocatedResources(records.map(({ task }) => task));

@@ -52,9 +52,9 @@ export function updatedForecasts(
 }
 
 /**
- * Returns the CPU and memory that tasks request but are not expected to use. Some tasks are assumed to spike
- * to their full request at the same time, so their unused resources are not counted. `surging` is the
- * fraction of all tasks that are assumed to spike.
+ * Returns the CPU and memory that tasks request but are not expected to use. As a safety margin, a fraction
+ * of the tasks (`surging`) is assumed to spike to their full requests at the same time. The tasks with the
+ * most unused resources are chosen for this, and are left out of the result.
  */
 export function reclaimable(
   forecasts: Forecasts,
@@ -75,8 +75,8 @@ export function reclaimable(
 }
 
 /**
- * The capacity that the node offers for overcommit is rounded to steps of this size, given as a fraction of
- * the node's allocatable resources. Rounding avoids frequent writes to the node's status. Each such write is
+ * The node reports its capacity for overcommit in coarse steps. This is the step size, as a fraction of the
+ * node's allocatable resources. Coarse steps avoid frequent writes to the node's status, each of which is
  * sent to every scheduler.
  */
 const stepShare = 0.05;
@@ -90,9 +90,9 @@ export function told(before: Amounts, now: Amounts, allocatable: Amounts): Amoun
   const next = { ...before };
   for (const part of parts) {
     const step = Math.ceil((allocatable[part] * stepShare) / grains[part]) * grains[part];
-    // The amount of reclaimable resources that the node reports is rounded to a multiple of `step`. Ignore an
-    // increase of less than two steps, because a small gain is not worth a write to the node's status. Report
-    // any decrease of more than half a step.
+    // Decide whether to change the reclaimable amount in the node's status. The reported amount is rounded
+    // down to a multiple of `step`. It changes if the real amount is at least two steps higher, or more than
+    // half a step lower. A smaller increase is not worth a status write.
     const isOther = now[part] >= before[part] + 2 * step || now[part] < before[part] - step / 2;
     if (isOther) next[part] = Math.floor(now[part] / step) * step;
   }

@@ -23,8 +23,8 @@ export async function dial({ host, port }: Peer, signal: AbortSignal, network?: 
     await once(socket, 'connect', { signal });
     return quiet(socket);
   }
-  // Resolve the name in the agent, because the task's network namespace cannot reach a resolver on the node's
-  // loopback.
+  // Resolve the host name here in the agent, not in the task's network namespace. The node's DNS resolver may
+  // listen on a loopback address, which is unreachable from that namespace.
   const address = isIP(host) ? host : (await unlessAborted(lookup(host), signal)).address;
   return dialFrom(network, { host: address, port }, signal);
 }

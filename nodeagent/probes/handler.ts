@@ -17,7 +17,10 @@ import { dial, type Peer } from './dial.ts';
 
 export interface Outcome {
   isSuccess: boolean;
-  /** A human-readable reason for a failure, or a warning about a success. */
+  /**
+   * A human-readable message. If the probe or hook failed, it gives the reason. If it succeeded, the message
+   * may hold a warning.
+   */
   message: string;
   /**
    * Set if the node could not run the probe or hook at all. In that case, the result says nothing about the

@@ -22,7 +22,10 @@ import type { Outcome } from './handler.ts';
 
 export interface ProbeWorkerOptions {
   container: Container;
-  /** The initial health, restored from the task record after an agent restart. */
+  /**
+   * The container's initial probe results. After an agent restart, they come from the agent's saved state of
+   * the task.
+   */
   health: Health;
   startedAtMs: number;
   attempt: (probe: Probe, signal: AbortSignal) => Promise<Outcome>;

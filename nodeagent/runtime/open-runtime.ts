@@ -14,7 +14,10 @@ export interface OpenRuntimeOptions {
   imageDirectory: string;
   /** The cgroup manager. Unset on nodes that cannot create containers. */
   cgroups?: Cgroups;
-  /** The engine socket for the cri driver. If unset, the agent runs its own containerd. */
+  /**
+   * The socket of an external container engine, for the `cri` runtime driver. If unset, the agent runs its
+   * own containerd.
+   */
   criEndpoint?: string | undefined;
   logger: Logger;
 }

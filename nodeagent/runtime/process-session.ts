@@ -26,8 +26,8 @@ export async function killSession(leader: ProcessId): Promise<void> {
 }
 
 /**
- * Returns the live processes of a session. The kernel does not reuse a session ID while the session has
- * members.
+ * Returns the PIDs of the live processes in a Unix session. Matching by session ID is safe, because the
+ * kernel does not reuse the ID while the session has any processes.
  */
 async function membersOf(session: number): Promise<number[]> {
   const pids = (await readdir('/proc')).filter((name) => /^\d+$/.test(name)).map(Number);

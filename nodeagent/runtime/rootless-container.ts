@@ -44,7 +44,8 @@ export async function prepareRootless(
   const host = await readHostFacts();
   const seccomp = await chosenSeccomp(security, { host, directory: seccompDirectory });
   if (seccomp && 'reason' in seccomp) return seccomp;
-  // The container's user namespace maps only UID 0. Run as that user, whichever user the image specifies.
+  // Run the process as UID 0, even if the image specifies another user. UID 0 is the only user that is mapped
+  // in the container's user namespace.
   const wanted = { ...spec, user: { uid: 0, gid: 0 }, security: { ...security, groups: [] } };
   const config = configJson(wanted, { host, rootPath: join(directory, 'root'), sysfs: '/sys', seccomp });
   const text = JSON.stringify(withoutRoot(config as Config));

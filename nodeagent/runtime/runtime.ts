@@ -52,7 +52,10 @@ export interface ContainerSpec {
   userRange?: UserRange;
   mounts: BindMount[];
   limits: ContainerLimits;
-  /** The CDI container edits that the container's devices require. */
+  /**
+   * The changes to the container's configuration that its devices require, as defined by CDI (Container
+   * Device Interface).
+   */
   deviceEdits?: ContainerEdits[];
 }
 
@@ -97,8 +100,8 @@ export type ContainerState =
   | { status: 'absent' };
 
 /**
- * The reason that a container cannot be created or started. It is reported in the task's status and is not an
- * agent error.
+ * Describes why a container cannot be created or started. The agent reports this in the task's status, and
+ * does not treat it as an error of its own.
  */
 export interface ContainerStartFailure {
   /** A CamelCase reason, as shown in a container's status. */
@@ -146,7 +149,7 @@ export interface Runtime {
    * or not exist.
    */
   filesOf(cid: string): string;
-  /** Lists the IDs of all containers for which this driver has any state. */
+  /** Lists the IDs of all containers for which this container runtime has any state. */
   list(): Promise<string[]>;
   /** Starts an interactive command in a running container. Throws ApiError if it cannot be run. */
   exec(cid: string, request: ExecRequest): Promise<Command>;

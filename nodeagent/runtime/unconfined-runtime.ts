@@ -120,8 +120,9 @@ export class UnconfinedRuntime implements Runtime {
   async signal(cid: string, signal: Signal): Promise<void> {
     const identity = await this.#identity(cid);
     if (!identity || !isRunning(identity)) return;
-    // Send SIGKILL directly to the container's process. Signaling runc's process group would not reach that
-    // process: a rootless container has its own session, and runc cannot forward SIGKILL.
+    // A task with an image runs in a rootless runc container. That container has its own session, so a signal
+    // to runc's process group does not reach it. runc cannot forward SIGKILL either. Therefore, send SIGKILL
+    // directly to the container's process.
     if (signal === 'KILL') signalProcess(await pidIn(join(this.#directory(cid), 'pid')), signal);
     signalProcess(-identity.pid, signal);
     // The shell script that wraps the process normally writes the exit code to a file. SIGKILL kills that
@@ -171,9 +172,9 @@ export class UnconfinedRuntime implements Runtime {
 
   async state(cid: string): Promise<ContainerState> {
     const identity = await this.#identity(cid);
-    // The process is a wrapper that writes the container's exit file and then exits. Check whether the
-    // process is alive first, and read the exit file second. In the opposite order, the process could exit
-    // between the two steps, and its exit status would be missed.
+    // A wrapper process writes the container's exit code to a file and then exits. Check whether the wrapper
+    // is alive first, and read the file second. In the opposite order, the wrapper could write the file and
+    // exit between the two steps, and the exit code would be missed.
     const isAlive = identity && isRunning(identity);
     const exit = this.#exits.read(cid);
     if (exit) return { status: 'exited', ...exit, oomKilled: false };
@@ -201,8 +202,8 @@ export class UnconfinedRuntime implements Runtime {
   }
 
   /**
-   * Returns an attach session that has no stdin and no terminal, because this driver's plain processes have
-   * neither. The output is read from the container's log.
+   * Returns an attach session without stdin or a terminal. The `unconfined` driver runs tasks as plain host
+   * processes, which have neither. The session's output is read from the container's log.
    */
   async attach(): Promise<Attachment> {
     return { stdin: null, resize: async () => {}, leave: async () => {} };
@@ -223,8 +224,8 @@ export class UnconfinedRuntime implements Runtime {
   }
 
   /**
-   * Returns an error message if the command is not found on the host or in the image. A path under a mount is
-   * assumed to exist.
+   * Returns an error message if the container's command is not found on the host or in the image. A command
+   * path inside one of the container's mounts is not checked and is assumed to exist.
    */
   async #commandProblem({ args, env, workingDir, root, mounts }: ContainerSpec): Promise<string | undefined> {
     const [command = ''] = args;
@@ -250,21 +251,24 @@ export class UnconfinedRuntime implements Runtime {
   }
 
   /**
-   * Returns a container's directory. Each runtime driver uses its own parent directory, so that it never
-   * deletes the directory of another driver's container. This matters because a driver cannot stop another
-   * driver's containers.
+   * Returns a container's directory. Each runtime driver has its own parent directory. Otherwise one driver
+   * could delete the directory of another driver's container, which it cannot stop first.
    */
   #directory(cid = ''): string {
     return join(this.#options.rootDirectory, 'p', cid);
   }
 }
 
-/** A container spec as saved to disk, with the host command that runs it. */
+/**
+ * The container spec that is saved to disk. `command` is the command line that runs the container on the
+ * host.
+ */
 type WrittenSpec = ContainerSpec & { command: string[] };
 
 /**
- * Returns the working directory and environment of the host process. For a container with an image, that
- * process is runc, which then applies the container's own settings.
+ * Returns the working directory and environment for the process that the agent starts on the host. If the
+ * container has an image, that process is runc, which applies the container's own working directory and
+ * environment later.
  */
 function placeOf({ root, env, workingDir }: ContainerSpec): { cwd: string; env: Record<string, string> } {
   return root.from === 'image'

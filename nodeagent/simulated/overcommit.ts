@@ -1,6 +1,7 @@
 /**
- * Overcommit on simulated nodes. Nothing runs there, so production tasks are assumed to use a constant third
- * of their requests.
+ * Computes the unused resources that a simulated node offers to other tasks (overcommit). A simulated node
+ * runs no processes and has no usage to measure. Production-priority tasks are therefore assumed to always
+ * use a third of their requests.
  */
 
 import { defaultForecastSafety, initialForecast } from '../../api/kinds/autoscaling/usage-forecast.ts';

@@ -23,8 +23,8 @@ const nanosPerSecond = 1e9;
 const nanosPerTick = nanosPerSecond / 100;
 
 /**
- * Lists all processes, from /proc on Linux and from `ps` elsewhere. Synchronous, like all reads of usage
- * counters.
+ * Lists all processes, from /proc on Linux and from `ps` elsewhere. The call is synchronous, like the agent's
+ * other reads of resource usage.
  */
 export function processTable(): ProcessRow[] {
   if (process.platform === 'linux')

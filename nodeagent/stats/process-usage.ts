@@ -11,7 +11,10 @@ import type { TaskRecord } from '../task/task-record.ts';
 import { type ProcessRow, processTable } from './process-table.ts';
 
 export interface ProcessUsageOptions {
-  /** The path that represents the parent cgroup of all tasks. */
+  /**
+   * The path under which the combined usage of all tasks is reported. It takes the place of the tasks' parent
+   * cgroup, because these tasks run without cgroups.
+   */
   parent: string;
   records: () => readonly TaskRecord[];
   table?: () => ProcessRow[];
@@ -57,8 +60,8 @@ export class ProcessUsage implements Pick<Cgroups, 'usage'> {
     const groups = new Map<string, GroupUsage>();
     const before = new Map<string, number>();
     const add = (path: string, { cpuNanos, memoryBytes, pids }: Counted): void => {
-      // Start from the CPU total that this node, task or container had in the previous sample, so that the
-      // CPU time of exited processes is still counted.
+      // The CPU total of a node, task or container is cumulative. Start from its total in the previous
+      // sample, so that the total still includes processes that have exited.
       const known = groups.get(path) ?? { ...nothing, cpuNanos: this.#groups.get(path)?.cpuNanos ?? 0 };
       const bytes = known.memoryBytes + memoryBytes;
       const memory = { memoryBytes: bytes, workingSetBytes: bytes, rssBytes: bytes };

@@ -9,9 +9,9 @@ type Usage = NonNullable<TaskStatus['usage']>;
 type Percentiles = Pick<Usage, 'p50' | 'p95' | 'peak'>;
 
 /**
- * The rules for reporting changed usage. A change of 25% is reported if the last report is at least one
- * minute old. A change of 10% is reported if the last report is at least five minutes old. Changes smaller
- * than the absolute amounts in `floors` are never reported.
+ * The thresholds at which the agent reports a change in a task's resource usage. It reports a change of 25%
+ * if the last report is at least one minute old, and a change of 10% if it is at least five minutes old. It
+ * never reports changes smaller than the absolute amounts in `floors`.
  */
 const rules = [
   { afterMs: 60_000, share: 0.25 },

@@ -25,7 +25,7 @@ export interface UsageSamplerOptions {
   sharedMachine: boolean;
   records: () => readonly TaskRecord[];
   directoriesOf: (record: TaskRecord) => TaskDirectories;
-  /** Returns the path of a container's writable files. */
+  /** Returns the directory that holds the files that a container has written, such as its writable layer. */
   filesOf: (cid: string) => string;
   logger: Logger;
   clock?: Clock;
@@ -40,8 +40,8 @@ export interface TaskDirectories {
   volumes: ReadonlyMap<string, string>;
   logs: ReadonlyMap<string, string>;
   /**
-   * The task's remaining directories, besides its volume and log directories. One of these may contain a
-   * volume or log directory. The files in such a nested directory count only once towards disk usage.
+   * The task's directories other than its volume and log directories. A volume or log directory may be nested
+   * inside one of these. Its files still count only once towards disk usage.
    */
   others: readonly string[];
 }
@@ -275,7 +275,7 @@ export class UsageSampler {
     network: Pick<GroupUsage, 'networkBytes'>,
   ): void {
     const usage = { ...this.#options.cgroups.usage(group), ...network };
-    // Zero CPU time means that the cgroup has not been used yet or was deleted.
+    // Skip a cgroup that reports zero CPU time. Either nothing has run in it yet, or it has been deleted.
     if (usage.cpuNanos === 0) return;
     const ageMs = Math.max(0, this.#clock.now() - beganAtMs);
     const window = before.get(key) ?? new UsageWindow(this.#clock.monotonicMs() - ageMs);

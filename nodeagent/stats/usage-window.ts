@@ -16,8 +16,8 @@ export interface Sample {
 /** The latest sample, with the rates since the previous sample. */
 export interface UsageMeasurement extends Sample {
   /**
-   * The average CPU usage since the previous sample, in millicores. `spanMs` is the length of that period.
-   * The first sample has a value only if the start time of the measured processes is known.
+   * The average CPU usage in millicores over the `spanMs` since the previous sample. The first sample is
+   * averaged from the start time of the processes instead, and has no value if that time is unknown.
    */
   cpuMilli?: number;
   spanMs?: number;
@@ -63,8 +63,8 @@ export class UsageWindow {
   #latest: UsageMeasurement | undefined;
 
   /**
-   * `beganMs` is the monotonic time at which the CPU counter was zero. If it is given, a CPU rate can already
-   * be computed from the first sample.
+   * `beganMs` is the monotonic time at which the cumulative CPU usage was zero. With this starting point, one
+   * sample is enough to compute a CPU usage rate.
    */
   constructor(beganMs?: number) {
     if (beganMs !== undefined) this.#latest = { monotonicMs: beganMs, atMs: 0, usage: nothing };

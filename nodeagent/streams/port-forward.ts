@@ -49,7 +49,8 @@ async function sendData(socket: ChannelSocket, target: Socket): Promise<void> {
     for await (const chunk of target as AsyncIterable<Buffer>) await socket.send(portChannel.data, chunk);
     await socket.closeChannel(portChannel.data);
   } catch {
-    // The task reset the connection, or the client disconnected.
+    // Ignore the error. Either the task reset the forwarded connection, or the port-forward client
+    // disconnected.
   }
   // Protocol v4 does not support half-close, so close the whole stream.
   if (target.destroyed || !socket.protocol.startsWith('v5.')) socket.finish();

@@ -1,4 +1,7 @@
-/** A helper for awaiting the concurrent steps of one task sync. */
+/**
+ * A helper that waits for concurrent steps. The agent uses it when it syncs a task, that is, brings the
+ * task's containers to the desired state.
+ */
 
 /**
  * Waits until all promises have settled. If any of them failed, throws the first error. Waiting for all of

@@ -86,7 +86,8 @@ export class ContainerStart {
     await limit();
     const started = await runtime.start(cid);
     if (!('pid' in started)) return this.#cannotRun(container, cid, started);
-    // Apply the disk limit again, because some engines create the container's cgroup only at start.
+    // Apply the disk limit again now that the container has started. Some container engines do not create the
+    // container's cgroup until then.
     const unlimited = await limit();
     if (unlimited !== undefined) onEvent('Warning', 'DiskNotLimited', unlimited);
     await this.setRunning(container, cid, started.pid, start.imageID);

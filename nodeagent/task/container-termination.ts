@@ -90,8 +90,8 @@ export class ContainerTerminator {
    */
   async remove(cid: string): Promise<void> {
     const { runtime, node, volumes, save } = this.#options;
-    // Save the task's state before deleting the container. If the disk is full, `save` fails but does not
-    // throw. The container is therefore deleted even if it has filled the disk.
+    // Save the task's state before deleting the container. `save` does not throw if the disk is full, so a
+    // container that has filled the disk is still deleted.
     await save();
     await runtime.delete(cid);
     await volumes.release(cid);

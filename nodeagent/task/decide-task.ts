@@ -20,7 +20,10 @@ export type Step =
   /** Run the preStop hook, which precedes the stop signal. */
   | { do: 'prepare'; container: ContainerRecord; cid: string; untilMs: number }
   | { do: 'signal'; container: ContainerRecord; cid: string; signal: 'TERM' | 'KILL' }
-  /** All containers have terminated: remove the task's remaining resources from the node. */
+  /**
+   * The step that removes the task's remaining resources from the node, once all of its containers have
+   * terminated.
+   */
   | { do: 'clean' };
 
 export interface Plan {

@@ -29,7 +29,10 @@ interface HookRun {
 
 export class LifecycleHooks {
   readonly #options: LifecycleHooksOptions;
-  /** The started hooks, keyed by `<container id> <hook>`. */
+  /**
+   * The lifecycle hooks that have been started, including finished ones. The key is the container ID and the
+   * hook name, separated by a space.
+   */
   readonly #runs = new Map<string, HookRun>();
 
   constructor(options: LifecycleHooksOptions) {

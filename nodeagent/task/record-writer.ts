@@ -1,11 +1,14 @@
-/** Writes one task's record to disk. A full disk does not stop the task: the write is retried later. */
+/**
+ * Saves the agent's state for one task to disk. A full disk does not stop the task: the write is retried
+ * later.
+ */
 import type { Logger } from '../../lib/logger.ts';
 import type { TaskRecord } from './task-record.ts';
 import type { TaskRecords } from './task-records.ts';
 
 export interface RecordWriterOptions {
   records: TaskRecords;
-  /** Called when the record has changed, so that the task's status can be updated. */
+  /** Called when the agent's local state of a task has changed, so that the task's status can be updated. */
   onChange: (record: TaskRecord) => void;
   logger: Logger;
 }

@@ -75,8 +75,8 @@ export class Resizer {
   async sync(): Promise<void> {
     const open = this.#record.containers.flatMap((container) => {
       const { life } = container;
-      // Return early if the container has no pending resize. This avoids reading the container's memory
-      // usage. That read alone costs more than an entire sync in which there is nothing to do.
+      // Return early if the container has no pending resize, to avoid reading its memory usage. That one read
+      // would cost more than all the rest of a sync that has nothing to do.
       if (isInPlace(this.#record, container)) return [];
       if (life.state !== 'running' || life.stop || !life.resources) return [];
       const spec = containerSpec(this.#record, container);
@@ -117,8 +117,8 @@ export class Resizer {
   }
 
   /**
-   * Sets the task's cgroup limits. If `how` is `loosen`, each limit is set to the larger of its current and
-   * its new value. If `how` is `exact`, the new values are used.
+   * Sets the limits of the task's cgroup during a resize. With `how: 'exact'`, the new limits are applied.
+   * With `how: 'loosen'`, limits are only raised, never lowered.
    */
   async #limitTask(how: 'loosen' | 'exact'): Promise<void> {
     const { node } = this.#options;

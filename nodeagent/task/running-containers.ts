@@ -33,7 +33,10 @@ export interface RunningContainersOptions {
   logger: Logger;
 }
 
-/** The postStart hook timeout. Kubernetes has none, but a hung hook would silently block its container. */
+/**
+ * The timeout for a postStart hook. Kubernetes has no such timeout, but without one, a hung hook would block
+ * its container with no error.
+ */
 const maxPostStartMs = 600_000;
 
 export class RunningContainers {

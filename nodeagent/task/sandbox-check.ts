@@ -48,9 +48,9 @@ export class SandboxCheck {
     const { bootId = '' } = this.#options.node;
     const hasRebooted = record.bootId !== undefined && record.bootId !== bootId;
     record.bootId = bootId;
-    // Skip a task that is stopping or has finished, because its network may be partly removed. Also skip a
-    // task that is already marked as having lost its network or memory-backed volumes, for example in a node
-    // shutdown.
+    // Do not check the network of a task that is stopping or has finished, because the network may be partly
+    // removed. Also skip the check if `record.lost` is set. In that case the task's network or memory-backed
+    // volumes are already known to be gone, for example after a node shutdown.
     if (record.stop || allContainersTerminated(record) || record.lost) return;
     if (hasRebooted) record.lost = rebooted;
     // Skip the network check for a new task. It has no IP address yet, so its network has not been set up.

@@ -4,8 +4,8 @@
  */
 
 /**
- * Returns a user-facing version of a start error. `directories` lists the agent's own directories. Paths
- * under them are hidden in the result.
+ * Rewrites the error from a failed container start so that it can be shown to users. Hides paths under
+ * `directories`, which are the node agent's internal directories.
  */
 export function startErrorMessage(rawMessage: string, directories: readonly string[]): string {
   const message = rawMessage

@@ -50,9 +50,9 @@ export function mayStart(
 }
 
 /**
- * Restarts a task that lost its sandbox (its network or memory-backed volumes). Waiting containers are
- * retried immediately. Init containers run again, because their work was lost with the sandbox. If no main
- * container is left to run, the init containers are skipped.
+ * Restarts a task that lost its sandbox (its network or memory-backed volumes). Containers that are waiting
+ * to restart skip their backoff. Init containers run again, because their work was lost with the sandbox. The
+ * exception is a task that has no main container left to run.
  */
 export function reinitializeTask(record: TaskRecord): void {
   delete record.lost;
@@ -87,8 +87,8 @@ export function mayStop(record: TaskRecord, container: ContainerRecord): boolean
 }
 
 /**
- * Returns the stop request that applies to a container: its own or its task's, whichever has the earlier kill
- * deadline.
+ * Returns the stop request that applies to a container. A stop can be requested for the container alone or
+ * for its whole task. If both were requested, the one with the earlier kill deadline applies.
  */
 export function stopOf(record: TaskRecord, container: ContainerRecord): Stop | undefined {
   const own = container.life.state === 'running' ? container.life.stop : undefined;

@@ -88,8 +88,8 @@ export interface ContainerRecord {
   starts: number;
   restartCount: number;
   /**
-   * Set when the task restarts from its init containers. This container must then wait for the init
-   * containers again, as it did on its first start.
+   * Set when the whole task restarts and runs its init containers again. This container must then wait for
+   * the init containers, as it did on its first start.
    */
   waitsAgain?: true;
   /**
@@ -116,7 +116,8 @@ export interface ContainerStop extends Stop {
   /** A human-readable reason for stopping the container. It becomes the container's termination message. */
   message: string;
   /**
-   * Set if the container is not to blame for being stopped. Its termination then does not count as a failure.
+   * Set if the agent stops the container for an external reason, such as an image change or a resize. The
+   * exit then does not count as a failure.
    */
   isInterruption?: true;
   failedProbe?: FatalProbe;
@@ -181,7 +182,7 @@ export interface TaskRecord {
   isClaimed?: boolean;
   /** Set to a human-readable reason if the task was stopped because the node's lease expired. */
   fenced?: string;
-  /** For a Mesos executor, the endpoint at which it reaches this agent. */
+  /** Set if the task is a Mesos executor. The executor connects to this endpoint to reach the node agent. */
   executor?: Endpoint;
   /** Whether all of the task's resources on the node, except this record and its logs, have been removed. */
   cleaned?: boolean;

@@ -52,7 +52,10 @@ export class TaskRecords {
   }
 }
 
-/** Migrates records from older agent versions, which stored only an `isLost` flag without a reason. */
+/**
+ * Converts a task record that an older agent version saved. Such a record marks a lost task with an `isLost`
+ * flag and gives no reason, so a generic reason is added.
+ */
 function adopted({ isLost, ...record }: TaskRecord & { isLost?: boolean }): TaskRecord {
   if (isLost)
     record.lost ??= {

@@ -48,7 +48,9 @@ export interface RunnerContext extends RecordWriterOptions {
   clock?: Clock;
 }
 
-/** The interval at which running containers are checked, even if no exit was reported. */
+/**
+ * How often the agent polls the state of running containers, in addition to reacting to exit notifications.
+ */
 const checkMs = 10_000;
 /**
  * When the runtime cannot find a container that should be running, the agent checks again every
@@ -205,8 +207,8 @@ export class TaskRunner {
     if (this.#file.isBehind) await this.#file.save();
     await allDone(steps.map((step) => this.#act(step)));
     if (this.record.cleaned) this.#cleaned();
-    // Sync the task again immediately, because an `abandon` or `start` step may have made further steps
-    // possible.
+    // If a container was started, or a waiting container was marked as terminated (`abandon`), more steps may
+    // be possible. Sync the task again immediately.
     if (steps.some((step) => step.do === 'abandon' || step.do === 'start')) return 0;
     const pauseMs = this.#checkSoon ? missingCheckMs : checkMs;
     const nextMs = Math.min(deadlineMs, nextAtMs ?? Number.POSITIVE_INFINITY);
@@ -214,8 +216,8 @@ export class TaskRunner {
   }
 
   /**
-   * Stops the task if it has exceeded activeDeadlineSeconds. Returns the deadline if it is still ahead and
-   * applies to the task. Otherwise returns infinity.
+   * Stops the task if it has exceeded activeDeadlineSeconds. Returns the time of the deadline, or infinity if
+   * no deadline is left to enforce.
    */
   #enforceDeadline(): number {
     const { task, startedAtMs, stop } = this.record;
@@ -284,8 +286,8 @@ export class TaskRunner {
     const { uid, containers } = this.record;
     for (const { name } of containers) images.forget(imageOwner(uid, name));
     const group = removeTaskCgroup(node, this.record);
-    // If a process cannot be killed, continue with the rest of the cleanup, but leave the task registered for
-    // fencing. Fencing kills tasks with runPolicy AtMostOnce when the node's lease expires.
+    // Continue the cleanup even if one of the task's processes cannot be killed. In that case, keep the task
+    // registered for fencing, which kills tasks with runPolicy AtMostOnce when the node's lease expires.
     const tried = group.catch(() => {});
     await allDone([
       group.then(() => node.fence?.unlist(uid)),

@@ -1,6 +1,6 @@
 /**
- * Derives a task's API status from its record. Pure functions; the status reporter sends the result when it
- * changes.
+ * Derives a task's API status from the agent's stored state of the task. Pure functions; the caller sends the
+ * status to the API server when it changes.
  */
 import type { ContainerStatus, Task, TaskStatus } from '../../api/kinds/tasks/task.ts';
 import { disruptionCondition, type TaskPhase } from '../../api/kinds/tasks/task-phase.ts';
@@ -141,7 +141,10 @@ function disruptionConditions(conditions: Condition[], record: TaskRecord, nowMs
   return withCondition(conditions, { type: disruptionCondition, ...disruption }, nowMs);
 }
 
-/** Sets the resize-in-progress condition until every container runs with its admitted resources. */
+/**
+ * Adds the resize-in-progress condition if a running container does not have its new resources yet. Otherwise
+ * removes the condition.
+ */
 function resizeConditions(conditions: Condition[], record: TaskRecord, nowMs: number): Condition[] {
   const open = record.containers.filter((container) => !isInPlace(record, container));
   if (open.length === 0) return conditions.filter(({ type }) => type !== resizeInProgress);

@@ -1,4 +1,4 @@
-/** Applies an updated Task object to the task's runner. */
+/** Passes a change of a Task object to the part of the agent that runs the task (TaskRunner). */
 import { isDeepStrictEqual } from 'node:util';
 import type { Task } from '../../api/kinds/resources.ts';
 import { isAdmitted, withResources } from '../../api/kinds/tasks/task-resize.ts';

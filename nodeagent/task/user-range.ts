@@ -45,9 +45,10 @@ export function userRangeOf(record: Holder, tasks: () => readonly Holder[]): Use
 type UserNamespaceSpec = Pick<TaskSpec, 'hostUsers' | 'hostNetwork' | 'containers' | 'securityContext'>;
 
 /**
- * Reports whether a container should get a user namespace, if the node supports them. A container does not
- * get one if it uses the host's files, devices or privileged ports. Root in a user namespace lacks the host
- * privileges that these require, such as binding a low port on the host network.
+ * Reports whether a container should run in a user namespace, on a node that supports them. The result is
+ * false if the container uses the host's files, devices or privileged ports. These need privileges on the
+ * host, which root in a user namespace does not have. For example, it cannot bind port 80 on the host
+ * network.
  */
 export function usesUserNamespace(
   { hostUsers, hostNetwork = true, containers, securityContext: common = {} }: UserNamespaceSpec,

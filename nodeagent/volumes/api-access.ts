@@ -122,7 +122,8 @@ export class ApiAccess {
       try {
         held.token = Promise.resolve(await held.requestToken());
       } catch (error) {
-        // These errors mean that the task or its service account no longer exists, so drop the cached token.
+        // NotFound, Conflict and Forbidden mean that the task or its service account no longer exists. In
+        // that case, drop the cached token.
         if (!hasReason(error, 'NotFound', 'Conflict', 'Forbidden')) throw error;
         this.#held.delete(key);
       }

@@ -24,7 +24,7 @@ export interface ClaimDirectoriesOptions {
 }
 
 export class ClaimDirectories {
-  /** The parent directory of all the volumes. */
+  /** The parent directory of all local PersistentVolumes on this node. */
   readonly directory: string;
   readonly #options: ClaimDirectoriesOptions;
 
@@ -34,12 +34,12 @@ export class ClaimDirectories {
   }
 
   /**
-   * Returns a volume's directory, or undefined if the path is outside the base directory for volumes
-   * (`directory`). On first use, creates the volume's directory and makes it world-writable.
+   * Returns the directory of a local volume, or undefined if `path` is not under this node's volume
+   * directory. On first use, creates the directory and makes it world-writable.
    *
-   * A missing directory can also mean that the volume's data was lost. Before it creates the directory, this
-   * method therefore asks the API server whether the volume has held data before. It throws if the volume
-   * has, or if the request fails.
+   * A missing directory can also mean that the volume's data was lost. To rule that out, this method first
+   * reads the PersistentVolume from the API server. It throws if the volume has already held data, or if the
+   * read fails.
    */
   async open(path: string): Promise<string | undefined> {
     if (!this.#isOwn(path)) return undefined;
@@ -50,7 +50,7 @@ export class ClaimDirectories {
     const volume = items.find(({ spec }) => spec.local?.path === path);
     if (volume && hasData(volume)) throw new Error(lossOf(volume, node));
     const made = await mkdir(path, { recursive: true, mode: 0o711 });
-    // Set the mode only on creation, since tasks may change it later.
+    // Set the directory's permissions only if it was just created, because tasks may change them later.
     if (made !== undefined) await chmod(path, 0o777);
     // Annotate the PersistentVolume to record that its directory exists. Ignore a failure, because the
     // background loop in LocalVolumes retries later.

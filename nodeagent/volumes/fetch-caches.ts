@@ -25,9 +25,9 @@ export class FetchCaches {
   }
 
   /**
-   * Creates the download cache directory for the task's namespace. If earlier, deleted namespaces had the
-   * same name, also removes their caches. Caches are identified by namespace UID, so this method throws if
-   * the API server cannot confirm that UID.
+   * Creates the download cache directory for the task's namespace. Also removes any caches left by deleted
+   * namespaces of the same name. The namespace's UID tells these caches apart, so this method throws if the
+   * API server cannot confirm the UID.
    */
   async open(task: Task): Promise<string> {
     const { rootDirectory, clock } = this.#options;

@@ -7,7 +7,8 @@ import { handlePath, openBelow } from './safe-path.ts';
 import { hasCode } from './system-errors.ts';
 
 /**
- * An allowlist entry. No path is allowed by default; an entry grants read access, or write access with `:rw`.
+ * A host path that hostPath volumes are allowed to use. By default, no path is allowed. An entry grants read
+ * access, and also write access if it has the suffix `:rw`.
  */
 export interface AllowedPath {
   path: string;
@@ -20,7 +21,7 @@ export interface AllowedPath {
  */
 export function parseAllowedPaths(text: string): AllowedPath[] | undefined {
   const entries = text.split(',').filter(Boolean);
-  // Reject a short suffix other than `:ro` or `:rw`, such as `:wr`. It is probably a typo.
+  // Reject a path that ends in a short suffix such as `:wr`. It is probably a typo for `:ro` or `:rw`.
   if (entries.some((entry) => !entry.startsWith('/') || /:(?!r[ow]$)\w{0,3}$/.test(entry))) return undefined;
   return entries.map((entry) => {
     const [, path = entry, access = 'ro'] = /^(.*):(ro|rw)$/.exec(entry) ?? [];

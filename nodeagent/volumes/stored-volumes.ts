@@ -47,8 +47,8 @@ export function forgetVolume(rootDirectory: string, name: string): Promise<void>
 }
 
 /**
- * Lists the non-empty volumes, sorted by name. Throws if they cannot be listed, in which case the caller must
- * not delete anything.
+ * Lists the PersistentVolumes that have data on this node's disk, sorted by name. Throws if they cannot be
+ * listed. The caller must then not delete any of the node's data.
  */
 export async function storedVolumes(rootDirectory: string): Promise<StoredVolume[]> {
   const directory = persistentDirectoryIn(rootDirectory);

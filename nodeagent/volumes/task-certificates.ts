@@ -97,8 +97,8 @@ export class TaskCertificates {
       (await client.get(ConfigMap, serviceCaConfigMap).catch(undefinedIfNotFound))?.data?.['ca.crt'];
     let pem = await read();
     if (!pem) {
-      // The cluster's signer creates its CA only when it signs its first certificate. The CA certificate was
-      // not found, so request a certificate to make the signer create it. Then read the CA certificate again.
+      // The CA certificate was not found. The signer creates its CA only when it signs its first certificate,
+      // so request a certificate and then read the CA certificate again.
       await this.credential(record, { signerName, keyType: 'ECDSAP256', maxExpirationSeconds: 86_400 });
       pem = await read();
     }

@@ -1,6 +1,6 @@
 /**
- * Manages a task's directory on the node, `<volumes>/<uid>/`, and the mounts below it. It is removed when the
- * task terminates, and removal is idempotent.
+ * Manages a task's directory on the node, `<volumes>/<uid>/`, and the mounts below that directory. The
+ * directory is removed when the task terminates. Removal is idempotent.
  */
 import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';

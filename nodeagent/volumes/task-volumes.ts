@@ -71,8 +71,8 @@ export class TaskVolumes {
 
   /** Sets up a container's volumes and returns its bind mounts. Throws if a volume cannot be set up. */
   async mount(cid: string, mounts: readonly VolumeMount[]): Promise<BindMount[]> {
-    // An earlier attempt to start this container may have been postponed. Remove any mounts that the attempt
-    // left behind.
+    // An earlier attempt to start this container may have mounted volumes before it was postponed. Remove
+    // those mounts first.
     await this.release(cid);
     const bound: BindMount[] = [];
     for (const [index, mount] of mounts.entries()) {
@@ -198,9 +198,8 @@ export class TaskVolumes {
       if ((await currentVersion(directory)) === undefined) throw error;
     });
     if (files) await this.#write(directory, volume, files);
-    // The volume's setup has finished, so remove its promise from `#setups`. The next call then writes the
-    // volume's files again. The promise is stored only while the setup runs, so that concurrent callers can
-    // wait for the same setup.
+    // `#setups` holds this volume's promise only while the files are being written, so that concurrent
+    // callers share one write. Remove the promise so that the next call writes the files again.
     this.#setups.delete(name);
     return directory;
   }

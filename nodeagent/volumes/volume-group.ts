@@ -16,7 +16,10 @@ import { hasCode } from './system-errors.ts';
 const fileBits = 0o660;
 const directoryBits = 0o2770;
 const keepsOwner = -1;
-/** The maximum directory depth, because the agent holds one file descriptor per level. */
+/**
+ * The maximum directory depth when applying fsGroup to a volume. The depth is limited because the agent keeps
+ * one file descriptor open per level.
+ */
 const maxDepth = 1000;
 
 export async function applyFsGroup(

@@ -43,7 +43,10 @@ function settled(
 const text: FieldType = { isText: true, of: () => undefined };
 const texts: FieldType = { isText: false, of: () => text };
 
-/** The types of the metadata fields that every object has. */
+/**
+ * Declares which `metadata` fields hold strings: the name, generateName, namespace, labels and annotations.
+ * These fields are the same for every kind.
+ */
 export const metadataFields: FieldType = fields({
   metadata: fields({ name: text, generateName: text, namespace: text, labels: texts, annotations: texts }),
 });

@@ -1,6 +1,6 @@
 /**
- * Looks up the types of a kind's fields, in the server's OpenAPI schema or in a CustomResourceDefinition in
- * the manifests.
+ * Looks up the types of a kind's fields. The types come from a CustomResourceDefinition among the manifests
+ * being applied, or else from the API server's OpenAPI schema.
  */
 import type { CustomResourceDefinition } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';

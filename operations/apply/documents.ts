@@ -35,7 +35,10 @@ const maxAliasCount = 100;
 export interface SourceDocument {
   document: Document.Parsed;
   source: SourceText;
-  /** Whether the document has unquoted scalars, such as `no`, that may be intended as strings. */
+  /**
+   * Whether the document has ambiguous unquoted values. For example, `no` is parsed as a boolean, but the
+   * author may have meant a string.
+   */
   hasAmbiguousScalars: boolean;
 }
 
@@ -128,8 +131,9 @@ function yamlMessage({ code, message }: YAMLError): string {
 }
 
 /**
- * Validates a document's syntax tree. The tree still has source positions, so errors can include them.
- * Returns whether the document has unquoted scalars, such as `no`, that may be intended as strings.
+ * Validates the syntax tree of a YAML document. The tree is used because it has the source positions for
+ * error messages. Returns whether the document has an unquoted scalar, such as `no`, that the author may have
+ * meant as a string.
  */
 function checkTree(document: Document.Parsed, source: SourceText): boolean {
   let hasAmbiguousScalars = false;

@@ -28,8 +28,9 @@ export interface ServerSide {
 }
 
 /**
- * The options used when `gantry apply` switches to server-side apply automatically. They take ownership of
- * conflicting fields (like --force-conflicts), as client-side apply does.
+ * The options that `gantry apply` uses when it switches to server-side apply automatically. As with
+ * --force-conflicts, fields that another manager owns are overwritten. This matches the behavior of
+ * client-side apply.
  */
 export const serverSideFallback: ServerSide = { fieldManager: serverSideManager, force: true };
 
@@ -60,9 +61,9 @@ export function applyWrite(
 }
 
 /**
- * Transfers the ownership of fields from client-side apply to the field manager of server-side apply.
- * Otherwise the server would keep fields that were removed from the manifest. Throws ApiError Conflict if the
- * object changed concurrently.
+ * Transfers the fields that client-side apply owns to the field manager of server-side apply. Without this
+ * transfer, removing such a field from the manifest would not remove it from the object. Throws ApiError
+ * Conflict if the object changed concurrently.
  */
 export async function takeOver(
   client: Client,

@@ -20,8 +20,9 @@ export function authorOf({ time, user, manager = '' }: Edit): Editor {
 }
 
 /**
- * Returns the command name (`apply`, `patch`) in a field manager name. The `kubectl-` prefix is dropped,
- * because gantry uses the same manager names as kubectl.
+ * Converts a field manager name to the name of the command that made the change. For example, `kubectl-patch`
+ * becomes `patch`. The gantry CLI uses the same field manager names as kubectl, so the prefix does not tell
+ * which tool was used.
  */
 export function commandOf(manager: string): string {
   return manager.replace(/^kubectl-(client-side-)?/, '');

@@ -30,7 +30,7 @@ export async function* journalOf(
   signal?: AbortSignal,
 ): AsyncGenerator<JournalEntry> {
   for await (const line of lines(client.stream(withQuery('/journal', { ...query }), signal))) {
-    // After an abort, the last line may be incomplete.
+    // If the request was aborted, the last line of the response may be incomplete, so do not parse it.
     if (signal?.aborted) return;
     if (line !== '') yield JSON.parse(line) as JournalEntry;
   }

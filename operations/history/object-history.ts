@@ -83,8 +83,8 @@ async function previousVersion(
 
 /**
  * Returns whether two revisions of an object count as the same version. They do if they have the same UID and
- * generation. For a kind without a generation, every revision is a separate version. Such kinds have no
- * status, so status updates do not create extra versions.
+ * generation, so a status update does not create a new version. Some kinds have neither a generation nor a
+ * status. For those kinds, every revision is a separate version.
  */
 function isSame(one: AnyObject | undefined, other: AnyObject | undefined): boolean {
   if (!one || !other) return one === other;

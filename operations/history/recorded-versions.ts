@@ -28,7 +28,7 @@ export interface Version {
   object: AnyObject | undefined;
   /** A store revision at which the object had this state. */
   revision: number;
-  /** The next newer version, if it is known. */
+  /** The version of the object that came after this one, if it is known. */
   next?: Version;
   /** The change that produced this version, if it was recorded. */
   edit?: Edit;

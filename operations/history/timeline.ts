@@ -17,7 +17,10 @@ export interface TimelineQuery {
    * selects all objects.
    */
   targets: readonly string[];
-  /** The namespace to query, or undefined for all namespaces. Ignored if any target is cluster-scoped. */
+  /**
+   * The namespace to query, or undefined for all namespaces. Ignored if `targets` includes a cluster-scoped
+   * object, such as a node.
+   */
   namespace: string | undefined;
   /** The start of the period, in milliseconds since the Unix epoch. */
   from: number;
@@ -33,8 +36,9 @@ export interface TimelineQuery {
 
 export interface Timeline {
   /**
-   * The matching journal entries, oldest first. An entry's `details` field describes what changed and who
-   * changed it. If that is unknown, `details` repeats the entry's message.
+   * The entries of the API server's change log (the journal) that match the query, oldest first. An entry's
+   * `details` field says what changed and who changed it. If that is unknown, `details` repeats the entry's
+   * message.
    */
   entries: (JournalEntry & { details: string })[];
   /** The number of matching entries before the limit was applied. */
@@ -76,16 +80,17 @@ interface Selection {
   /** Whether any target is cluster-scoped. */
   isCluster: boolean;
   /**
-   * The object by which the API server should filter the journal entries. The server can do this only if the
-   * query names exactly one object, so the field is unset otherwise.
+   * Asks the API server to return only the history entries about this object. Set only if the query names
+   * exactly one object, because the server cannot filter by several.
    */
   about?: string;
   fits: (entry: JournalEntry) => boolean;
 }
 
 /**
- * Builds the journal filter for the targets. `job/web` includes the job's tasks, and `node/n2` includes the
- * tasks that ran on the node.
+ * Builds a filter that selects the journal entries (recorded changes and events) about the given objects.
+ * `job/web` also selects the entries about the job's tasks. `node/n2` also selects those about the tasks that
+ * ran on the node.
  */
 async function selectionOf(args: readonly string[], { discovery }: ClusterAccess): Promise<Selection> {
   if (args.length === 0) return { isCluster: false, fits: () => true };
@@ -111,8 +116,8 @@ async function selectionOf(args: readonly string[], { discovery }: ClusterAccess
 }
 
 /**
- * Maps journal entries to a description of what changed and who changed it, based on the objects' version
- * history.
+ * For each journal entry that records a user's write, describes what changed and who changed it. The details
+ * come from the object's version history.
  */
 async function changesOf(
   entries: readonly JournalEntry[],

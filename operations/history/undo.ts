@@ -22,8 +22,8 @@ import type { Version } from './recorded-versions.ts';
 
 export type UndoResult = {
   /**
-   * Undoing a change to a job can also restore ConfigMaps and Secrets. This list has one description for each
-   * of them that was restored.
+   * Describes each ConfigMap and Secret that was restored too. Undoing a change to a job can restore these
+   * along with the job.
    */
   settings: readonly string[];
 } & (
@@ -36,8 +36,8 @@ export type UndoResult = {
 );
 
 /**
- * Restores the version named by `toRevision`, which is a version (`v3`) or a store revision (`1234`).
- * Defaults to the version before the last change.
+ * Restores an object to an earlier version. `toRevision` is either a version number (`v3`) or a store
+ * revision (`1234`). By default, the last change is undone.
  */
 export async function undoChange(client: Client, located: Located, toRevision?: string): Promise<UndoResult> {
   const versions = versionsOf(client, located);
@@ -118,7 +118,10 @@ async function asItRan(client: Client, located: Located, job: AnyObject): Promis
   return job;
 }
 
-/** Writes the restored object, in one transaction with any restored ConfigMaps and Secrets. */
+/**
+ * Writes an object's earlier version back to the API server. Any ConfigMaps and Secrets that are rolled back
+ * with it are written in the same transaction.
+ */
 async function write(client: Client, own: Write, back: SettingsRestore | undefined): Promise<void> {
   const by = { fieldManager: 'gantry' };
   if (back && back.writes.length > 0) await client.transact([own, ...back.writes], by);

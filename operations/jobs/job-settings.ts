@@ -29,8 +29,8 @@ export function formatLocalTime(time: string, nowMs?: number): string {
 }
 
 /**
- * Lists the ConfigMaps and Secrets whose new revisions the job's current rolling update is rolling out. Each
- * item includes the time of the new revision, as in `configmap/conf of 14:02`.
+ * Lists the ConfigMaps and Secrets that changed in the job's current rolling update. Each item includes the
+ * time of the change, as in `configmap/conf of 14:02`.
  */
 export function newSettings({ spec, status }: Job, nowMs: number): string[] {
   const before = parseConfigPins(status.stableTemplate?.metadata ?? {});
@@ -66,9 +66,9 @@ export function withSettingsApart(content: Record<string, unknown>): Record<stri
 }
 
 /**
- * Returns whether ConfigMap or Secret revisions are still missing from the job's template. This applies only
- * to a job with `update.follow: settings`. The template of such a job must record a revision for every
- * ConfigMap and Secret whose changes trigger an update.
+ * A job with `update.follow: settings` updates its tasks when its ConfigMaps or Secrets change. Its template
+ * records the revision of each of those objects. Returns true if this is such a job and any revision has not
+ * been recorded yet.
  */
 export function awaitsSettings(job: AnyObject): boolean {
   const { update, template } = job['spec'] as Job['spec'];
@@ -83,8 +83,9 @@ export function differInSettingsAlone(one: AnyObject, other: AnyObject): boolean
 
 export interface SettingsRestore {
   /**
-   * Annotations to set on the job. They tell the job controller that the restored ConfigMaps and Secrets have
-   * already been rolled out. Without them, the restore would trigger another rolling update.
+   * Annotations to set on the job when its ConfigMaps and Secrets are restored to earlier revisions. The
+   * annotations tell the job controller that the restored contents have already been rolled out. Otherwise
+   * the controller would treat the restore as a new change and start another rolling update.
    */
   annotations: Record<string, string>;
   writes: Write[];
@@ -96,8 +97,8 @@ export interface SettingsRestore {
 }
 
 /**
- * Takes an earlier version of a job, whose template records the revisions of its ConfigMaps and Secrets.
- * Returns the writes that restore those ConfigMaps and Secrets to the recorded revisions.
+ * Returns the writes that roll a job's ConfigMaps and Secrets back together with the job. `job` is the
+ * earlier version of the job. Its template records which revision of each ConfigMap and Secret to restore.
  */
 export async function planSettingsRestore(client: Client, job: AnyObject): Promise<SettingsRestore> {
   const { template } = job['spec'] as Job['spec'];
@@ -118,8 +119,8 @@ export async function planSettingsRestore(client: Client, job: AnyObject): Promi
 }
 
 /**
- * Returns the write that restores one ConfigMap or Secret to a revision, or undefined if its content is
- * unchanged.
+ * Returns the API write that restores a ConfigMap or Secret to its content at `revision`. Returns undefined
+ * if the object already has that content.
  */
 async function restoreWrite(
   client: Client,

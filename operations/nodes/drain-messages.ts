@@ -5,7 +5,7 @@ import type { DrainEvent, DrainResult } from './drain.ts';
 
 export interface DrainMessages {
   lines: string[];
-  /** Set if the lines report problems instead of progress. */
+  /** Set if `lines` holds warnings instead of progress messages. */
   isWarning?: true;
 }
 

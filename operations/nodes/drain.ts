@@ -40,9 +40,9 @@ export type DrainEvent =
   | { type: 'forecast'; forecast: DrainForecast }
   | { type: 'warning'; message: string }
   /**
-   * The drain acted on a task. `deleted` means that the deadline left no time for an eviction, so the task
-   * was deleted. `replacing` means that a new task is starting on another node, and this task will terminate
-   * once the new one is ready.
+   * The drain removed a task from the node, or began to. `evicted` is a normal eviction. `deleted` means that
+   * the task was deleted, because the drain's deadline left no time for an eviction. `replacing` means that a
+   * new task is starting on another node, and the old task will terminate once the new one is ready.
    */
   | { type: 'evicted' | 'deleted' | 'replacing'; task: string; band: string }
   | { type: 'blocked'; task: string; reason: string };
@@ -131,7 +131,7 @@ interface DrainedNode {
   name: string;
   /** The `namespace/name` of the jobs whose tasks are not evicted. */
   staying: ReadonlySet<string>;
-  /** The deadline, relative to the start of the drain. Infinity means no deadline. */
+  /** How long after the start of the drain its deadline expires. Infinity means no deadline. */
   deadlineMs: number;
   timeoutMs: number;
 }
@@ -148,8 +148,8 @@ class Drain {
    */
   readonly #leaving = new Map<string, number>();
   /**
-   * The UIDs of tasks that the drain no longer waits for, because the drain's time limit for their priority
-   * band has expired.
+   * A drain with a deadline gives each priority band a share of the time. This set holds the UIDs of the
+   * tasks that were still on the node when their band's time ran out. The drain does not wait for them.
    */
   readonly #late = new Set<string>();
   #refusals = new Map<string, string>();
@@ -192,9 +192,9 @@ class Drain {
   }
 
   /**
-   * Returns whether to request the task's eviction now. Some evicted tasks keep running until a new task on
-   * another node is ready to replace them. The eviction request for these tasks is repeated periodically,
-   * because the attempt to start the new task may have been abandoned.
+   * Returns whether to request the task's eviction now. Some evicted tasks keep running until their
+   * replacement on another node is ready. For those tasks, the request is repeated periodically, in case the
+   * attempt to start the replacement was abandoned.
    */
   #isDue(task: Task): boolean {
     const askedMs = this.#leaving.get(uidOf(task));
@@ -203,10 +203,12 @@ class Drain {
   }
 
   /**
-   * Returns whether the task must be deleted now to meet the drain's deadline. The time until the deadline is
-   * divided into one period for each priority band. A task is deleted when the time left in its band's period
-   * is at most the task's grace period. However, no task is deleted during the first half of its band's
-   * period.
+   * Returns whether the task must be deleted now to meet the drain's deadline.
+   *
+   * The drain gives each priority band its own time window before the deadline. A task is deleted early
+   * enough for its grace period to end with its band's window, but never in the first half of the window. For
+   * example, in a 100 s window, a task with a 30 s grace period is deleted after 70 s. One with an 80 s grace
+   * period is deleted after 50 s.
    */
   #isUrgent({ spec }: Task): boolean {
     const { startMs, endMs } = this.#band;

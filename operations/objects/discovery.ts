@@ -43,8 +43,8 @@ export class Discovery {
   }
 
   /**
-   * Like `named`, but returns only the first matching API resource. A category name can match several
-   * resources, and some callers can handle only one.
+   * Returns the first API resource that matches a name such as `jobs`. A category name can match several
+   * resources. To get all of them, use the `named` method.
    */
   async one(word: string): Promise<ApiResource> {
     return (await this.named(word))[0]!;

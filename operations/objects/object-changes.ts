@@ -47,7 +47,9 @@ function withoutSecrets({ path, before, after }: Change): Change {
   return { path, before: secretSizes(before), after: secretSizes(after) };
 }
 
-/** The number of characters of common prefix to show before the point where two long values differ. */
+/**
+ * A change between two long values is displayed starting this many characters before their first difference.
+ */
 const commonLength = 10;
 
 /**

@@ -6,7 +6,10 @@ import { ApiError } from '../../api/meta/api-error.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import type { ApiResource, Discovery } from './discovery.ts';
 
-/** A resource and the names of the selected objects. An empty list selects all objects. */
+/**
+ * A resource type and the names of the selected objects. If `names` is empty, all objects of that type are
+ * selected.
+ */
 export interface Target {
   resource: ApiResource;
   names: string[];

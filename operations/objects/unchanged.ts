@@ -13,8 +13,8 @@ export function isUnchanged(before: KubeObject, after: KubeObject, patch: Patch)
 }
 
 /**
- * Returns whether the patch could modify the object's status. If it could, a changed status may be the
- * patch's own effect. The caller then cannot attribute that change to a concurrent update by a controller.
+ * Returns whether the patch could modify the object's status. If not, the caller can attribute any status
+ * change to a concurrent update, such as one by a controller.
  */
 function mayTouchStatus(patch: Patch): boolean {
   return patch.type === 'json' || 'status' in patch.body;

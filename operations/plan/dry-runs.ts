@@ -72,8 +72,8 @@ export class DryRuns {
   }
 
   /**
-   * Returns a copy of the object for a dry run. The copy omits every `priorityClassName` that names a
-   * PriorityClass that does not exist yet.
+   * Returns a copy of the object without references to PriorityClasses that the manifest would create. Those
+   * classes do not exist yet, so a server-side dry run cannot resolve them.
    */
   #without<T>(object: T): T {
     const isNew = (key: string, value: unknown): boolean =>
@@ -82,9 +82,9 @@ export class DryRuns {
   }
 
   /**
-   * Before a dry run, the names of priority classes that do not exist yet are removed from the object. This
-   * method puts those names back into the dry run's result. In tasks and Pods, it also sets `spec.priority`
-   * to the value of the class.
+   * Priority classes that do not exist yet are left out of the object that is sent for a dry run. This method
+   * puts their names back into the dry run's result. For a task or Pod, it also sets `spec.priority` to the
+   * class's value.
    */
   #restorePriorityClasses(stored: object, asked: object, path = ''): void {
     const target = stored as Json;

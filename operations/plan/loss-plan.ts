@@ -41,7 +41,8 @@ export interface LossPlan {
   /** The nodes that would be removed. */
   nodes: string[];
   /**
-   * The tasks that would replace those on the removed nodes, each with the scheduler's placement decision.
+   * The replacements for the tasks that would be lost with the removed nodes. Each entry includes the
+   * scheduler's placement decision.
    */
   tasks: PlannedTask[];
   /** Tasks that no controller would recreate. */
@@ -102,9 +103,9 @@ export async function forecastDrain(
 }
 
 /**
- * Lists the services that would have downtime if the nodes were removed. A service has downtime if two
- * conditions hold: all its tasks run on those nodes, and the tasks must terminate before their replacements
- * can start. A service whose tasks fit on no other node is omitted, because it is reported separately.
+ * Lists the jobs that would stop serving for a time if the nodes were removed. This happens if all of a job's
+ * serving tasks run on those nodes, and must terminate before their replacements can start. A job is omitted
+ * if its tasks fit on no other node, because that problem is reported separately.
  */
 function downtimeWarnings(
   { jobs, tasks }: ClusterSnapshot,

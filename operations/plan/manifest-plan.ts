@@ -90,8 +90,8 @@ export interface PlacementPlan extends TaskCounts {
 }
 
 /**
- * The plan for a user who lacks permission to read the whole cluster. It has task counts, but does not say
- * which nodes the tasks would run on.
+ * The result of planning a manifest when the user lacks permission to read the whole cluster. It has task
+ * counts, but does not say which nodes the tasks would run on.
  */
 export interface PlanWithoutPlacement extends TaskCounts {
   placementPlanned: false;

@@ -40,7 +40,7 @@ export interface TaskChange {
 export interface PlannedJobs {
   jobs: readonly Job[];
   queues: readonly Queue[];
-  /** The existing tasks. */
+  /** The tasks that currently exist in the cluster. */
   tasks: readonly Task[];
   nodes: readonly Node[];
 }
@@ -76,8 +76,8 @@ export async function changesWithoutCluster(
 }
 
 /**
- * Applies queue limits to standalone tasks, which belong to no job. If a task's queue would not admit it now,
- * the task is counted as queued instead of created.
+ * Adjusts a plan's predicted changes for queue limits. This applies only to standalone tasks, which belong to
+ * no job. If a task's queue would not admit it yet, the plan counts the task as queued instead of created.
  */
 export async function afterQueues(client: Client, changes: readonly TaskChange[]): Promise<TaskChange[]> {
   const waiting = changes.flatMap(({ created }) => created.filter(waitsForQueue));

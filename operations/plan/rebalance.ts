@@ -42,7 +42,7 @@ export interface RebalanceRun extends RebalanceRequest {
   signal: AbortSignal;
   /** The timeout for moving one task to another node. */
   timeoutMs: number;
-  /** Called after each attempted move. */
+  /** Called after each attempt to move a task to another node. */
   onMove: (outcome: MoveOutcome) => void;
 }
 
@@ -57,7 +57,7 @@ export interface RebalancePlan {
 
 export interface RebalanceResult {
   moved: number;
-  /** The number of moves that failed. */
+  /** The number of tasks that could not be moved to another node. */
   failed: number;
   held: SkippedJob[];
 }
@@ -80,8 +80,8 @@ export interface SkippedJob {
   job: string;
   why: string;
   /**
-   * A description of how placement would improve if one of this job's tasks were moved. If several of the
-   * job's moves were skipped, the description covers only the first.
+   * Describes how placement would improve if rebalancing moved a task of this job. If rebalancing skipped
+   * several of the job's tasks, this describes only the first.
    */
   gain: string;
 }
@@ -92,8 +92,8 @@ export interface SkippedJob {
  */
 async function heldBack(request: RebalanceRequest): Promise<SkippedJob[]> {
   if (request.allowGaps) return [];
-  // Plan again with downtime allowed. Discard the warnings, because the first planning run has already
-  // reported them.
+  // Plan the rebalance a second time, now allowing moves that cause downtime. Ignore the warnings, because
+  // the first plan has already reported them.
   const moves = await movesNow({ ...request, allowGaps: true, onWarning: () => {} }, { atMost: maxExamined });
   const gapped = moves.filter(({ standIn }) => !standIn);
   if (gapped.length === 0) return [];
@@ -105,7 +105,7 @@ async function heldBack(request: RebalanceRequest): Promise<SkippedJob[]> {
   });
 }
 
-/** Returns the moves that `rebalance` would make, without changing anything. */
+/** Returns the task moves that `gantry rebalance` would make. Does not change the cluster. */
 export async function planRebalance(request: RebalanceRequest): Promise<RebalancePlan> {
   return { moves: await movesNow(request), held: await heldBack(request) };
 }
@@ -144,8 +144,8 @@ async function carryOut(run: RebalanceRun, move: Move): Promise<MoveOutcome> {
 }
 
 /**
- * Waits until the task is terminating and its replacement is serving, and returns the replacement's node.
- * Returns undefined if the move was abandoned or timed out.
+ * Waits until the task that is being moved is terminating and its replacement is serving. Returns the
+ * replacement's node, or undefined if the move was abandoned or timed out.
  */
 async function awaitReplacement(
   { client, clock, signal, timeoutMs }: RebalanceRun,

@@ -15,7 +15,7 @@ export interface ResizeGain {
   /** The name that users know the workload by, such as `deployment/web`. */
   name: string;
   tasks: number;
-  /** The current requests of one task. */
+  /** The current resource requests of each of the job's tasks. */
   requests: ResourceAmounts;
   target: ResourceAmounts;
   /**
@@ -34,8 +34,8 @@ export interface ResizeGain {
 const leastChange = 0.1;
 
 /**
- * Returns the possible savings per job, largest first. Omits jobs that are correctly sized or have no
- * recommendation yet.
+ * Returns the capacity that each job would free if its resource requests were set to the recommended values,
+ * largest first. Omits jobs that are correctly sized or have no recommendation yet.
  */
 export function resizeGains(jobs: readonly Job[], allocatable: ResourceAmounts): ResizeGain[] {
   return jobs
@@ -60,8 +60,8 @@ export const scaledBy = ({ status }: Job): readonly string[] => status.recommend
 export const hasActiveTasks = (job: Job): boolean => !isFinished(job) && (job.status.replicas ?? 0) > 0;
 
 /**
- * Returns a name in the form TYPE/NAME. If a Kubernetes workload or a CronJob owns the job, this is the
- * owner's name. Otherwise it is the job's own name.
+ * Returns the name of the workload that the job belongs to, such as `deployment/web`. If the job has no
+ * owner, returns the job's own name, such as `job/web`.
  */
 export function workloadName(job: Job): string {
   const owner = controllerOf(job);

@@ -26,15 +26,18 @@ export interface ResizePlan {
    * first.
    */
   gains: ResizeGain[];
-  /** The resources that all resizes together would free. Negative if the jobs request too little. */
+  /**
+   * The total resources that the recommended resizes would free. An amount is negative if the jobs need more
+   * of that resource than they currently request.
+   */
   frees: ResourceAmounts;
   /** The sum of the allocatable resources of all nodes. */
   allocatable: ResourceAmounts;
-  /** The number of active jobs whose requests are close to their recommendation. */
+  /** The number of active jobs whose resource requests are already close to the recommended values. */
   rightSized: number;
   /**
-   * The active jobs in which some resource requests are left unchanged, because the job's horizontal
-   * autoscaling is based on those requests.
+   * The active jobs that autoscale horizontally based on their resource requests. The plan leaves the
+   * requests for those resources unchanged.
    */
   autoscaled: Job[];
   /** The active jobs for which there is no recommendation of resource requests yet. */

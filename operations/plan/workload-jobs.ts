@@ -53,8 +53,8 @@ function specOf(workload: KubeObject, haveNetworks: boolean): Draft<Job>['spec']
 }
 
 /**
- * Returns the existing Job, updated with the new replica count and pod template. If the two templates are
- * equivalent, the old template is retained, so that the plan does not count the Job's pods as replaced.
+ * Returns the existing Job with the new replica count and pod template. Keeps the old template if the new one
+ * is equivalent, so that `gantry plan` does not report the Job's pods as replaced.
  */
 function changed(known: Job, { spec }: Job): Job {
   const isSame = isDeepStrictEqual(unversioned(spec.template), unversioned(known.spec.template));

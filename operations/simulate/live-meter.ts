@@ -79,7 +79,10 @@ export class LiveMeter {
     nodes.most = Math.max(nodes.most, nodes.now);
   }
 
-  /** Returns the measurements so far. `speed` is the number of trace seconds per real second. */
+  /**
+   * Returns the results of the simulation so far. `speed` is how much faster than real time the workload
+   * trace is replayed.
+   */
   summary(speed: number): LiveSummary {
     this.#count();
     const waits = this.#waitsMs.map((ms) => Math.round(ms / 10) / 100).sort((left, right) => left - right);

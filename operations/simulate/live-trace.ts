@@ -47,8 +47,8 @@ type Run = LiveTraceOptions & { namespace: string };
 /** The maximum number of writes per transaction. */
 const writesAtOnce = 100;
 /**
- * The timeout for tasks that are still pending after the whole trace has been submitted. The replay stops
- * waiting when no task has been scheduled for this long.
+ * After the whole trace has been submitted, the replay waits for the pending tasks to be scheduled. It gives
+ * up when no task has been scheduled for this long.
  */
 const idleTimeoutMs = 60_000;
 const pollMs = 250;

@@ -26,9 +26,9 @@ import {
 } from './select-load.ts';
 
 /**
- * The options for comparing autoscaling policies in a simulation. The user may select a trace file or a
- * synthetic load. If neither is selected, the comparison runs every synthetic load, and then runs the `mixed`
- * load again with machine failures.
+ * The options for comparing autoscaling policies in a simulation. The user may select a trace file or one of
+ * the synthetic workloads. By default, the comparison runs every synthetic workload. It then repeats the
+ * workload named `mixed`, with simulated machine failures.
  */
 export interface PolicyOptions extends ProfileFlags, LoadChoice {
   /**
@@ -76,8 +76,8 @@ export async function comparePolicies(options: PolicyOptions): Promise<LoadStudy
 }
 
 /**
- * Returns the end time of the simulation for a trace whose tasks all arrive at the same time. The simulation
- * ends `hours` after that arrival. Other traces need no explicit end time.
+ * Returns the time at which to end the simulation of a workload trace. If all tasks in the trace arrive at
+ * the same time, the simulation ends `hours` later. Other traces need no explicit end time.
  */
 function endOf(trace: readonly SimTask[], hours = defaultHours): Pick<StudyOptions, 'untilSeconds'> {
   const [first = 0, last = 0] = [trace[0]?.arrival, trace.at(-1)?.arrival];
@@ -93,8 +93,8 @@ function allSyntheticLoads(choice: LoadChoice): (NamedLoad & { fails: boolean })
 }
 
 /**
- * Sets a default priority and restart policy on the tasks of a workload trace. With these defaults, node
- * pools provision machines for the tasks.
+ * Gives the tasks of a workload trace the defaults of batch tasks: batch priority and restartPolicy Never.
+ * The priority matters because node pools do not provision machines for best-effort tasks.
  */
 function batched(trace: readonly SimTask[]): SimTask[] {
   return trace.map(({ task, ...one }) => {
@@ -104,8 +104,8 @@ function batched(trace: readonly SimTask[]): SimTask[] {
 }
 
 /**
- * Returns the default machine type. It has ephemeral storage and network bandwidth only if the trace requests
- * them.
+ * Returns the simulation's default machine type. It offers ephemeral storage or network bandwidth only if a
+ * task in the trace requests that resource.
  */
 function defaultMachine(trace: readonly SimTask[] = []): Node {
   const asked = new Set(trace.flatMap(({ task }) => Object.keys(taskRequests(task.spec))));

@@ -6,7 +6,7 @@ import { readTextFile } from '../text-file.ts';
 
 export interface LoadChoice {
   traceFile?: string;
-  /** The name of a synthetic load, as passed to `--load`. */
+  /** The name of the synthetic workload to simulate, as passed to `--load`. */
   load?: string;
   /**
    * The duration of the simulated load in hours. A synthetic load is generated with this duration. If the
@@ -26,7 +26,8 @@ export interface NamedLoad {
 export const defaultHours = 6;
 
 /**
- * The machine failure model: the fraction of machines that never join, and the mean lifetime of the others.
+ * The simulated machine failures. `lostArrivals` is the fraction of requested machines that never join the
+ * cluster. `lifeSeconds` is the mean time until a machine that has joined fails.
  */
 export const failures = { lostArrivals: 0.1, lifeSeconds: 24 * 3600 };
 

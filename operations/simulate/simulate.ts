@@ -28,8 +28,8 @@ export interface SimOptions extends ProfileFlags {
   /** Whether tasks terminate. If false, they run forever, which shows how many the cluster can hold. */
   ends: boolean;
   /**
-   * The number of trials for measuring compaction, which is the smallest number of nodes that fits the
-   * workload. Each trial removes nodes in a different random order. 0 skips the measurement.
+   * The number of trials used to find the smallest number of nodes that fits the workload. Each trial removes
+   * nodes in a different random order. 0 skips this measurement.
    */
   compactionTrials: number;
   onWarning: WarningHandler;

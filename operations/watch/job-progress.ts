@@ -12,8 +12,8 @@ export interface Progress {
 }
 
 /**
- * Returns the job's rollout progress. `since` is the `metadata.generation` of the job update that the caller
- * is watching. If an update before that one was rolled back automatically, the rollback is ignored.
+ * Returns the job's rollout progress. `since` identifies the job update that the caller is watching, by its
+ * `metadata.generation`. Automatic rollbacks of earlier updates are ignored.
  */
 export function progressOf(
   job: Job,
@@ -43,8 +43,8 @@ export function progressOf(
 }
 
 /**
- * Summarizes the task counts of a long-running job (`spec.type: Service`). During an update, the caller
- * passes `nowMs`. The summary then also names the ConfigMap and Secret revisions that are being rolled out.
+ * Summarizes the task counts of a long-running job (`spec.type: Service`). `nowMs` is set only during an
+ * update. If it is set, the summary also names the ConfigMap and Secret revisions that are being rolled out.
  */
 function serviceText(job: Job, nowMs: number | undefined): string {
   const { replicas = 0, updatedReplicas = 0, readyReplicas = 0 } = job.status;

@@ -31,7 +31,10 @@ import {
 export interface LogSelection {
   namespace: string;
   labelSelector: string;
-  /** If set, the stream completes once this job has ended and all its logs have been emitted. */
+  /**
+   * The name of a job. If set, the merged log stream ends once that job has finished and all its logs have
+   * been emitted.
+   */
   job?: string;
   containers: Parameters<typeof logSources>[1];
 }

@@ -49,7 +49,7 @@ export interface Rollout {
 
 export interface JobRollout {
   key: ObjectKey;
-  /** The job's `metadata.generation` at which the update started, if known. */
+  /** The job's `metadata.generation` when the rollout being watched began, if known. */
   generation?: number;
   timeoutMs: number;
 }
@@ -100,9 +100,9 @@ export function rolloutUpdates(context: WatchContext, rollout: Rollout): Observa
       );
       const stalls = steps.pipe(
         switchMap(() => stalled),
-        // Report a stalled rollout only if at least one reason for the stall is known. To achieve this, start
-        // the stream with an empty list of reasons. `distinctUntilChanged` then drops updates until the list
-        // changes.
+        // Do not report a stalled rollout until a reason for the stall is known. The stream starts with a
+        // dummy update that has no reasons, so `distinctUntilChanged` drops any further updates without
+        // reasons that follow it. `skip` removes the dummy itself.
         startWith<RolloutUpdate>({ summary: '', reasons: [] }),
         distinctUntilChanged((left, right) => left.reasons.join('\n') === right.reasons.join('\n')),
         skip(1),

@@ -40,8 +40,8 @@ interface TaskSizeExplanation {
 }
 
 /**
- * A partial finding about a workload, such as its autoscaler's decision. Notes are reported in addition to
- * the main explanation.
+ * Extra information that `gantry why` reports about a workload in addition to the main explanation. An
+ * example is the decision of the workload's autoscaler.
  */
 export type Note =
   | AutoscalerExplanation
@@ -65,16 +65,15 @@ export type Explanation = (
 export interface ExplainRequest extends ExplainOptions {
   namespace: string;
   /**
-   * Receives partial findings, called notes, such as the autoscaler's decision. Each note is delivered as
-   * soon as it is found. The caller therefore gets the notes even if `explain` later throws because the
-   * workload has no task.
+   * A callback for partial findings, such as the autoscaler's decision. It is called as soon as each finding
+   * is available, so the caller gets them even if `explain` later throws because the workload has no task.
    */
   onNote?: ((note: Note) => void) | undefined;
 }
 
 /**
- * Task phases in order of preference. To explain a workload, one of its tasks is chosen, and phases earlier
- * in this list are preferred.
+ * To explain a workload, Gantry picks one of its tasks and explains that task. It prefers a task whose phase
+ * comes earlier in this list.
  */
 const phases = ['Pending', 'Unknown', 'Failed', 'Running', 'Succeeded'] as const;
 

@@ -3,8 +3,8 @@ import { keyOf } from '../../api/meta/object-meta.ts';
 import type { Explanation } from './explain.ts';
 
 /**
- * Serializes an explanation as JSON. If `warnings` is not empty, the JSON includes a `warnings` field. That
- * parameter is for callers that have no other way to report warnings.
+ * Serializes the result of `gantry why` as JSON. Callers that have no other way to report warnings can pass
+ * them in `warnings`. If there are any, the JSON includes a `warnings` field.
  */
 export function explanationJson(explanation: Explanation, warnings: readonly string[] = []): string {
   // Omit the `assumptions` fields, which hold the hypothetical changes that were simulated. They contain

@@ -15,8 +15,8 @@ export interface CapacityHold {
   /** The UIDs of the tasks that must terminate before the pending task can use the held capacity. */
   awaited: readonly string[];
   /**
-   * The latest time at which the held capacity becomes free, in milliseconds since the epoch. By then, enough
-   * of the node's tasks will have reached their deadlines and terminated.
+   * The time by which the pending task can use the held capacity, in milliseconds since the epoch. By then,
+   * enough of the node's tasks will have reached their deadlines and terminated.
    */
   endsByMs?: number;
 }
@@ -24,7 +24,7 @@ export interface CapacityHold {
 interface CapacityHoldsOptions {
   table: NodeTable;
   residents: Residents;
-  /** The placed tasks, by UID. */
+  /** The tasks that are assigned to a node, by UID. */
   placed: ReadonlyMap<string, PlacedTask>;
 }
 
@@ -39,7 +39,7 @@ export class CapacityHolds {
   readonly #table: NodeTable;
   readonly #residents: Residents;
   readonly #placed: ReadonlyMap<string, PlacedTask>;
-  /** The holds, by the UID of the task that the capacity is held for. */
+  /** The capacity that is set aside for each pending task, keyed by the task's UID. */
   readonly #holds = new Map<string, CapacityHold>();
 
   /** For each priority, the creation timestamp of the newest task that has been placed with that priority. */
@@ -64,9 +64,9 @@ export class CapacityHolds {
   }
 
   /**
-   * Reports whether the pending task can now use the capacity that is held for it on a node. Held capacity
-   * already counts as allocated. The task can therefore use it as soon as the node is not overallocated for
-   * any resource. This check ignores capacity that is held for lower-priority tasks.
+   * Reports whether a pending task can start on the node where capacity is held (set aside) for it. The
+   * node's allocated total already includes the held capacity. The task therefore fits once that total is
+   * within the node's allocatable resources. Capacity held for lower-priority tasks is left out of the total.
    */
   isReady(uid: string): boolean {
     const hold = this.#holds.get(uid);
@@ -74,9 +74,9 @@ export class CapacityHolds {
   }
 
   /**
-   * Returns the capacity holds that must be released so that the pending task with this UID fits. A hold is
-   * capacity that is set aside for a pending task. Only lower-priority holds on the same node as this task's
-   * own hold are returned, lowest priority first.
+   * A hold is capacity that is set aside on a node for a pending task. Returns the holds that must be
+   * released so that the task with this UID fits on the node where it has its own hold. Only the holds of
+   * lower-priority tasks are considered, lowest priority first.
    */
   lowerPriorityThan(uid: string): readonly Resident[] {
     const hold = this.#holds.get(uid);
@@ -161,15 +161,18 @@ export class CapacityHolds {
   }
 
   /**
-   * Returns the capacity holds that are waiting for running tasks to reach their deadlines and free the
-   * capacity. A capacity hold sets capacity aside for a pending task.
+   * A capacity hold sets capacity on a node aside for a pending task. Returns the holds whose capacity is
+   * still used by running tasks, and will become free when those tasks reach their deadlines.
    */
   awaitingDeadlines(): readonly CapacityHold[] {
     if (this.#holds.size === 0) return [];
     return [...this.#holds.values()].filter(({ endsByMs }) => endsByMs !== undefined);
   }
 
-  /** Returns the capacity holds on a node. `slot` is the node's row in the node table. */
+  /**
+   * Returns the capacity that the scheduler is holding on a node for pending tasks. `slot` is the node's row
+   * in the scheduler's node table.
+   */
   holdsOn(slot = -1): Resident[] {
     if (this.#holds.size === 0) return [];
     return this.#residents.on(slot).filter(({ isReservation }) => isReservation);

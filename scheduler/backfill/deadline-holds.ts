@@ -16,8 +16,8 @@ import { fitsWithout } from '../eviction-simulation.ts';
 import type { PlacedTask } from '../placed-task.ts';
 
 /**
- * The maximum number of nodes on which to simulate placing the task. The nodes whose capacity becomes free
- * soonest are tried first.
+ * The maximum number of nodes to try when choosing where to hold capacity for a pending task. Each try
+ * simulates placing the task on one node. The nodes whose capacity becomes free soonest are tried first.
  */
 const maxTries = 16;
 /**
@@ -38,11 +38,13 @@ export interface Candidate {
 }
 
 /**
- * Picks a node on which to hold capacity for a pending task. The capacity becomes free when the node's
- * running tasks reach their deadlines.
+ * Picks a node on which to set capacity aside for a pending task, so that newer tasks cannot starve it. The
+ * capacity becomes free when the node's running tasks reach their deadlines.
  *
- * Returns undefined if those deadlines would not free enough capacity. Also returns undefined if no newer
- * task has been placed ahead of the pending task, because the pending task is then not starving.
+ * Returns undefined in these cases:
+ * - The deadlines would not free enough capacity on any node.
+ * - The task is not starving: no newer task of the same or lower priority has been placed ahead of it.
+ * - Capacity is already set aside for the maximum number of tasks. Gang members are exempt from this limit.
  */
 export function holdUntilDeadlines(tools: SimulationContext, task: SchedulingTask): Preemption | undefined {
   const { holds, snapshot } = tools.state;
@@ -74,8 +76,8 @@ export function soonestFreeNode(tools: SimulationContext, task: SchedulingTask):
 }
 
 /**
- * Computes when enough of the node's tasks will have reached their deadlines for the task to fit. Returns
- * undefined if the known deadlines never free enough.
+ * Computes when a pending task will fit on the node, assuming that the node's running tasks end at their
+ * deadlines. Returns undefined if the tasks with known deadlines would not free enough resources.
  */
 function candidateOn(state: ClusterState, task: SchedulingTask, slot: number): Candidate | undefined {
   const { residents, snapshot } = state;
@@ -99,8 +101,8 @@ function candidateOn(state: ClusterState, task: SchedulingTask, slot: number): C
 }
 
 /**
- * Places a task on capacity that is held for another pending task. This is allowed only if the placed task
- * will finish before the other task needs the capacity.
+ * Backfill: the scheduler may be holding capacity for a pending task that cannot start yet. This function
+ * places `task` on such capacity, but only if `task` will finish before the pending task needs it.
  */
 export function backfill({ state, schedule }: SimulationContext, task: SchedulingTask): Decision | undefined {
   const { nowMs } = state.holds;

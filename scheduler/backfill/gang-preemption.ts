@@ -1,11 +1,13 @@
 /**
- * Frees capacity for a gang (tasks that must be scheduled together) that does not fit. The members are
- * handled one at a time, taking earlier placements into account. Each required member gets a node that has
- * capacity, or where preemption can free capacity.
- * A gang with a `topologyKey` must stay within one topology domain. It gets the domain with the lowest
- * preemption cost.
+ * Uses preemption to make room for a gang that does not fit. The gang's members are placed one at a time.
+ * Each member gets a node that either has free capacity or has tasks that can be preempted. Each placement
+ * takes the earlier ones into account.
  *
- * Invariant: afterwards, either capacity is held for `needed` members or the cluster state is unchanged.
+ * A gang with a `topologyKey` must stay within one topology domain. The domain with the lowest preemption
+ * cost is chosen.
+ *
+ * Invariant: either capacity ends up held for all the members that the gang requires (`needed`), or the
+ * cluster state is unchanged.
  */
 
 import { clearableDomains, type Domain, withinDomain } from '../core/gang-domains.ts';

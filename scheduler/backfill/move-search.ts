@@ -1,10 +1,10 @@
 /**
- * Moves running tasks to other nodes, in order to free capacity for a long-pending task. Service tasks never
- * finish, so without moves, a node that is slightly too full for the pending task would stay that way.
+ * Frees capacity for a long-pending task by moving running tasks to other nodes. Without moves, a node that
+ * is slightly too full could stay that way forever, because service tasks never finish.
  *
  * The search simulates moves on the cluster state. It looks for a node where the pending task would fit, and
- * requires that every moved task fits on another node. Tasks in a lower priority band are preempted instead
- * of moved.
+ * requires that every moved task fits on another node. Tasks in a lower priority band than the pending task
+ * are preempted instead of moved.
  *
  * Invariants: the search leaves the cluster state unchanged, and no move violates a disruption budget.
  */
@@ -22,8 +22,8 @@ import { forbidsEviction } from '../rebalance/movable.ts';
 import { holdUntilDeadlines } from './deadline-holds.ts';
 
 /**
- * The cooldown after a failed search for running tasks to move on behalf of a pending task. During the
- * cooldown, the scheduler does not repeat the search for equivalent pending tasks.
+ * The scheduler can move running tasks to make room for a pending task. If it finds no such moves, it waits
+ * this long before it searches again for an equivalent task.
  */
 const cooldownMs = 60_000;
 
@@ -39,8 +39,8 @@ export class MoveSearch {
   readonly #tools: SimulationContext;
   readonly #queue: Pick<SchedulingQueue, 'hasWaitedLong' | 'nowMs'>;
   /**
-   * The time of the last failed search for tasks to move, keyed by the equivalence class of the pending task
-   * that needed the capacity.
+   * The scheduler can search for running tasks to move, to free capacity for a pending task. This map holds
+   * the time at which such a search last found nothing. The key is the pending task's equivalence class.
    */
   readonly #lastFailureMs = new Map<string, number>();
 
@@ -145,9 +145,9 @@ function candidateOn(state: ClusterState, task: SchedulingTask, slot: number): C
 }
 
 /**
- * Reports whether a running task may be evicted to free capacity for the pending task. The running task's job
- * must be able to recreate it on another node. Gang members and tasks that use PersistentVolumeClaims or a
- * Reservation are therefore never evicted.
+ * Reports whether a running task may be evicted to free capacity for the pending task. A task is evicted only
+ * if its job can recreate it on another node. This rules out gang members, and tasks that use a
+ * PersistentVolumeClaim or a Reservation.
  */
 function mayLeave(
   { task, ending, priority, job, gang, footprint }: PlacedTask,

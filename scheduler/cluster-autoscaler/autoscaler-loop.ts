@@ -71,7 +71,10 @@ export class AutoscalerLoop {
   readonly #loop: Loop;
   /** The last decision for each node pool, by name. */
   readonly #lastDecisions = new Map<string, PoolDecision>();
-  /** The UIDs of the tasks that already have a MachineAwaited event. */
+  /**
+   * The UIDs of the tasks for which a MachineAwaited event has already been recorded. That event reports that
+   * a task is waiting for a new machine.
+   */
   readonly #announced = new Set<string>();
   #copy: Copy | undefined;
   #isDue = false;

@@ -50,9 +50,9 @@ export function classesOf({ state }: PlacementSimulation, tasks: readonly Schedu
 }
 
 /**
- * Estimates how many machines to provision from each node pool (`supplies`) to run the tasks at the lowest
- * cost. The estimate uses only resource totals. For each group of equivalent tasks, `limits` gives the
- * maximum number of those tasks that may run on one machine.
+ * Estimates how many machines to provision from each node pool in `supplies`, to run the tasks at the lowest
+ * cost. The estimate compares only total resource requests with total capacity. For each group of equivalent
+ * tasks, `limits` gives the maximum number of those tasks that may run on one machine.
  */
 export function machinesFor(
   trial: PlacementSimulation,
@@ -107,9 +107,9 @@ interface Choice {
 }
 
 /**
- * Splits a group of equivalent tasks into requests for machine capacity (`Demand`). If the tasks must spread
- * over topology domains, each domain gets one request. A gang that must stay in one domain gets a single
- * request, in the cheapest domain.
+ * Converts a group of equivalent tasks into requests for machine capacity (`Demand`). Tasks that must spread
+ * over topology domains, such as zones, produce one request per domain. A gang that must stay in one domain
+ * produces a single request, for the cheapest domain.
  */
 function demandsOf(
   { tasks }: TaskClass,

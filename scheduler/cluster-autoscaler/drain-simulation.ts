@@ -60,8 +60,8 @@ export class DrainSimulation {
   }
 
   /**
-   * Simulates draining the node, and reports whether all of its tasks fit on other nodes. If they do, the
-   * tasks stay on their new nodes in the simulation, and this node is cordoned there.
+   * Simulates draining the node, and returns whether all of its tasks fit on other nodes. If they do, the
+   * simulation keeps the result: the tasks stay on their new nodes, and the drained node stays cordoned.
    */
   empty(node: string, tasks: readonly Task[]): boolean {
     if (this.#failures >= (this.#rules.maxFailures ?? defaultMaxFailures) || this.#trial.isUsed(node))
@@ -93,8 +93,8 @@ export class DrainSimulation {
   }
 
   /**
-   * Reports whether the node already exists. Tasks are never moved to a machine that is still being
-   * provisioned.
+   * Returns whether the node is a real one, rather than a simulated node for a machine that is still being
+   * provisioned. Tasks are moved only to real nodes.
    */
   #nodeExists(node: string | undefined): boolean {
     return node !== undefined && this.#fork.facts(node) !== undefined;
@@ -118,8 +118,8 @@ export class DrainSimulation {
 const forms = new WeakMap<Task, SchedulingTask>();
 
 /**
- * Converts a bound task to the scheduler's form of an unbound task, so that the simulation can schedule it
- * again. The result is cached per Task object.
+ * Returns a task in the scheduler's internal format, with its node binding removed, so that the simulation
+ * can schedule it again. The result is cached per Task object.
  */
 function asUnboundTask(task: Task): SchedulingTask {
   let known = forms.get(task);
@@ -140,10 +140,9 @@ function isLeftBehind(task: Task): boolean {
 }
 
 /**
- * Reports whether the task can be moved to another node safely. Only tasks with `restartPolicy: Always`
- * qualify, because other tasks would lose their work. Gang members and tasks that forbid eviction are not
- * moved. Neither are tasks with `spec.reservation`, because a Reservation guarantees capacity on its current
- * node.
+ * Reports whether the task can safely be moved to another node. The task must have `restartPolicy: Always`,
+ * because other tasks would lose their work. It must not be a gang member or forbid eviction. It must not
+ * have `spec.reservation` either, because such a task holds capacity for a Reservation on its current node.
  */
 function isMovable(task: Task): boolean {
   const { spec } = task;

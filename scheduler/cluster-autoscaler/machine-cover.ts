@@ -19,7 +19,9 @@ export interface Demand {
   count: number;
   /** The maximum number of tasks from this group of equivalent tasks that can run on one machine. */
   perMachine: number;
-  /** The indexes of the machine types that can run these tasks. */
+  /**
+   * The machine types that can run this group of equivalent tasks, as indexes into the list of machine types.
+   */
   kinds: readonly number[];
 }
 
@@ -39,11 +41,15 @@ interface Sized extends Demand {
 
 interface Fill {
   kind: number;
-  /** The number of tasks from each group of equivalent tasks (`Demand`) that are packed onto one machine. */
+  /**
+   * The tasks that are packed onto one machine. Each pair identifies a group of equivalent tasks (`Demand`)
+   * and gives the number of tasks from that group.
+   */
   counts: readonly (readonly [demand: number, count: number])[];
   /**
-   * The packing efficiency: the summed value (`taskCost`) of the tasks on the machine, divided by the machine's
-   * cost.
+   * How cost-efficient this packing is: the sum of `taskCost` over the packed tasks, divided by the machine's
+   * cost. A task's `taskCost` is the cost of the share of a machine that it needs, on the machine type where
+   * that cost is lowest.
    */
   yield: number;
 }
@@ -83,9 +89,9 @@ export function coverOf(kinds: readonly MachineKind[], demands: readonly Demand[
 }
 
 /**
- * The greedy algorithm that chooses machines mixes machine types, and can end up with one machine too many.
- * The autoscaler therefore also tries solutions that use a single machine type. This is the maximum number of
- * single-type solutions to try.
+ * The autoscaler chooses machines with a greedy algorithm, which may mix machine types and can end up with
+ * one machine too many. It therefore also tries solutions that use only one machine type. This is the maximum
+ * number of those solutions to try.
  */
 const maxSingleTypeTries = 8;
 
@@ -94,8 +100,8 @@ export function isBetter(one: Cover, other: Cover): boolean {
 }
 
 /**
- * Returns the fraction of a machine that one task uses, by its dominant resource, or infinity if the task
- * does not fit.
+ * Returns the fraction of a machine that one task uses, which is its largest share of any one resource.
+ * Returns infinity if the task does not fit.
  */
 function shareOf({ requests }: Demand, { allocatable }: MachineKind): number {
   let share = 0;
@@ -107,8 +113,9 @@ function shareOf({ requests }: Demand, { allocatable }: MachineKind): number {
 }
 
 /**
- * Chooses machines greedily. Each step picks the machine type that holds the most work per unit of cost. It
- * then adds as many identically packed machines of that type as the remaining tasks can fill.
+ * Chooses machines for the pending tasks with a greedy algorithm. Each step packs tasks onto one machine of
+ * each type, and picks the type that fits the most work per unit of cost. It then adds machines of that type
+ * with the same mix of tasks, for as long as enough tasks remain.
  */
 function cover(kinds: readonly MachineKind[], demands: readonly Sized[], choice: readonly number[]): Cover {
   const machines = kinds.map(() => 0);
@@ -117,9 +124,9 @@ function cover(kinds: readonly MachineKind[], demands: readonly Sized[], choice:
   const fills = new Map<number, Fill>();
   const fillWith = (kind: number): Fill => {
     const known = fills.get(kind);
-    // Pending tasks are handled in groups of equivalent tasks. For each machine type, `fills` caches how many
-    // tasks of each group were packed onto one machine. Reuse that packing as long as those groups still have
-    // enough unplaced tasks.
+    // `fills` caches one packing per machine type. A packing says how many pending tasks from each group of
+    // equivalent tasks go onto one machine. Reuse the cached packing if each of its groups still has that
+    // many unplaced tasks.
     if (known?.counts.every(([at, count]) => left[at]! >= count)) return known;
     const fill = fillOf(kinds[kind]!, { kind, demands, left });
     fills.set(kind, fill);
@@ -143,7 +150,7 @@ function cover(kinds: readonly MachineKind[], demands: readonly Sized[], choice:
   return { machines, cost, left: left.reduce((sum, count) => sum + count, 0) };
 }
 
-/** Packs one machine, starting with the largest tasks. */
+/** Chooses the tasks to place on one new machine of the given type, starting with the largest tasks. */
 function fillOf(
   { allocatable, cost }: MachineKind,
   { kind, demands, left }: { kind: number; demands: readonly Sized[]; left: readonly number[] },

@@ -42,9 +42,9 @@ export class PendingMachines {
     }
     while (sinceMs.length < missing) sinceMs.push(nowMs);
     const isLate = nowMs - (sinceMs[0] ?? nowMs) > arrivesWithinMs;
-    // Do not count a provider outage as a new failure while the node pool is already in backoff. During
-    // backoff, the pool is used only for tasks that no other pool can run. The node pool controller also
-    // pauses between provisioning attempts, so no further delay is needed.
+    // An outage of the machine provider puts the node pool in backoff, but does not extend a backoff that is
+    // already running. No further delay is needed. During backoff, the pool is used only for tasks that no
+    // other pool can run. Also, the node pool controller already pauses between provisioning attempts.
     const hasFailed = outage !== undefined && sinceMs.length > 0 && nowMs >= expected.backoffUntilMs;
     if (!isLate && !hasFailed) return;
     expected.late = `${sinceMs.length} ${sinceMs.length === 1 ? 'machine' : 'machines'} did not join the cluster (${outage ?? 'timed out'}); the autoscaler is backing off, and uses this pool only for tasks that no other pool can run`;
@@ -70,8 +70,8 @@ export class PendingMachines {
   }
 
   /**
-   * Returns a human-readable description of the pool's machines that did not join in time. It covers the
-   * machines that the last call to `update` stopped waiting for.
+   * Returns a message about the pool's machines that did not join the cluster in time. Returns undefined
+   * unless the most recent call to `update` found such machines.
    */
   lateOf(pool: string): string | undefined {
     return this.#of(pool).late;

@@ -78,7 +78,7 @@ export class PlacementSimulation {
     );
   }
 
-  /** Reverts the placements of the given tasks. Defaults to all tasks. */
+  /** Reverts the simulated placements of the given tasks, or of all tasks if `uids` is omitted. */
   takeBack(uids: Iterable<string> = [...this.#places.keys()]): void {
     for (const uid of uids) {
       const node = this.#places.get(uid);
@@ -99,9 +99,9 @@ function needsMoreNodes({ reason }: Explanation): boolean {
 }
 
 /**
- * Returns a copy of the scheduling profile that has the same filters but always prefers the fullest node
- * (best fit). The original score plugins may prefer to spread tasks, which would put every task on a new
- * machine.
+ * Returns a copy of the scheduling profile that keeps the filters, but always prefers the fullest node (best
+ * fit). The original score plugins may prefer to spread tasks. In a scale-up simulation, that would put each
+ * task on its own new machine.
  */
 function packing(profile: Profile): Profile {
   const demands = profile.plugins.map(({ preScore: _preScore, score: _score, ...plugin }) => ({

@@ -32,8 +32,8 @@ export interface Pool {
   wanted: number;
   leaving: readonly string[];
   /**
-   * The pool's nodes. Nodes that are marked for removal are included. Nodes that the node pool controller has
-   * given up on are excluded.
+   * The pool's nodes, including those that the autoscaler has marked for removal. Excludes nodes that the
+   * node pool controller is deprovisioning for other reasons.
    */
   nodes: readonly PoolNode[];
   /** The reason why the pool's provider cannot provision machines at present. */
@@ -58,8 +58,8 @@ export interface PoolDecision {
 }
 
 /**
- * The minimum cost of a machine, so that a pool with a cost of 0 still provisions only as many machines as
- * needed.
+ * The lowest cost that the autoscaler uses for a machine, even if the pool's cost is 0. If machines were
+ * free, the autoscaler would have no reason to provision as few as possible.
  */
 const leastCost = 1e-6;
 
@@ -111,7 +111,10 @@ export function poolOf(
   };
 }
 
-/** Returns the provider's error message while the pool waits to retry after a provisioning failure. */
+/**
+ * After a node pool fails to provision machines, it waits before retrying. During that wait, this function
+ * returns the error message. Otherwise it returns undefined.
+ */
 export function outageOf({ status }: Pick<NodePool, 'status'>, nowMs: number): string | undefined {
   if (status.retryTime === undefined || Date.parse(status.retryTime) <= nowMs) return undefined;
   const wrong = status.conditions?.find((condition) => condition.status === 'False');

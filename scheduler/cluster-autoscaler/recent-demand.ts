@@ -9,7 +9,10 @@ const windowMs = 10 * 60_000;
 const counted = ['cpu', 'memory'] as const;
 
 export class RecentDemand {
-  /** The recent peaks of each resource, oldest first. Each peak is lower than the previous peak. */
+  /**
+   * For each resource, the recent peaks in the total amount that tasks request, oldest first. Each peak is
+   * lower than the one before it.
+   */
   readonly #peaks = new Map<string, { atMs: number; amount: number }[]>();
 
   /**

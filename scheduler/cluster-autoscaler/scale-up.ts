@@ -9,7 +9,10 @@ import { classesOf, machinesFor, type Supply, simulatedNode, type TaskClass } fr
 import type { PlacementSimulation, UnplacedTask } from './placement-simulation.ts';
 
 export interface ScaleUpPlan {
-  /** The machines to provision. Maps the name of each machine's simulated node to the machine's node pool. */
+  /**
+   * The machines to provision. The key is the name of the node that represents the machine in the simulation.
+   * The value is the machine's node pool.
+   */
   machines: ReadonlyMap<string, string>;
   /** The tasks that no new machine would help, each with the reason. */
   unserved: readonly UnplacedTask[];

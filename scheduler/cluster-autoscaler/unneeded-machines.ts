@@ -149,9 +149,8 @@ export class UnneededMachines {
 
 /**
  * While the cluster runs batch tasks, a machine is drained only if its utilization is at most this fraction.
- * The reason is that a drain can move service tasks onto machines that run batch tasks. Batch tasks cannot be
- * moved, so those machines can become empty only when their batch tasks finish. The added service tasks would
- * keep them in use even then.
+ * The limit exists because a drain can delay other scale-downs. A machine that runs only batch tasks becomes
+ * empty when they finish. If a drain moves service tasks onto that machine, it stays in use.
  */
 const maxUtilizationWithBatch = 1 / 3;
 
@@ -160,9 +159,9 @@ function isBatchTask({ spec }: Task): boolean {
 }
 
 /**
- * Sorts idle machines into the order in which to remove them. By default, the oldest machine comes first. If
- * the pool sets the topology label `balancedBy`, machines in the topology domain with the most nodes come
- * first.
+ * Sorts idle machines into the order in which to remove them. By default, the oldest machine comes first. A
+ * pool can name a topology label, such as the zone label, in `balancedBy`. Machines are then removed first
+ * from the topology domain that has the most nodes.
  */
 function inOrder(idle: readonly Candidate[], { balancedBy, nodes }: Pool, fork: ClusterCopy): Candidate[] {
   const byAge = [...idle].sort(

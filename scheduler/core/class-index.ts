@@ -28,8 +28,8 @@ export class ClassIndex {
   readonly #snapshot: Snapshot;
   /**
    * Two LRU caches of node scores, with one entry per class of equivalent tasks. The most recently used entry
-   * is last. A class is in `#ofJobs` if a score plugin spreads its job's tasks over topology domains such as
-   * zones. All other classes are in `#others`.
+   * is last. `#ofJobs` holds the classes whose scores depend on how a job's tasks are spread over topology
+   * domains, such as zones. `#others` holds all other classes.
    */
   readonly #ofJobs = new Map<string, EquivalenceClass>();
   readonly #others = new Map<string, EquivalenceClass>();
@@ -42,14 +42,14 @@ export class ClassIndex {
   schedule(task: SchedulingTask): Decision {
     if (isTied(task)) return scheduleTask(this.#profile, this.#snapshot, task);
     const found = this.#classOf(task);
-    // If the index finds no node that fits, fall back to scanning all nodes. Only a full scan reports why
-    // each node was rejected.
+    // First look for a node in the results that are cached for equivalent tasks. If none fits, scan all
+    // nodes, because only a full scan reports why each node was rejected.
     return found?.place(task) ?? scheduleTask(this.#profile, this.#snapshot, task, found?.filterStates);
   }
 
   /**
-   * Like `schedule`, but returns undefined if no node fits, which avoids the full scan needed for an
-   * explanation.
+   * Like `schedule`, but returns undefined if no node fits the task. This is faster, because it does not scan
+   * all nodes to explain why each was rejected.
    */
   place(task: SchedulingTask): Decision | undefined {
     const found = isTied(task) ? undefined : this.#classOf(task);
@@ -75,8 +75,8 @@ export class ClassIndex {
 }
 
 /**
- * Reports whether the task is pinned to nodes by name, like the tasks of a PerNode job. Such a task shares
- * its equivalence class with no other task.
+ * Reports whether the task's node affinity selects nodes by name, as for the tasks of a PerNode
+ * (DaemonSet-style) job. The scheduler does not treat such a task as equivalent to any other task.
  */
 export function isTied({ nodeAffinity }: Pick<SchedulingTask, 'nodeAffinity'>): boolean {
   const terms = nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution?.nodeSelectorTerms;

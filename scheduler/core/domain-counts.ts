@@ -16,15 +16,18 @@ export class DomainCounts {
   readonly sums: Float64Array;
   /** The sum of the task counts or weights over all topology domains. */
   total = 0;
-  /** The number of domains that have at least one eligible node. */
+  /**
+   * The number of topology domains that have at least one eligible node. The caller decides which nodes are
+   * eligible to be counted.
+   */
   domains = 0;
   readonly #amounts: Float64Array;
   readonly #counts: Uint8Array;
   /** The number of eligible nodes in each domain. */
   readonly #nodes: Int32Array;
   /**
-   * A histogram of the topology domains' sums of task counts or weights. It maps each sum to the number of
-   * domains that have that sum.
+   * Each topology domain (such as a zone) has a sum of task counts or weights. This map counts the domains
+   * that have each sum. For example, if three zones have 2, 2 and 5 tasks, it maps 2 to 2 and 5 to 1.
    */
   readonly #levels = new Map<number, number>();
   #least = Number.POSITIVE_INFINITY;
@@ -39,8 +42,8 @@ export class DomainCounts {
   }
 
   /**
-   * Each topology domain has a sum of task counts or weights. Returns the lowest of these sums, or infinity
-   * if there are no domains.
+   * Returns the lowest total of any topology domain, or infinity if there are no domains. A domain's total is
+   * the sum of the task counts or weights of its nodes.
    */
   get least(): number {
     return this.#least;
@@ -56,8 +59,8 @@ export class DomainCounts {
   }
 
   /**
-   * Adds `amount` to a node's count. The counts of nodes are summed per topology domain. Returns whether the
-   * sum for this node's domain changed.
+   * Adds `amount` to a node's task count or weight. Each topology domain (such as a zone) has a sum over its
+   * nodes. Returns whether the sum of this node's domain changed.
    */
   add(slot: number, amount: number): boolean {
     this.#amounts[slot]! += amount;

@@ -28,15 +28,15 @@ export interface Dimension {
 }
 
 /**
- * A topology domain counts as small if it has at most this many nodes. The scheduler caches scores per group
- * of nodes. Small domains with equal task counts are merged into one group, whereas each larger domain forms
- * its own group.
+ * The maximum number of nodes in a small topology domain. The scheduler caches scores per group of equivalent
+ * nodes. Small domains share a group if they have equal task counts. Each larger domain has a group of its
+ * own.
  */
 const smallDomain = 8;
 /**
- * The maximum number of entries in the cache of how much a task adds to each topology domain count. The cache
- * is keyed by namespace, labels and affinity terms. Without a limit, it would grow forever when labels
- * contain task names.
+ * The ledger caches how much a task adds to each topology domain count. This is the maximum number of cache
+ * entries. The cache key is the task's namespace, labels and affinity terms. If labels contain task names,
+ * every task has its own key, so an unlimited cache would grow forever.
  */
 const maxRemembered = 100_000;
 
@@ -70,8 +70,8 @@ export class DomainLedger {
   }
 
   /**
-   * Updates the task counts per topology domain for one change to the scheduler's table of nodes. `number` is
-   * the change's sequence number in the table's change log.
+   * Applies one entry of the node table's change log to the task counts per topology domain. `number` is the
+   * entry's sequence number.
    */
   follow(number: number): void {
     const change = this.#snapshot.taskChange(number);
@@ -87,9 +87,9 @@ export class DomainLedger {
   }
 
   /**
-   * Returns a grouping key for the node. Nodes with the same key are equivalent for the topology spread and
-   * affinity rules. Nodes in the same topology domains get the same key. Nodes in different domains also get
-   * the same key, if those domains have equal task counts and at most `smallDomain` nodes each.
+   * Returns a key that groups nodes that are equivalent for topology spread and affinity rules. For example,
+   * with a rule on zones, all nodes in one zone get the same key. Nodes in two different zones also get the
+   * same key if the zones have equal task counts and at most `smallDomain` nodes each.
    */
   partOf(slot: number): string {
     let part = '';
@@ -123,8 +123,8 @@ export class DomainLedger {
   }
 
   /**
-   * Returns one amount for each topology spread or affinity rule. The amount is what one task adds to that
-   * rule's task count. Returns undefined if no rule counts the task.
+   * Each topology spread or affinity rule keeps a count of the tasks that match it. Returns, for each rule,
+   * how much the given task adds to that count. Returns undefined if the task adds nothing to any count.
    */
   #amountsOf(identity: TaskIdentity): readonly number[] | undefined {
     const known = this.#amounts.get(identity);

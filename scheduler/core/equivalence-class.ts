@@ -1,13 +1,14 @@
 /**
  * Caches the ranking of nodes for all tasks with identical scheduling requirements (the same `signature`).
- * Each call to `place` first updates the cache with the node changes since the previous call.
+ * Each call to `place` first updates the cache for the nodes that changed since the previous call.
  *
- * Two kinds of plugin are not cached. Score plugins that depend on the task's job (those that implement
- * `exceptions`) run for each task. Plugins whose result for a node depends on other nodes run in each
- * decision, once per group of equivalent nodes.
+ * The results of two kinds of plugin are not cached:
+ * - Score plugins that depend on the task's job. They implement `exceptions`, and run for each task.
+ * - Plugins whose result for one node depends on other nodes. They run for each task, once per group of
+ *   equivalent nodes.
  *
- * Invariant: the cached values equal what scheduleTask would compute after the node table change with
- * sequence number `#cursor`.
+ * Invariant: node changes are numbered, and `#cursor` is the last one applied to the cache. The cached values
+ * equal what scheduleTask would compute after that change.
  */
 
 import type { DomainLedger } from './domain-ledger.ts';
@@ -56,8 +57,8 @@ export interface ClassRules extends SlotForms {
  */
 const usualScore = 100;
 /**
- * A placeholder for the filter results that are passed to score plugins. It can be empty, because plugins
- * that score one node at a time never read those results.
+ * An empty array that is passed to score plugins in place of the filter results. This is safe, because
+ * plugins that score one node at a time never read the filter results.
  */
 const noVerdicts = new Uint8Array(0);
 
@@ -69,39 +70,37 @@ export class EquivalenceClass {
   readonly filterStates: readonly unknown[];
   readonly #snapshot: Snapshot;
   /**
-   * The score plugins that may apply to this class of equivalent tasks. If a plugin's score depends on the
-   * task's job, the plugin's state is not cached and is computed again for each task.
+   * The score plugins that may apply to this class of equivalent tasks. Some plugins' scores depend on the
+   * task's job. The state of those plugins is computed for each task instead of being cached.
    */
   readonly #scorers: readonly ScoreRule[];
   readonly #ranking: Ranking;
   /**
-   * For some plugins, such as topology spread, a node's result also depends on other nodes. If one of these
-   * plugins applies, the nodes are ranked in groups. `#parts` holds that grouped ranking, and is then the
-   * same object as `#ranking`. Otherwise `#parts` is undefined.
+   * `#parts` ranks the nodes in groups. It is set only if some plugin's result for one node depends on other
+   * nodes, as with topology spread. It is then the same object as `#ranking`.
    *
-   * `#ledgers` holds the task counts per topology domain. These counts determine which group each node
-   * belongs to.
+   * `#ledgers` holds the task counts per topology domain, which determine each node's group.
    */
   readonly #parts: GroupRanking | undefined;
   readonly #ledgers: readonly DomainLedger[];
   readonly #topologyChanges: number;
   readonly #domainFilters: FilterRule[];
   /**
-   * The score plugins whose score for a node also depends on other nodes. Each entry includes the plugin's
-   * state for the task that is being placed.
+   * The score plugins that cannot score a node in isolation, because the score also depends on other nodes.
+   * Each entry includes the plugin's state for the task that is being placed.
    */
   #domainRules: readonly ScoreRule[] = [];
   /**
-   * A scratch buffer. While a score plugin runs, it holds that plugin's score for each group of nodes. The
-   * buffer is reused to avoid an allocation for each scheduling decision.
+   * A scratch buffer for the scores from one plugin, with one entry for each group of equivalent nodes. It is
+   * reused to avoid an allocation for each scheduling decision.
    */
   readonly #partScores: number[] = [];
   readonly #layout: number;
   #cursor = 0;
   /**
-   * The filter and score plugins that depend only on a node's own attributes, and not on its tasks.
-   * `#factTotals` caches their combined result for each node: the total score, or `infeasible` if a filter
-   * rejects the node.
+   * `#factFilters` and `#factScorers` are the plugins that read only a node's own attributes, and not the
+   * tasks on it. `#factTotals` caches their combined result for each node. That result is the total score, or
+   * `infeasible` if a filter rejects the node.
    */
   readonly #factFilters: FilterRule[];
   readonly #factScorers: ScoreRule[];
@@ -154,8 +153,9 @@ export class EquivalenceClass {
   }
 
   /**
-   * Reports whether the cached node scores are still usable. They become invalid when the node table's
-   * `layout` counter changes, because the plugins' cached state then refers to outdated columns of the table.
+   * Reports whether the cached node scores are still usable. Some cluster changes, such as a new resource
+   * type or changed namespace labels, make the plugins' cached state outdated. The scheduler's table of nodes
+   * increments its `layout` counter on each such change, which invalidates the scores.
    */
   get isValid(): boolean {
     const { layout, topologyChanges, forgottenChanges } = this.#snapshot;
@@ -186,8 +186,8 @@ export class EquivalenceClass {
   }
 
   /**
-   * Returns the score plugins that apply to this task. They may differ between the tasks of one equivalence
-   * class.
+   * Returns the score plugins that apply to this task. Two tasks can need different score plugins even if the
+   * scheduler otherwise treats them as equivalent.
    */
   #rulesFor(task: SchedulingTask): ScoreRule[] {
     const rules: ScoreRule[] = [];
@@ -266,9 +266,8 @@ export class EquivalenceClass {
   }
 
   /**
-   * Equivalent nodes are scored together as one group. A node's group depends on the task counts of the
-   * node's topology domains. After those counts have changed, this method moves the affected nodes to their
-   * new groups.
+   * Regroups nodes after the number of tasks in their topology domains has changed. The scheduler scores
+   * equivalent nodes together as one group, and those task counts determine which nodes are equivalent.
    */
   #moveSlots(): void {
     const { rank } = this.#snapshot;
@@ -330,10 +329,10 @@ function isPerTask({ plugin }: { plugin: SlotScorer }): boolean {
 }
 
 /**
- * Returns a function that computes the key by which equivalent nodes are grouped. Two nodes get the same key
- * if both of these hold:
- * - Each of `ledgers`, which count tasks per topology domain, treats the nodes as equivalent.
- * - The nodes are in the same domain of each topology in `domains`, such as zone and rack.
+ * Returns a function that maps a node to a grouping key. Two nodes get the same key if both of these hold:
+ * - They are in the same domain of each topology in `domains`, for example the same zone and the same rack.
+ * - Every entry of `ledgers` puts them in the same group. A ledger counts tasks per topology domain and
+ *   groups the nodes by those counts.
  */
 function partKeys(ledgers: readonly DomainLedger[], domains: readonly Topology[]): GroupRules['keyOf'] {
   const numberOf = (slot: number): number =>

@@ -26,8 +26,8 @@ export interface Explanation {
    */
   rejected: RejectedNodes[];
   /**
-   * The node that comes closest to fitting. Set only if a node was rejected solely for insufficient
-   * resources.
+   * The node that comes closest to fitting the task. Set only if at least one node was rejected for no other
+   * reason than insufficient resources.
    */
   closest?: { node: string; shortages: Shortage[] };
   /** The node on which capacity is being freed for the task. */
@@ -125,8 +125,8 @@ function explanation(
 }
 
 /**
- * Formats a shortage, such as "needs 500m more cpu". Adds the request and the allocatable amount if the task
- * would not fit even on the empty node.
+ * Formats a resource shortage on a node, such as "needs 500m more cpu". If the task requests more than the
+ * node's allocatable amount, the text also shows both amounts.
  */
 function shortageText({ resource, missing, requested, allocatable }: Shortage): string {
   const text = `needs ${formatAmount(resource, missing)} more ${resource}`;

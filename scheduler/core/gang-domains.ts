@@ -32,17 +32,24 @@ const freeOn =
   (resource, slot) =>
     snapshot.resource(resource)?.free[slot] ?? 0;
 
-/** The topology levels to try, from the smallest domain to the largest. */
+/**
+ * The node labels of the topology domains in which to try placing a gang, from the smallest domain to the
+ * largest.
+ */
 const topologyKeys = [rackLabel, zoneLabel];
-/** The maximum number of domains to try at one topology level before moving on to the next. */
+/**
+ * When placing a gang, the maximum number of domains to try at each topology level. For example, the
+ * scheduler tries this many racks before it moves on to zones.
+ */
 const maxTries = 16;
 
 /**
- * Returns the topology domains that may fit `count` copies of the task, in the order in which to try them.
- * Racks come before zones. Among racks or among zones, the tightest fit comes first. The last entry is
- * undefined and stands for the whole cluster.
- * If the gang has a `topologyKey`, the result instead lists all domains of that key that may fit, with no
- * entry for the whole cluster.
+ * Returns the topology domains in which a gang of `count` copies of the task may fit, in the order in which
+ * to try them. The order is racks, then zones, then `undefined`, which stands for the whole cluster. Racks
+ * and zones are each sorted with the tightest fit first.
+ *
+ * If the gang has a `topologyKey`, the result holds only domains of that key, and no entry for the whole
+ * cluster.
  */
 export function gangDomains(snapshot: Snapshot, task: SchedulingTask, count: number): (Domain | undefined)[] {
   const fitting = (key: string): Domain[] => {

@@ -1,27 +1,31 @@
 /**
- * Finds the best node for a task that has topology spread or affinity rules. With these rules, one placement
- * can change the feasibility and score of every node in a topology domain. To handle this efficiently, nodes
- * that are equivalent under the rules are stored in small groups, and each group tracks its best node. The
- * spread and affinity plugins run once per group. A scheduling decision scans the list of groups, but
- * examines individual nodes in only a few groups. A placement updates one group.
+ * Finds the best node for a task that has topology spread or affinity rules. With these rules, placing one
+ * task can change the feasibility and score of every node in a topology domain, such as a zone.
  *
- * Invariant: all nodes in a group have the same grouping key, and between calls each group knows its best
- * feasible node. The caller may renumber the nodes' tie-breaking ranks between calls, as long as the order of
- * the ranks is preserved.
+ * To avoid evaluating all those nodes again, nodes that the rules treat identically are stored in small
+ * groups. Each group tracks its best node, and the spread and affinity plugins run once per group. A
+ * scheduling decision scans the list of groups, but examines individual nodes in only a few groups. Placing a
+ * task updates one group.
+ *
+ * Invariant: all nodes in a group have the same key (see `keyOf`), and between calls each group knows its
+ * best feasible node. Each node has a rank, which breaks ties. The caller may renumber the ranks between
+ * calls, as long as their order stays the same.
  */
 import { infeasible, type Ranking, type ScorePenalty } from './score-tree.ts';
 
 export interface GroupRules {
   /**
-   * Returns the node's grouping key. The `evaluate` callback, which filters and scores groups, must treat nodes
-   * with the same key identically.
+   * Returns the key by which nodes are grouped. Nodes may share a key only if `evaluate` gives them the same
+   * filter result and the same score.
    */
   keyOf(slot: number): string | number;
   /**
-   * Filters and scores groups of nodes, given one representative node per group. The `raises` array has one
-   * number per group, and this method adds the group's score to that number. If the group is infeasible, the
-   * method sets the number to the special value `closed` instead. A group that is already marked `closed` has
-   * no representative node, and must be skipped.
+   * Filters and scores groups of equivalent nodes. Both arrays have one entry per group: `slots` holds a
+   * representative node, and `raises` holds a running score.
+   *
+   * An implementation adds each group's score to its entry in `raises`, or sets the entry to `closed` if the
+   * group fails a filter. It must skip entries that are already `closed`, because those groups have no
+   * representative node.
    */
   evaluate(slots: readonly number[], raises: number[]): void;
 }
@@ -35,9 +39,9 @@ export const closed = Number.NEGATIVE_INFINITY;
 
 const unset = -1;
 /**
- * The maximum number of equivalent nodes in one group. Each group tracks its best node, and finding a new
- * best node costs more in a larger group. Smaller groups mean that each scheduling decision has more groups
- * to evaluate.
+ * The scheduler ranks equivalent nodes in groups, and tracks the best node of each group. This is the maximum
+ * group size. It is a trade-off: larger groups take longer to search for a new best node, and smaller groups
+ * give each scheduling decision more groups to evaluate.
  */
 const groupSize = 32;
 
@@ -49,7 +53,10 @@ export class GroupRanking implements Ranking {
    * never been feasible.
    */
   readonly #groupOf: Int32Array;
-  /** Maps each grouping key to the IDs of the node groups that have this key and are not full yet. */
+  /**
+   * Equivalent nodes have the same key, and are stored in groups of limited size. This map holds, for each
+   * key, the IDs of the groups that have room for more nodes.
+   */
   readonly #open = new Map<string | number, Set<number>>();
   readonly #groups: Group[] = [];
   readonly #empty: number[] = [];
@@ -87,8 +94,8 @@ export class GroupRanking implements Ranking {
   }
 
   /**
-   * Nodes are ranked in groups. Each node has a grouping key, which is the same for all nodes in a group. If
-   * this node's key has changed, this method moves the node to a group that has the new key.
+   * Nodes are ranked in groups, and all nodes in a group have the same grouping key. If the key of the node
+   * in row `slot` has changed, this method moves the node to a group with the new key.
    */
   move(slot: number, rank: Int32Array): void {
     const group = this.#groupOf[slot]!;
@@ -125,9 +132,9 @@ export class GroupRanking implements Ranking {
   }
 
   /**
-   * Returns the most promising group of nodes. Each group is rated by the score of its best node, plus the
-   * group's topology spread and affinity score. If the search for the best node starts with this group, it
-   * can skip most other groups.
+   * Nodes are ranked in groups. Returns the group that is most likely to contain the best node. A group's
+   * rating is the score of its best node, plus the topology spread and affinity score that its nodes share.
+   * Searching this group first lets the scheduler skip most other groups.
    */
   #mostPromising(): number {
     const tops = this.#tops;

@@ -43,8 +43,8 @@ export function mayEnablePreemption(
   if (event.type === 'ClaimChanged' || event.type === 'TaskPlaced' || event.type === 'NodeRemoved')
     return false;
   const limit = victimLimit(priority);
-  // Ignore the removal of a task whose priority was low enough for the pending task to preempt it. The last
-  // preemption attempt already counted that task's resources as available.
+  // A task was removed from the node. If the pending task was allowed to preempt that task, the removal is no
+  // reason to retry. The last preemption attempt already counted the removed task's resources as available.
   if (event.type === 'TaskReleased' && event.priority !== undefined && event.priority < limit) return false;
   if (!filters.some(({ name, cleared }) => cleared && refusedBy.has(name))) return false;
   const { slot } = event;

@@ -3,9 +3,18 @@
  * task passes through them. A plugin has a name and implements any subset of the extension points. `Profile`
  * (profile.ts) collects the plugins for each extension point, and `scheduleTask` (schedule.ts) calls them.
  *
- *  Plugins process all nodes in one call: a filter marks the nodes that it rejects, and a scorer fills in the score of every node. Plugins must be pure, with no clock, randomness or I/O.
+ * Plugins process all nodes in one call: a filter marks the nodes that it rejects, and a scorer fills in the
+ * score of every node. Plugins must be pure, with no clock, randomness or I/O.
  *
- *  The methods `admits` and `scoreSlot` instead evaluate a single node. They let the scheduler cache results for equivalent tasks and reevaluate only changed nodes (class-index.ts). Their results may depend only on that node and on the task's equivalence class (its `signature`). If the plugin implements `ledgerOf`, the results may also depend on the task counts per topology domain. If any plugin lacks the single-node methods, the scheduler scans all nodes for every task. That is slower, but gives the same decisions.
+ * A plugin can also implement two methods that evaluate a single node: `admits` filters it, and `scoreSlot`
+ * scores it. With these, the scheduler can cache results for equivalent tasks and reevaluate only the nodes
+ * that changed (class-index.ts). If any plugin lacks them, the scheduler scans all nodes for every task. That
+ * is slower, but gives the same decisions.
+ *
+ * For the cache to be correct, the single-node methods may depend only on:
+ * - The node being evaluated.
+ * - The task's equivalence class (its `signature`).
+ * - The task counts per topology domain, if the plugin provides them through `ledgerOf`.
  */
 import type { Task } from '../../api/kinds/tasks/task.ts';
 import type { DomainLedger } from './domain-ledger.ts';
@@ -19,7 +28,9 @@ import type { Topology } from './snapshot/topology.ts';
  * The filter result that marks a node as feasible, which means that no filter has rejected the node so far.
  */
 export const feasible = 0;
-/** The value in the array of filter results for a row of the scheduler's node table that holds no node. */
+/**
+ * The filter result that marks an unused row of the scheduler's node table, meaning a row that holds no node.
+ */
 export const absent = 255;
 
 /**
@@ -28,14 +39,17 @@ export const absent = 255;
  */
 export interface FilterResults {
   /**
-   * The filter result for each row of the node table. An entry is `feasible`, `absent` (the row holds no
-   * existing node), or the number of the first filter that rejected the node.
+   * The filter result for each node, indexed by the node's row in the scheduler's table of nodes. Each entry
+   * is one of:
+   * - `feasible`: no filter has rejected the node.
+   * - `absent`: there is no node in this row.
+   * - The position in the filter list (starting at 1) of the first filter that rejected the node.
    */
   readonly column: Uint8Array;
   /**
-   * The number that identifies the filter plugin that is currently running. To reject a node, the filter
-   * writes this number to the node's entry in the `column` array. The filter may only overwrite entries whose
-   * value is `feasible`.
+   * The number that identifies the running filter plugin. `column` holds one filter result per node, and the
+   * plugin rejects a node by writing this number to that node's entry. It may overwrite only entries that are
+   * still `feasible`.
    */
   readonly mark: number;
 }
@@ -58,10 +72,11 @@ export interface Shortage {
 
 /** A constraint that could be removed from a task to make it schedulable. */
 export interface Relaxation {
-  /** A one-word name for the task field that would be changed, such as `nodeSelector`. */
+  /** A one-word name for the scheduling constraint that this suggestion relaxes, such as `nodeSelector`. */
   kind: string;
   /**
-   * Describes the change to users as an "if" clause, such as `if the required node affinity were removed`.
+   * Describes the suggested change to the task as an "if" clause for users, such as `if the required node
+   * affinity were removed`.
    */
   text: string;
   change: (spec: Task['spec']) => Partial<Task['spec']>;
@@ -77,8 +92,8 @@ export interface ScoreBounds {
 export type ClusterEvent =
   | SlotEvent
   /**
-   * A change that affects the tasks that use this PersistentVolumeClaim. If `claim` is undefined, the change
-   * affects every task that uses any PersistentVolumeClaim.
+   * A PersistentVolumeClaim has changed, which affects the tasks that use it. If `claim` is undefined, all
+   * tasks that use any PersistentVolumeClaim are affected.
    */
   | { type: 'ClaimChanged'; claim: string | undefined };
 
@@ -113,8 +128,9 @@ export interface Plugin<FilterState = unknown, ScoreState = unknown> {
    */
   readonly readsTaskLabels?: boolean;
   /**
-   * Whether the plugin's result for a node also depends on other nodes. If so, the plugin must implement
-   * `ledgerOf`, which returns its task counts per topology domain.
+   * Whether the plugin's result for one node also depends on other nodes, as with topology spread. Such a
+   * plugin must implement `ledgerOf`, which returns the task counts per topology domain that the result
+   * depends on.
    */
   readonly readsOtherNodes?: boolean;
 
@@ -135,10 +151,12 @@ export interface Plugin<FilterState = unknown, ScoreState = unknown> {
   /** The single-node form of `filter`. Returns true if the node passes. */
   admits?(state: FilterState, snapshot: Snapshot, slot: number): boolean;
   /**
-   * Adapts the filter's state for preemption. A filter plugin implements this method if its result depends on
-   * which tasks are on a node. The scheduler uses the returned state to check whether a node would pass the
-   * filter after the node's tasks are preempted. A result of undefined means that every node would pass. The
-   * scheduler checks resource totals separately.
+   * Returns a version of the filter's state for evaluating preemption. The scheduler uses it to check whether
+   * a node would pass this filter once the node's tasks are preempted. Returns undefined if every node would
+   * then pass.
+   *
+   * Implement this method if the filter's result depends on which tasks run on a node. It need not cover
+   * resource totals, which the scheduler checks separately.
    */
   cleared?(state: FilterState): FilterState | undefined;
   /**
@@ -184,27 +202,31 @@ export interface Plugin<FilterState = unknown, ScoreState = unknown> {
    */
   normalize?(raw: number, bounds: ScoreBounds): number;
   /**
-   * Returns the plugin's task counts per topology domain. The scheduler keeps these counts up to date for as
-   * long as it caches the plugin's state. A plugin implements this method only if its result for one node
-   * depends on other nodes.
+   * Returns the plugin's task counts per topology domain. A plugin implements this method only if its result
+   * for one node depends on other nodes. The scheduler keeps the counts up to date while it caches the
+   * plugin's state.
    *
-   * The scheduler groups nodes by the key that `DomainLedger.partOf` returns. `admits` and `scoreSlot` must
-   * return the same results for all nodes in a group.
+   * The scheduler treats two nodes as equivalent if `DomainLedger.partOf` returns the same key for both. The
+   * plugin's per-node filter (`admits`) and per-node score (`scoreSlot`) must give the same results for such
+   * nodes.
    */
   ledgerOf?(state: FilterState | ScoreState): DomainLedger;
   /**
-   * Returns the nodes that this plugin may score below 100, as a map keyed by each node's row in the
-   * scheduler's node table. All other nodes score exactly 100. A score plugin implements this method if its
-   * state depends on the task's job. The scheduler shares cached scores among tasks with identical
-   * requirements, but cannot share scores that depend on the job.
+   * Returns the nodes that this plugin may score below 100. The map's keys are row numbers in the scheduler's
+   * node table. All other nodes score exactly 100.
+   *
+   * Implement this method if the plugin's score depends on the task's job. The scheduler shares cached scores
+   * among tasks with identical requirements, even across jobs, so it cannot take such a score from that
+   * cache.
    */
   exceptions?(state: ScoreState): ReadonlyMap<number, unknown>;
   /**
-   * Returns the topologies, such as zone and rack, that determine this plugin's score. Two nodes get the same
-   * score if they are in the same domain of every returned topology. If a plugin's score depends on the
-   * task's job, the plugin implements either this method or `exceptions`.
+   * Returns the topologies, such as zone and rack, that determine this plugin's score. For example, if the
+   * result is zone and rack, all nodes in the same zone and rack get the same score. A plugin whose score
+   * depends on the task's job implements either this method or `exceptions`.
    *
-   *  The method must return the same topologies for all equivalent tasks (tasks with the same signature). The only exception is a task whose job does not affect the score: for that task, the method returns no topologies.
+   * The result must be the same for all equivalent tasks (tasks with the same scheduling signature). As the
+   * only exception, the result is empty for a task whose job does not affect the score.
    */
   domainsFor?(task: SchedulingTask, snapshot: Snapshot): readonly Topology[];
 }

@@ -1,8 +1,10 @@
 /**
- * Finds the cheapest preemption for an unschedulable task. The victims on each node are cached for each class
- * of equivalent tasks, and recomputed only when the node changes. The nodes are divided into groups, and the
- * nodes of a group are compared again only if one of them has changed. Handling thousands of preempting tasks
- * therefore costs little more than handling one.
+ * Finds the cheapest preemption for an unschedulable task. Thousands of preempting tasks cost little more
+ * than one, because results are cached at two levels:
+ * - The victims on each node are cached for each class of equivalent tasks. They are recomputed only when the
+ *   node changes.
+ * - The nodes are divided into groups. The search for a group's best node is repeated only if a node in that
+ *   group has changed.
  *
  * Invariant: `find` returns the same result as a full scan of all nodes, and has no side effects on the
  * cluster state.
@@ -30,14 +32,14 @@ export interface Preemption {
   /** Whether evicting the victims violates a disruption budget. */
   overridesBudgets: boolean;
   /**
-   * Whether some of the victim tasks are moved to other nodes rather than preempted. A victim is moved if the
-   * pending task is not allowed to preempt it. The scheduler has verified that the moved tasks fit on other
-   * nodes.
+   * Whether making room for the pending task involves moving tasks to other nodes. A task is moved if the
+   * pending task is not allowed to preempt it. The scheduler has verified that the moved tasks fit elsewhere.
    */
   byMoves?: boolean;
   /**
-   * Set if the pending task evicts nothing and instead waits for running tasks to reach their deadlines. This
-   * is the time by which enough of them will have terminated, in milliseconds since the epoch.
+   * Set only if the pending task waits for running tasks to reach their deadlines, instead of evicting them.
+   * The value is the time by which enough of them will have terminated for the pending task to fit, in
+   * milliseconds since the epoch.
    */
   endsByMs?: number;
 }
@@ -48,13 +50,16 @@ interface PreemptorClass {
   cursor: number;
   /** The filter plugins whose result for a node does not depend on which tasks are evicted. */
   unresolvableFilters: { plugin: SlotFilter; state: unknown }[];
-  /** The topology filters whose results may change if tasks on the node are evicted. */
+  /**
+   * The filters that depend on other tasks in a node's topology domain, such as its zone. Evicting tasks can
+   * change their results.
+   */
   domainFilters: readonly DomainFilter[];
   candidates: (PreemptionCandidate | undefined)[];
   /**
-   * The rows of the node table are divided into blocks. For each block, this holds the row of the node with
-   * the lowest preemption cost. An entry is -1 if preemption helps on no node in the block, and undefined if
-   * the entry must be recomputed.
+   * Caches the node with the lowest preemption cost in each block of consecutive rows of the node table. Each
+   * entry is that node's row number. An entry is -1 if preemption helps on no node in the block, and
+   * undefined if the entry must be recomputed.
    */
   leaders: (number | undefined)[];
 }

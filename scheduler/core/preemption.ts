@@ -45,14 +45,14 @@ export interface PreemptionCandidate {
   sum: number;
   /**
    * The work that the victims would lose: their runtime in seconds, multiplied by their number of CPUs and
-   * GPUs. Runtime is counted up to a fixed time instead of the current time. That time is the preempting
-   * task's creation time, rounded up to the next full hour.
+   * GPUs. Runtime is measured up to the preempting task's creation time, rounded up to a full hour. The
+   * current time is not used, so that cached costs stay valid.
    */
   lost: number;
   count: number;
   /**
-   * The earliest start time among the highest-priority victims, negated. Lower values are cheaper, so
-   * preemption prefers victims that started recently.
+   * A preemption cost that favors evicting recently started tasks. It is the earliest start time among the
+   * highest-priority victims, negated, so that a later start gives a lower cost.
    */
   start: number;
 }
@@ -139,9 +139,9 @@ function victimsOn(
 }
 
 /**
- * Splits tasks into those that a disruption budget protects from eviction and the rest. As in kube-scheduler,
- * the evictions that a budget allows are assigned to the most important tasks first. The remaining tasks
- * under that budget are protected.
+ * Splits tasks into two lists: those that a disruption budget protects from eviction, and all others. As in
+ * kube-scheduler, tasks are counted against their budget in order of importance, most important first. Once
+ * the budget allows no more evictions, its remaining tasks are protected.
  */
 function byProtection(
   residents: readonly Resident[],
@@ -156,8 +156,8 @@ function byProtection(
 
 /**
  * Completes the list of preemption victims, and computes the cost of evicting them. If the evictions would
- * take a gang below its minimum size, the gang's remaining members become victims too. The cost of evicting a
- * whole gang is cached, because it is the same whichever member's node is being considered.
+ * take a gang below its minimum size, the gang's remaining members become victims too. Evicting a whole gang
+ * costs the same for every candidate node, so that result is cached.
  */
 function withGangs(
   task: SchedulingTask,
@@ -207,10 +207,7 @@ class PreemptorFit {
   readonly #slot: number;
   readonly #snapshot: Snapshot;
   readonly #gpuMilli: number;
-  /**
-   * The preemption simulation removes tasks from the node. This set holds the GPU capacity that the currently
-   * removed tasks were using.
-   */
+  /** The GPU capacity that the preemption simulation has freed so far by removing tasks from the node. */
   readonly #returned = new Set<DeviceShares>();
   /**
    * The topology filters, such as topology spread, that reject the node before any task is preempted. Filters
@@ -263,8 +260,8 @@ class PreemptorFit {
   }
 
   /**
-   * Simulating a preemption changes the number of tasks counted in each topology domain. Other code shares
-   * those counts, so this method restores them. This object must not be used afterwards.
+   * Restores the task count of each topology domain. Simulating a preemption changes these counts, and other
+   * code shares them. This object must not be used afterwards.
    */
   restore(): void {
     for (const resident of this.#removedResidents) this.#putBack(resident);
@@ -341,9 +338,9 @@ export function hourOf(created: string): number {
 }
 
 /**
- * Rounds a duration down to whole hours. It is applied to the running time that preemption victims would
- * lose, so that two sets of victims tie if their losses differ by only a few minutes. The next criterion,
- * which favors fewer victims, then breaks the tie.
+ * Rounds a duration down to whole hours. Preemption compares sets of victims by how much running time they
+ * would lose. Rounding keeps a difference of a few minutes from deciding that comparison. The next criterion,
+ * which favors fewer victims, decides instead.
  */
 function wholeHours(seconds: number): number {
   return Math.floor(seconds / 3600);

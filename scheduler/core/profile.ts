@@ -103,8 +103,8 @@ const packers: readonly Plugin[] = [fragmentation, firstFit, bestFit];
 const withoutPacking = defaultPlugins.filter(({ plugin }) => !packers.includes(plugin));
 
 /**
- * The `spread` profile, for services that need headroom more than the cluster needs empty nodes. Prefers
- * empty nodes and balanced CPU and memory use.
+ * The `spread` profile prefers empty nodes and balanced CPU and memory use. Use it when spare capacity on
+ * each service's node matters more than keeping whole nodes free.
  */
 export const spreadingPlugins: readonly PluginEntry[] = [
   ...withoutPacking,
@@ -143,8 +143,8 @@ export const pluginSets: ReadonlyMap<string, readonly PluginEntry[]> = new Map([
 const maxFilters = 254;
 
 /**
- * Each filter's `preFilter` state for a task, in the order of `Profile.filters`. Undefined for filters that
- * do not apply.
+ * The state that each filter plugin computed for one task in its `preFilter` step. The entries are in the
+ * same order as `Profile.filters`. An entry is undefined if that filter does not apply to the task.
  */
 export type FilterStates = readonly unknown[];
 
@@ -165,8 +165,8 @@ export class Profile {
    */
   readonly slotForms: SlotForms | undefined;
   /**
-   * Buffers for the current decision, indexed by the node's row in the node table. They hold the filter
-   * results and, in `totals`, the weighted sum of the scores.
+   * Scratch buffers for scheduling one task, with one entry per node. `verdicts` holds the filter results,
+   * and `totals` holds the weighted sum of the scores.
    */
   verdicts = new Uint8Array(0);
   totals = new Float64Array(0);
@@ -226,8 +226,8 @@ export class Profile {
 }
 
 /**
- * Removes the score plugins that other plugins replace. A plugin in `applicable` replaces the plugins listed
- * in its `insteadOf` setting. The remaining plugins keep their order.
+ * A score plugin can replace other score plugins by naming them in its `insteadOf` setting. Returns
+ * `applicable` without the replaced plugins, in the same order.
  */
 export function withoutReplacedScorers<T extends Pick<WeightedScorer, 'insteadOf'> & { plugin: Plugin }>(
   applicable: readonly T[],

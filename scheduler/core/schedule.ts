@@ -36,8 +36,8 @@ export interface NoPlacement {
 }
 
 /**
- * The factor by which `nodeValue` multiplies a node's total score before it adds the tie-breaking score. The
- * factor is larger than any tie-breaking score, so a higher total always wins.
+ * Nodes are compared by one number: the total score times this factor, plus a tie-breaking score (see
+ * `nodeValue`). The factor is larger than any tie-breaking score, so a higher total always wins.
  */
 export const worthOfTotal = 1024;
 

@@ -16,8 +16,8 @@ const noSlot = -1;
 const groupBits = 4;
 
 /**
- * Returns a penalty that is added to a node's score during one search for the best node. The penalty is 0 for
- * most nodes, and negative for the others.
+ * Returns an adjustment to a node's score, which applies to only one search for the best node. It is 0 for
+ * most nodes, and negative for the others. `slot` is the node's row in the node table.
  */
 export type ScorePenalty = (slot: number) => number;
 
@@ -31,8 +31,9 @@ export interface Ranking {
   set(slot: number, value: number, rank: Int32Array): void;
   build(rank: Int32Array): void;
   /**
-   * Finds the best node after adjusting each node's score by a penalty, `handicap(slot)`, which is zero or
-   * negative. Returns that node's row in the node table, or -1 if no node is feasible.
+   * Finds the node with the highest score, after adding the penalty `handicap(slot)` to each node's score. A
+   * penalty is zero or negative. Returns the node's row in the scheduler's table of nodes, or -1 if no node
+   * is feasible.
    */
   bestWith(handicap: ScorePenalty | undefined, rank: Int32Array): number;
 }
@@ -40,9 +41,9 @@ export interface Ranking {
 export class ScoreTree implements Ranking {
   readonly values: Float64Array;
   /**
-   * A tournament tree that tracks the highest-scoring cluster node. Each vertex holds the best cluster node
-   * of its subtree, identified by that node's row in the node table. Vertex n has children 2n and 2n+1, and
-   * the leaves start at index `#groups`.
+   * A tournament tree, stored as an array, that finds the node with the highest score. Each entry holds the
+   * winner of its subtree, as a row number in the scheduler's node table. The children of entry n are entries
+   * 2n and 2n+1. The leaves start at index `#groups`.
    */
   readonly #winners: Int32Array;
   readonly #groups: number;
@@ -107,9 +108,9 @@ export class ScoreTree implements Ranking {
       if (handicap(winner) === 0) {
         consider(winner);
       } else if (at < groups) {
-        // The best cluster node in this subtree is penalized in this search, so another node may beat it.
-        // Both child subtrees must therefore be searched. Start with the child that does not contain the
-        // penalized node. A good score found there may let the search skip parts of the other child.
+        // The highest-scoring cluster node in this subtree has a score penalty for the current task, so
+        // another cluster node may beat it. Search both children. Start with the child that does not contain
+        // the penalized node, because a good score there may let the search skip parts of the other child.
         const side = winners[2 * at] === winner ? 1 : 0;
         search(2 * at + side);
         search(2 * at + 1 - side);

@@ -7,14 +7,14 @@ import type { TaskRequest } from './task-request.ts';
 
 export interface Assignment<Task extends TaskRequest = TaskRequest> {
   node: string;
-  /** All outstanding offers for the node. They are consumed together. */
+  /** All unused Mesos resource offers for the node. The assigned tasks consume these offers together. */
   offers: Offer[];
   tasks: Assigned<Task>[];
 }
 
 /**
- * A task that the library's caller submitted, after it has been assigned to a node. `ports` holds the
- * assigned port numbers instead of the requested number of ports.
+ * A submitted task after the scheduler has assigned it to a node. In the submitted task, `ports` is how many
+ * ports it needs. Here, `ports` lists the assigned port numbers.
  */
 export type Assigned<Task extends TaskRequest = TaskRequest> = Omit<Task, 'ports'> & { ports: number[] };
 

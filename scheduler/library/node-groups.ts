@@ -29,14 +29,13 @@ export interface NodeGroup {
    */
   cooldownSeconds?: number;
   /**
-   * The key of a node label, such as the zone label. The group's nodes are kept evenly spread over the
-   * label's values. A scale-down first removes nodes from the value (for example, the zone) that has the most
-   * idle nodes.
+   * The key of a node label over whose values the group's nodes are spread evenly. For example, with the zone
+   * label, a scale-down first removes nodes from the zone that has the most idle nodes.
    */
   balancedBy?: string;
   /**
-   * The resources that a new node would offer. If this field is set, unschedulable tasks can also cause nodes
-   * to be added to the group.
+   * The resources that a new node in this group would have. If set, the group can also scale up to fit
+   * unschedulable tasks.
    */
   resources?: Quantities;
 }

@@ -133,10 +133,10 @@ export class OfferedNodes {
     for (const node of this.#changed) {
       const isEmpty = node.offers.size + node.running.size === 0;
       const isOld = nowMs - (node.offeredMs ?? Number.NEGATIVE_INFINITY) >= this.#rememberMs;
-      // Nodes that stay in the `#changed` set are checked again the next time this method runs. Two kinds of
-      // node stay:
-      // - A node that is marked for removal stays until the mark expires.
-      // - A node with no offers and no tasks stays until `#rememberMs` has passed since its last offer.
+      // Remove the node from `#changed`, unless the next call must check it again. That is needed in two
+      // cases:
+      // - The node is marked for removal, and the mark has not expired.
+      // - The node has no offers and no tasks, and its last offer was less than `#rememberMs` ago.
       if (node.leavingMs <= nowMs && (!isEmpty || isOld)) this.#changed.delete(node);
       if (!isEmpty || !isOld) {
         this.#show(node, nowMs);

@@ -74,8 +74,8 @@ export class Scaling {
   }
 
   /**
-   * Returns the number of nodes that the group must add for unschedulable tasks. Each task is assigned to the
-   * first group that can run it.
+   * Returns how many nodes to add to the node group so that the unschedulable tasks fit. If several groups
+   * could run a task, only the first of them grows for that task.
    */
   #shortfall(group: NodeGroup, refused: readonly SchedulingTask[], size: number, nowMs: number): number {
     const { resources, labels, name, maxSize = Number.POSITIVE_INFINITY } = group;

@@ -39,11 +39,15 @@ export type Constraint =
   /** Requires a node on which the label `label` has one of the given `values`. */
   | { label: string; values: readonly string[] }
   /**
-   * Allows at most one matching task for each value of the node label named in `uniqueBy`. A task matches if
-   * it has all the labels of the task that is being placed.
+   * Places similar tasks on nodes with different values of this node label. For example, a zone label allows
+   * at most one such task per zone. Another task is similar if it has all the labels of the task being
+   * placed.
    */
   | { uniqueBy: string }
-  /** Spreads matching tasks evenly over the values of this node label, with a maximum skew of 1. */
+  /**
+   * Spreads tasks evenly over the values of this node label, with a maximum skew of 1. Only tasks that have
+   * all the labels of the task being placed are counted.
+   */
   | { balancedBy: string }
   /** Requires that no other task runs on the node. */
   | { exclusive: true };
@@ -88,8 +92,7 @@ function taskOf(request: TaskRequest): Task {
 }
 
 /**
- * The weight of the affinity term that a soft constraint is converted to. All soft constraints have the same
- * weight.
+ * Each soft constraint of a task is converted to a preferred affinity term. All those terms get this weight.
  */
 const weight = 100;
 

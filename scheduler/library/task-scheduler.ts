@@ -186,8 +186,8 @@ class OfferScheduler implements TaskScheduler {
 
   withdraw(offerId: string): void {
     const offer = this.#nodes.withdraw(offerId);
-    // After an offer is rescinded, another framework may be using its resources. Clear the last offer time,
-    // so that autoscaling does not count the node as idle.
+    // The Mesos master has rescinded the offer, so another framework may be using those resources. Clear the
+    // node's last offer time, so that autoscaling does not count the node as idle.
     if (offer) this.#nodes.get(offer.node).offeredMs = undefined;
   }
 }

@@ -44,8 +44,8 @@ function bestFrom(cluster: MoveSimulation, from: string): ReturnType<Objective['
     const { to } = relocation;
     const after = [cluster.fullness(from), cluster.fullness(to)] as const;
     cluster.takeBack(relocation);
-    // The benefit of a move is how much it lowers the peak utilization. The peak is the utilization of the
-    // source node or the destination node, whichever is higher.
+    // Rate the move by how much it lowers peak utilization. Compare the source node's utilization before the
+    // move with that of the fuller of the two nodes after it.
     const gain = before - Math.max(...after);
     const text =
       `${from} is ${percent(before)} full and ${to} is ${percent(cluster.fullness(to))} full; ` +

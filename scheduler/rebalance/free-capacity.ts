@@ -11,13 +11,14 @@ import type { MoveSimulation, Relocation } from './move-simulation.ts';
 import type { Objective } from './objective.ts';
 
 /**
- * The search runs in rounds, and each entry is the maximum number of tasks to move in one round. All nodes
- * are tried with few moves before any node is tried with more.
+ * To free capacity for a pending task, the scheduler searches for running tasks to move off a node. The
+ * search runs in rounds, and each entry is the maximum number of tasks to move in that round. Solutions that
+ * move few tasks are therefore tried on all candidate nodes first.
  */
 const rounds = [1, 3, 8] as const;
 /**
- * The search for tasks to move runs in several rounds. This is the maximum number of nodes that one round
- * tries, starting with the emptiest. Trying all nodes would take too long in a large cluster.
+ * The maximum number of nodes to try in each round of the search for tasks to move. The emptiest nodes are
+ * tried first. Trying all nodes would take too long in a large cluster.
  */
 const maxNodes = 100;
 const maxSingles = 500;
@@ -69,9 +70,9 @@ function byNode(cluster: MoveSimulation): Movable[][] {
 }
 
 /**
- * Returns candidate sets of tasks to move to other nodes. The `nodes` parameter lists the movable tasks of
- * each node. Normally there is one set per node, with up to `most` tasks. If `most` is 1, there is one set
- * per task instead.
+ * Returns candidate sets of tasks to move to other nodes. `nodes` holds one list of movable tasks per node.
+ * The result normally has one set per node, with up to `most` of that node's tasks. If `most` is 1, each task
+ * forms its own set.
  */
 function groupsOf(nodes: readonly Movable[][], most: number): Movable[][] {
   return most === 1
@@ -80,8 +81,8 @@ function groupsOf(nodes: readonly Movable[][], most: number): Movable[][] {
 }
 
 /**
- * Moves tasks one at a time until the pending task fits. If it never fits, undoes the moves and returns
- * undefined.
+ * Makes room for a pending task in the simulation, by moving other tasks one at a time. Returns the moves as
+ * soon as the pending task fits. If it never fits, undoes the moves and returns undefined.
  */
 function clear(cluster: MoveSimulation, movables: readonly Movable[], task: Task): Relocation[] | undefined {
   const relocations: Relocation[] = [];

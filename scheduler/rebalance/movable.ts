@@ -27,9 +27,8 @@ export function forbidsEviction({ metadata: { annotations = {} } }: Task): boole
 }
 
 /**
- * Returns the tasks that may be moved to another node. Some tasks must terminate before the tasks that
- * replace them can start, so moving them causes downtime. Those tasks are included only if `allowGaps` is
- * set.
+ * Returns the tasks that may be moved to another node. Moving a task causes downtime if the task must
+ * terminate before its replacement can start. Such tasks are included only if `allowGaps` is set.
  */
 export function movablesOf(
   { tasks, jobs }: { tasks: readonly Task[]; jobs: readonly Job[] },
@@ -45,7 +44,10 @@ export function movablesOf(
   });
 }
 
-/** Reports whether the job is a service with all replicas ready and no change in progress. */
+/**
+ * Reports whether the job has type Service, all of its replicas are ready, and no change to it is in
+ * progress.
+ */
 function isStableService(job: Job): boolean {
   const { spec, status, metadata } = job;
   const wanted = desiredTaskCount(job);

@@ -13,8 +13,8 @@ export interface RebalanceStep {
 
 export interface Objective {
   /**
-   * Finds the next set of task moves that advances this objective, and applies it to the simulation. `atMost`
-   * limits the number of moves. Returns undefined, and changes nothing, if no moves would help.
+   * Finds the next task moves toward this rebalancing goal, and applies them to the simulated cluster.
+   * `atMost` limits the number of moves. If no moves would help, changes nothing and returns undefined.
    */
   next(cluster: MoveSimulation, atMost: number): RebalanceStep | undefined;
 }

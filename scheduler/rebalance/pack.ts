@@ -9,8 +9,9 @@ import type { Objective, RebalanceStep } from './objective.ts';
 import { moveApart } from './spread.ts';
 
 /**
- * Creates the `pack` rebalancing objective. `tasks` must contain all bound tasks except those of PerNode
- * jobs.
+ * Creates the `pack` rebalancing objective, which empties nodes by moving their tasks to other nodes that are
+ * already in use. `tasks` must contain all bound tasks except those of PerNode jobs, which run one task on
+ * every node.
  */
 export function pack(tasks: readonly Task[]): Objective {
   return {

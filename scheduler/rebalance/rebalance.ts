@@ -19,7 +19,13 @@ import type { Objective, RebalanceStep } from './objective.ts';
 import { pack } from './pack.ts';
 import { spread } from './spread.ts';
 
-/** The rebalancing objectives, most important first. `pack` and `even` work against each other. */
+/**
+ * The goals for which the rebalancer moves tasks, most important first:
+ * - `room`: free capacity for a pending task.
+ * - `spread`: spread tasks over zones and nodes.
+ * - `pack`: empty a node whose tasks all fit on other nodes.
+ * - `even`: even out node utilization. This goal conflicts with `pack`.
+ */
 export const objectiveNames = ['room', 'spread', 'pack', 'even'] as const;
 export type ObjectiveName = (typeof objectiveNames)[number];
 

@@ -9,7 +9,10 @@ import type { Movable } from './movable.ts';
 import type { MoveSimulation, Relocation } from './move-simulation.ts';
 import type { Objective, RebalanceStep } from './objective.ts';
 
-/** The topology levels to spread over. Zones take precedence over nodes. */
+/**
+ * The topology levels across which a job's tasks are spread. Spreading across zones takes precedence over
+ * spreading across nodes.
+ */
 const domains = [
   { key: zoneLabel, where: (value: string) => `in zone ${value}` },
   { key: hostnameLabel, where: (value: string) => `on ${value}` },

@@ -26,7 +26,7 @@ interface Line {
 
 interface Panel {
   top: number;
-  /** The maximum of the panel's vertical axis. */
+  /** The value at the top of the vertical axis of this chart panel. */
   most: number;
   /** Formats a value as an axis label. */
   unit: (value: number) => string;
@@ -115,7 +115,10 @@ function scaleOf(shares: readonly Line[]): number {
   return scales.find((scale) => highest <= scale) ?? 1;
 }
 
-/** Formats a duration in the largest unit that gives a number of at least 2. */
+/**
+ * Formats a duration in the largest unit of which it has at least 2. For example, 90 minutes stay "90
+ * minutes", but 120 minutes become "2 hours".
+ */
 function spanText(seconds: number): string {
   const [name, size] = units.find(([, one]) => seconds >= 2 * one) ?? ['seconds', 1];
   return `${Math.round(seconds / size)} ${name}`;

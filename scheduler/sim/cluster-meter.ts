@@ -17,7 +17,10 @@ export interface Sample {
   waiting: number;
   /** For each resource, the fraction of the cluster's allocatable amount that tasks have requested. */
   used: Record<string, number>;
-  /** The fraction of free CPU that typical tasks cannot use. */
+  /**
+   * The fraction of free CPU that a typical task cannot use, because that CPU is on nodes where the task does
+   * not fit.
+   */
   fragmentation: number;
 }
 
@@ -38,8 +41,9 @@ interface Counts {
 }
 
 /**
- * The number of distinct resource requests against which fragmentation is measured. The meter picks the
- * requests that occur most often among the workload's tasks.
+ * How many task sizes (combinations of resource requests) are used to measure fragmentation. The most common
+ * sizes in the workload are used. For each size, free CPU counts as fragmented if it is on a node where a
+ * task of that size does not fit.
  */
 const frequentRequests = 20;
 

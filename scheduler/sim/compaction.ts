@@ -13,8 +13,9 @@ import { simulate } from './simulation.ts';
 export interface Compaction {
   nodes: number;
   /**
-   * The number of nodes that the workload needs. Each trial removes nodes in a different random order, and
-   * this is the 90th percentile of the results. `trials` lists every result in ascending order.
+   * The number of nodes that the workload needs. It is measured in several trials, each of which removes
+   * nodes in a different random order. `needed` is the 90th percentile of the trial results, and `trials`
+   * lists all of them in ascending order.
    */
   needed: number;
   trials: number[];
@@ -70,8 +71,9 @@ function fewest<T>(order: readonly T[], holds: (some: readonly T[]) => boolean):
 }
 
 /**
- * Reports whether the tasks fit when scheduled from scratch in queue order, ignoring their current nodes and
- * their volumes.
+ * Reports whether the tasks fit on the nodes when they are all scheduled from scratch, in the order of the
+ * scheduling queue. The tasks' current placements and volumes are ignored. A small fraction of the tasks
+ * (`mayStayPending`) may remain unscheduled.
  */
 function holdsAll(nodes: readonly Node[], tasks: readonly Task[], profile: Profile): boolean {
   const trace = tasks.map((task) => {

@@ -18,8 +18,9 @@ export class Fragmentation {
   }
 
   /**
-   * Returns the expected GPU fragmentation of the node if a task with the requests `shape` were placed on it.
-   * For a task that uses a single GPU, `device` identifies that GPU.
+   * Returns how much of the node's free GPU capacity a typical task could not use (its expected
+   * fragmentation), after one more task is placed there. `shape` holds the requests of the task to place. If
+   * that task uses a single GPU, `device` identifies the GPU.
    */
   afterPlacing(
     cluster: GpuCluster,

@@ -45,7 +45,10 @@ export class GpuCluster {
    * node, in node order.
    */
   readonly deviceFree: Int16Array;
-  /** The cluster's total GPU capacity in thousandths. `allocated` is the amount that tasks use. */
+  /**
+   * The cluster's total GPU capacity, in thousandths of a GPU. `allocated` is the part of that capacity that
+   * tasks use.
+   */
   readonly capacity: number;
   allocated = 0;
   /**
@@ -54,8 +57,8 @@ export class GpuCluster {
    */
   readonly changes: number[] = [];
   /**
-   * The kinds of GPU request among each node's tasks. A kind is either a number of whole GPUs, or `share` for
-   * a fraction of a GPU.
+   * For each node, the distinct GPU request sizes of its tasks. A size is a number of whole GPUs, or `share`
+   * for any fraction of a GPU.
    */
   readonly kinds: Set<string>[];
 
@@ -95,8 +98,9 @@ export class GpuCluster {
   }
 
   /**
-   * Places a task that is known to fit. `device` is the index of the GPU that a fractional task shares.
-   * Whole-GPU tasks get unused GPUs.
+   * Places a task on a node. The caller must have checked that the task fits. If the task needs only a
+   * fraction of a GPU, `device` is the index of the GPU to use. A task that needs whole GPUs gets unused
+   * ones.
    */
   place(node: number, shape: GpuShape, device: number): void {
     const { cpuMilli, memoryMib, gpus, gpuMilli } = shape;

@@ -1,7 +1,7 @@
 /**
- * The placement policies of the GPU study, from Weng et al. (USENIX ATC'23). A policy gives each node a
- * non-negative integer score. The highest score wins, and ties go to the first node by name. A policy also
- * picks the GPU for a fractional request.
+ * GPU placement policies for simulation, taken from Weng et al. (USENIX ATC'23). A policy gives each node a
+ * non-negative integer score. The highest score wins, and ties go to the first node by name. If a task
+ * requests a fraction of a GPU, the policy also picks which GPU on the node to use.
  */
 import type { Random } from '../../lib/random.ts';
 import { Fragmentation } from './fragmentation.ts';

@@ -101,8 +101,8 @@ export function inflate(
 }
 
 /**
- * Shuffles and renames the nodes. Ties are broken by name, so the trace's own node order would otherwise bias
- * the result.
+ * Shuffles the nodes and renames them in the new order. The scheduler breaks ties by node name. With the
+ * original names, the order of the nodes in the trace file would bias the result.
  */
 export function renamed(nodes: readonly GpuNode[], random: Random): GpuNode[] {
   const digits = `${nodes.length}`.length;

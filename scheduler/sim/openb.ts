@@ -25,7 +25,8 @@ export function openbNodes(text: string, name: string): GpuNode[] {
 }
 
 /**
- * Parses an openb task list in file order. Throws ApiError BadRequest with the number of the invalid line.
+ * Parses the task list of an openb trace (Alibaba's GPU cluster trace), and returns the tasks in file order.
+ * If a line is invalid, throws ApiError BadRequest with the line number.
  */
 export function openbTasks(text: string, name: string): GpuShape[] {
   const shapes = new Map<string, GpuShape>();

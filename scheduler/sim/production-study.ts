@@ -1,6 +1,6 @@
 /**
- * Runs the GPU study (gpu-study.ts) with Gantry's real scheduler and one of its profiles. The scheduler knows
- * only the tasks that it has placed so far, not the future workload.
+ * Runs the GPU scheduling simulation (gpu-study.ts) with Gantry's real scheduler and a given scheduling
+ * profile. The scheduler knows only the tasks that it has placed so far, not the future workload.
  */
 
 import { defaultScheduler } from '../../api/kinds/names.ts';
@@ -23,8 +23,8 @@ export class ProductionStudy implements GpuScheduler {
   readonly #index: ClassIndex;
   readonly #tasks = new Map<GpuShape, SchedulingTask>();
   /**
-   * The combinations of resource requests that did not fit. Tasks never finish in this study, so these
-   * requests will never fit later.
+   * The combinations of resource requests that fit on no node. Simulated tasks never finish and free no
+   * resources, so these combinations will never fit later.
    */
   readonly #refused = new Set<GpuShape>();
   #count = 0;

@@ -1,19 +1,22 @@
 /**
- * Parses simulation input, a node list and a task trace in CSV or JSON, into Node and Task objects as the API
- * server would store them. The scheduler therefore needs no special support for traces.
+ * Parses the simulator's input: a node list and a task trace, each in CSV or JSON. The results are Node and
+ * Task objects as the API server would store them, so the scheduler needs no special support for traces.
  *
  * Node formats:
  * - CSV with the columns name,cpu,memory[,pods][,RESOURCE…][,label:KEY…]
- * - an openb node list, or JSON Node objects
+ * - a node list from Alibaba's openb trace
+ * - JSON Node objects
  *
  * Trace formats:
  * - CSV with the columns arrival,cpu,memory[,name][,duration][,count][,priority][,job][,RESOURCE…], or JSON
  *   records with the same fields
- * - an openb pod list, or JSON Task objects (a checkpoint, in which bound tasks are running)
- * - a Fenzo task list, which has no times, so all tasks arrive at once and never finish
+ * - a pod list from Alibaba's openb trace
+ * - JSON Task objects, as a snapshot of a cluster. Tasks that are bound to a node count as running.
+ * - a task list for Netflix's Fenzo scheduler. It has no times, so all tasks arrive at once and never finish.
  *
- * Times are seconds from an arbitrary origin. A task without a duration never finishes. Each 1000 of a node's
- * gantry.dev/gpu-milli, like each openb `gpu`, becomes one GPU device.
+ * Times are seconds from an arbitrary origin. A task without a duration never finishes. A node gets one GPU
+ * device for every 1000 of its gantry.dev/gpu-milli resource. In an openb node list, the `gpu` column is the
+ * number of GPU devices.
  */
 import { defaultScheduler, hostnameLabel } from '../../api/kinds/names.ts';
 import { Node, Task } from '../../api/kinds/resources.ts';

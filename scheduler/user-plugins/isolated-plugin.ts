@@ -29,9 +29,9 @@ export interface IsolatedPluginOptions {
 type Point = 'filter' | 'score';
 
 /**
- * The plugin's cached result for each node, indexed by the node's row in the node table. `asOf` holds the
- * generation that each node had when the plugin computed the result. A result is stale once the node's
- * generation changes.
+ * Caches the plugin's result for one task on each node. The arrays are indexed by node. Each node has a
+ * change counter, and `asOf` holds its value at the time the result was computed. A result is stale once the
+ * counter changes.
  */
 interface PluginResults<T> {
   task: SchedulingTask;
@@ -44,8 +44,8 @@ export function isolatedPlugin({ sandbox, description, onFailure }: IsolatedPlug
   let isOff = false;
 
   /**
-   * Returns the sequence number of the latest change to the node. Only changes that the plugin can see are
-   * counted.
+   * Returns the sequence number of the node's latest change, ignoring changes to data that the plugin does
+   * not read.
    */
   function changeOf({ generation, factsGeneration }: Snapshot, slot: number): number {
     return (readsFree ? generation : factsGeneration)[slot]!;

@@ -1,6 +1,6 @@
 /**
- * Loads user-written scheduler plugins from a TypeScript or JavaScript file, including its imports, as
- * entries for a profile.
+ * Loads user-written scheduler plugins from a TypeScript or JavaScript file and the files that it imports.
+ * The loaded plugins can be added to a scheduler profile.
  */
 import { readFile } from 'node:fs/promises';
 import { extname } from 'node:path';

@@ -12,19 +12,22 @@ export type IdeaKind = string;
 
 export interface Idea {
   kind: IdeaKind;
-  /** The condition shown to users, starting with "if" or "when", such as `if node n1 were uncordoned`. */
+  /**
+   * Describes the hypothetical change to users. Starts with "if" or "when", such as `if node n1 were
+   * uncordoned`.
+   */
   text: string;
   assumption: Assumption;
 }
 
 export interface Counterfactual {
   /**
-   * The category of each hypothetical change that would let a pending task be scheduled. If there are several
-   * changes, all of them are needed together.
+   * The category of each hypothetical change, such as `uncordon`. The pending task becomes schedulable only
+   * if all of these changes are made.
    */
   kinds: readonly IdeaKind[];
   text: string;
-  /** The node on which the task would be scheduled after the changes. */
+  /** The node on which the pending task would be scheduled if the suggested changes were made. */
   node: string;
   /**
    * The hypothetical changes that allowed the task to be placed in the simulation. They are stored so that

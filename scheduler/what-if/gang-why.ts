@@ -31,9 +31,9 @@ export function whyGangPending(cluster: PlanInput, task: Task, members: readonly
   ].slice(0, maxTries);
   const counterfactuals: Counterfactual[] = [];
   /**
-   * The kinds of change that have already been suggested to make the gang schedulable. Only the smallest
-   * change of each kind is suggested. The exception is waiting for a job to finish, which is suggested once
-   * per job.
+   * The categories of change, such as `uncordon`, that have already been suggested to make the gang
+   * schedulable. Each category gets one suggestion: its smallest change. The exception is waiting for a job
+   * to finish, which is suggested once per job.
    */
   const suggestedKinds = new Set<string>();
   for (const { kind, text, assumption } of ideas) {

@@ -84,8 +84,8 @@ function oneOfEachShape(nodes: readonly Node[]): Node[] {
 }
 
 /**
- * Returns one suggestion for each other job that has running tasks: to wait until that job finishes. Jobs
- * with fewer tasks come first.
+ * Suggests jobs that the pending task could wait for. Returns one suggestion per job that has running tasks,
+ * except for the task's own job. Jobs with fewer tasks come first.
  */
 function jobEndings({ tasks }: WhatIfCluster, { metadata, spec }: Task): Idea[] {
   const jobs = new Map<string, Task[]>();

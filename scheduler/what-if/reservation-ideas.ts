@@ -32,9 +32,9 @@ export function reservationIdeas({ tasks }: WhatIfCluster, task: Task): Idea[] {
 }
 
 /**
- * Suggests adding the label that lets the task use the Reservation. Suggests nothing if the task and the
- * Reservation are in different namespaces. Also suggests nothing if the task is a placeholder, which only
- * holds capacity for a Reservation.
+ * A task needs a label to use a Reservation's capacity. Returns a suggestion to add that label. Returns no
+ * suggestion if the Reservation is in another namespace, or if the task is itself a placeholder that holds
+ * capacity for a Reservation.
  */
 function usesOf(reservation: string, { metadata, spec }: Task): Idea[] {
   const [namespace, name = ''] = reservation.split('/');

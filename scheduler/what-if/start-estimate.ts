@@ -1,7 +1,10 @@
 /**
  * Estimates when a pending task will start. Has no side effects.
- * The estimate models the two ways in which the scheduler helps a long-pending task. The scheduler either
- * moves other tasks away, or holds capacity on the node whose tasks finish first.
+ *
+ * The estimate models the two things that the scheduler can do for a task that has been pending for a long
+ * time:
+ * - Move other tasks to different nodes to make room.
+ * - Hold capacity on the node whose tasks will finish first.
  */
 import { desiredTaskCount, isFinished } from '../../api/kinds/jobs/job-state.ts';
 import type { Job, Task } from '../../api/kinds/resources.ts';
@@ -31,9 +34,10 @@ export interface StartEstimateTimes {
   /** How long a task must be pending before other tasks may be moved for it. */
   movesAfterMs: number;
   /**
-   * Until the scheduler holds capacity for the pending task, other tasks can be placed ahead of it. This
-   * field is the longest `activeDeadlineSeconds` among those other tasks, converted to milliseconds. Unset if
-   * no competing task with a deadline is expected. See longestCompetingDeadlineMs.
+   * The longest time that a competing task may run: the largest `activeDeadlineSeconds` among the competing
+   * tasks, in milliseconds. It matters because such tasks can be placed ahead of the pending task until the
+   * scheduler holds capacity for it. Unset if no competing task with a deadline is expected. See
+   * longestCompetingDeadlineMs.
    */
   futureTaskDurationMs?: number | undefined;
 }
@@ -144,8 +148,9 @@ function neededOf({ tasks, finished }: WhatIfCluster, asked: SchedulingTask | un
 }
 
 /**
- * Estimates when the gang could start within one topology domain. The members are simulated one at a time,
- * taking earlier placements into account. The scheduler does the same when it holds capacity for a gang.
+ * Estimates when the gang could start if all of its members must run in one topology domain. The simulation
+ * places the members one at a time, so each member uses up capacity before the next is placed. The scheduler
+ * places them in the same way when it holds capacity for a gang.
  */
 function togetherIn(
   cluster: WhatIfCluster,
@@ -223,9 +228,9 @@ function awaitingDeadlines(
 }
 
 /**
- * Returns how long other tasks can delay this task by being placed ahead of it. The scheduler holds capacity
- * for this task only after it has been pending for a long time. Until then, other tasks can take the
- * capacity, and they may run until their deadlines.
+ * Returns how long this pending task could be delayed by other tasks that are scheduled ahead of it. The
+ * scheduler sets capacity aside for a task only after the task has been pending for a long time. Until then,
+ * other tasks can take any capacity that becomes free, and keep it until their own deadlines.
  */
 function overtakenForMs(
   { created }: SchedulingTask,

@@ -20,11 +20,11 @@ export function demandIdeas(cluster: WhatIfCluster, task: Task): Idea[] {
 }
 
 /**
- * Suggests lowering the task's resource requests to the largest values that would fit on a node. If lowering
- * a single resource is enough, the suggestion changes only that resource. Otherwise the function takes the
- * node that comes closest to fitting the task, and lowers every resource that this node has too little of.
+ * Suggests lowering the task's resource requests just enough for the task to fit on a node. If lowering a
+ * single resource is enough, the suggestion changes only that resource. Otherwise the function picks the node
+ * where the task comes closest to fitting, and lowers every request that is too large for that node.
  *
- * `others` lists further hypothetical changes to apply.
+ * `others` lists other hypothetical changes. The suggestions assume that those changes are also made.
  */
 export function requestIdeas(cluster: WhatIfCluster, task: Task, others: readonly Assumption[] = []): Idea[] {
   const requests = taskRequests(task.spec);
@@ -43,8 +43,9 @@ export function requestIdeas(cluster: WhatIfCluster, task: Task, others: readonl
 }
 
 /**
- * Finds the largest request for a resource with which the task would fit. The candidates are the amounts that
- * are free on the nodes. A binary search works, because if an amount fits, so does every smaller amount.
+ * Finds how far the task's request for one resource must be lowered for the task to fit. The candidate values
+ * are the amounts that are free on the nodes, and the largest that fits wins. A binary search works, because
+ * if an amount fits, so does every smaller amount.
  */
 function largestRequest(
   cluster: WhatIfCluster,

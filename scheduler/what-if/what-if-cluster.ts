@@ -19,7 +19,7 @@ import type { Snapshot } from '../core/snapshot/snapshot.ts';
 import type { SimulationContext } from '../eviction-simulation.ts';
 import { unbound } from '../placed-task.ts';
 
-/** Hypothetical changes for one what-if query. Anything unset stays as it is. */
+/** The hypothetical changes to simulate in one what-if query. An unset field means no change. */
 export interface Assumption {
   /** A function that modifies the task before the what-if query schedules it. */
   task?: (task: Task) => Task;
@@ -137,7 +137,7 @@ export class WhatIfCluster {
     this.#state.assume(schedulingTask(unbound(task)), node);
   }
 
-  /** Moves a relocated task back to its original node. */
+  /** Undoes `relocate`: moves the task back to its original node in the simulation. */
   restore(task: Task): void {
     this.#state.removeTask(task.metadata.uid ?? '');
     this.#state.setTask(task);

@@ -19,8 +19,8 @@ export type PendingAnalysis =
   { fits: true; node: string } | { fits: false; explanation: Explanation; counterfactuals: Counterfactual[] };
 
 /**
- * The maximum number of suggested changes to report in each category. A change is reported only if it would
- * make the pending task schedulable.
+ * `gantry why` suggests changes that would make a pending task schedulable. This is the maximum number of
+ * suggestions of each kind that it reports.
  */
 const maxPerKind = 3;
 /**

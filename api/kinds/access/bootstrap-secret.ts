@@ -13,8 +13,8 @@ export const bootstrapSecretType = 'bootstrap.kubernetes.io/token';
  */
 export const bootstrapGroup = 'system:bootstrappers';
 /**
- * The user group of those bootstrap tokens that let a machine join as a control plane server. Each server
- * that joins in this way gets its own intermediate CA.
+ * A bootstrap token in this user group lets a machine join the cluster as a control plane server. Each server
+ * that joins with such a token gets its own intermediate CA.
  */
 export const serversGroup = 'system:bootstrappers:servers';
 

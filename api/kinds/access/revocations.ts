@@ -17,7 +17,7 @@ export interface Revocation {
    */
   serial?: string;
   revokedAt: string;
-  /** When the certificate expires; the entry is not needed after that. */
+  /** The expiry time of the revoked certificate. After that time, this revocation is not needed. */
   expiresAt?: string;
 }
 
@@ -45,7 +45,7 @@ export function wasIssuedBy(validFromMs: number, timeMs: number): boolean {
 }
 
 export class Revocations {
-  /** The revocations, indexed by their key in the credentials ConfigMap. */
+  /** The certificate revocations, indexed by their key in the ConfigMap `kube-system/gantry-credentials`. */
   readonly entries: ReadonlyMap<string, Revocation>;
   /**
    * The revocations, indexed by user and then by serial number. The serial '' means all certificates of the

@@ -106,7 +106,10 @@ export const clusterRoleBindingKind = defineKind<ClusterRoleBinding>({
   },
 });
 
-/** Defaults the API groups. Typed clients send an empty string for an unset group. */
+/**
+ * Sets the default `apiGroup` of the roleRef and of each subject. An empty string counts as unset, because
+ * typed clients send that for an omitted field.
+ */
 function defaultGroups({ subjects, roleRef }: Binding): void {
   roleRef.apiGroup ||= group;
   for (const subject of subjects) subject.apiGroup ||= subject.kind === 'ServiceAccount' ? '' : group;

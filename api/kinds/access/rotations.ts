@@ -67,7 +67,9 @@ export type CaPhase = (typeof caPhases)[number];
 export interface CaRotation extends Rotation<CaPhase> {
   /** The PEM certificate of the new root CA. Unset during the Prepare phase. */
   root?: string;
-  /** Each server's new intermediate CA certificate (PEM), indexed by server address. */
+  /**
+   * The new intermediate CA certificate (PEM) of each control plane server, keyed by the server's address.
+   */
   authorities?: Record<string, string>;
 }
 

@@ -140,8 +140,8 @@ export const validatingAdmissionPolicyKind = defineKind<ValidatingAdmissionPolic
 });
 
 /**
- * Returns the CEL variables that a policy's expressions may use. Of the entries in `spec.variables`, only the
- * first `known` are visible.
+ * Returns the CEL variables that a policy's expressions may use. `known` limits how many entries of
+ * `spec.variables` are included, counting from the first. By default, all are included.
  */
 export function policyTerms(
   { paramKind, variables = [] }: PolicySpec,

@@ -32,15 +32,16 @@ export const sizedResources = ['cpu', 'memory'] as const;
 export type SizedResource = (typeof sizedResources)[number];
 
 /**
- * The rounding step for limits. When the autoscaler changes a request, it scales the limit too. The new limit
- * is rounded up to a multiple of this step (1 MiB for memory), unless it equals the request.
+ * When the vertical autoscaler changes a container's resource request, it scales the limit in proportion. The
+ * new limit is rounded up to a multiple of the step given here (1 MiB for memory). A limit that equals the
+ * request is not rounded.
  */
 const limitSteps: Record<string, number> = { memory: 1024 ** 2 };
 
 /**
- * Returns the job's vertical autoscaling policy, normally from `spec.resources`. A Kubernetes workload, such
- * as a Deployment, specifies the policy in an annotation instead. That value is copied to
- * `status.recommendation.resources`, and is read from there.
+ * Returns the job's vertical autoscaling policy, which is normally `spec.resources`. If the job runs a
+ * Kubernetes workload, such as a Deployment, the user sets the policy in an annotation on that workload. This
+ * function then returns the copy of that policy in the job's `status.recommendation.resources`.
  */
 export function sizingPolicy({ spec, status }: Sized): JobResources | undefined {
   return spec.resources ?? status.recommendation?.resources;

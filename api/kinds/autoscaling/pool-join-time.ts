@@ -46,8 +46,8 @@ interface PendingMachines {
 
 /**
  * Returns how many more machines the node pool should request. If a requested machine has not joined the
- * cluster in the expected time, the pool requests an extra machine. At most two machines are outstanding for
- * each missing node, because machines that never join still cost money.
+ * cluster in the expected time, the pool requests an extra machine. The pool waits for at most two machines
+ * for each node that it needs, because a machine costs money even if it never joins.
  */
 export function machinesToRequest({ missing, awaitedSeconds, arrivalSeconds }: PendingMachines): number {
   const overdue = awaitedSeconds.filter((seconds) => seconds >= overdueAfterSeconds(arrivalSeconds)).length;

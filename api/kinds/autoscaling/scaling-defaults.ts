@@ -22,7 +22,10 @@ const defaultRules = {
   scaleDown: { selectPolicy: 'Max', policies: [percentRule] },
 } satisfies ScalingBehavior;
 
-/** Returns the behavior with defaults filled in for every unset field. */
+/**
+ * Returns an autoscaler's `behavior` (its scale-up and scale-down rules), with a default for every unset
+ * field.
+ */
 export function withBehaviorDefaults({ scaleUp, scaleDown }: ScalingBehavior): ScalingBehavior {
   return {
     scaleUp: { ...defaultRules.scaleUp, ...scaleUp },

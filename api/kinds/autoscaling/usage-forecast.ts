@@ -47,8 +47,8 @@ export const defaultForecastSafety: ForecastSafety = { quantile: 0.98, margin: 0
 const bucketGrowth = 1.05;
 const leastWeight = 1e-6;
 /**
- * The weight of a usage observation is the number of seconds since the previous observation. These are the
- * minimum and maximum for that weight.
+ * Each usage observation is weighted by the number of seconds since the previous observation. The weight is
+ * clamped to this range.
  */
 const [leastSeconds, mostSeconds] = [1, 60];
 

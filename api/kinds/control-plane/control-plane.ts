@@ -27,7 +27,10 @@ export const controlPlanePath = '/control-plane';
 export const serverPath = (name: string): string => `${controlPlanePath}/servers/${name}`;
 
 export interface ControlPlaneReport {
-  /** The health of each API server. This list and `members` are empty if the store is not etcd. */
+  /**
+   * The health of each API server. If the cluster's store is not etcd, both this list and `members` are
+   * empty.
+   */
   apiServers: ApiServerReport[];
   members: MemberReport[];
 }

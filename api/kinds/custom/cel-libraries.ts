@@ -123,8 +123,8 @@ function replaced(text: string, old: string, { by, times }: { by: string; times:
 }
 
 /**
- * Registers regular expression matching. `find` and `findAll` are unsupported because the linear-time engine
- * does not report match positions.
+ * Registers the CEL function that matches a string against a regular expression. It uses the linear-time
+ * RE2JS engine. The Kubernetes functions `find` and `findAll`, which need match positions, are not supported.
  */
 function regularExpressions(environment: Environment): void {
   environment.registerFunction(`string.${linearMatch}(string): bool`, (text: string, pattern: string) =>

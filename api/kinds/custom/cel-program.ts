@@ -28,7 +28,10 @@ export interface CelCompileOptions {
   result?: 'bool' | 'string';
 }
 
-/** The lengths of the longest list or map, and of the longest string, within a value. */
+/**
+ * The size of a CEL value, including everything nested in it. `members` is the length of the longest list or
+ * map. `text` is the length of the longest string.
+ */
 export interface ValueSize {
   members: number;
   text: number;
@@ -137,8 +140,8 @@ interface Shape {
    */
   additions: number;
   /**
-   * Whether the expression calls `split`. That function can produce a list with one item for each character
-   * of a string.
+   * Whether the expression calls `split`. This affects the expression's cost, because `split` can produce a
+   * list with one item for each character of a string.
    */
   splits: boolean;
   /** Whether the expression can produce strings longer than any in the input. */
@@ -201,8 +204,8 @@ function costOf(
 }
 
 /**
- * Returns the schema of the value that an expression refers to, if known. Throws if it selects a field that
- * the schema does not define.
+ * Returns the schema of the value that a CEL expression refers to, or undefined if that schema is unknown.
+ * Throws if the expression selects a field that is not defined in the schema.
  */
 function resolve(value: unknown, schemas: Schemas): CustomSchema | undefined {
   if (Array.isArray(value)) for (const item of value) resolve(item, schemas);

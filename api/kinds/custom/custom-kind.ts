@@ -192,7 +192,7 @@ function refuseWhileTerminating({ metadata }: CustomResourceDefinition): void {
   );
 }
 
-/** Reports duplicate items in lists of type `set` and `map`. */
+/** Reports duplicate items in the lists whose `x-kubernetes-list-type` is `set` or `map`. */
 function duplicateCauses(schema: CustomSchema, value: unknown, path: string): Cause[] {
   if (Array.isArray(value)) {
     const own = duplicateItems(schema, value, path);

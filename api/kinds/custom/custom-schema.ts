@@ -1,8 +1,8 @@
 /**
- * Validates CRD schemas. A schema must use the subset of OpenAPI v3 that `apiextensions.k8s.io/v1` accepts,
- * and it must be structural. A structural schema declares everything that controls pruning and defaulting
- * outside `allOf`, `anyOf`, `oneOf` and `not`. Those four keywords may only add constraints to fields that
- * are already declared.
+ * Validates CRD schemas. A schema must use the subset of OpenAPI v3 that `apiextensions.k8s.io/v1` accepts.
+ *
+ * A schema must also be structural: `allOf`, `anyOf`, `oneOf` and `not` may only add constraints to fields
+ * that are declared outside them. They must not contain anything that affects pruning or defaulting.
  */
 import { RE2JS } from '@bufbuild/re2';
 import { isJsonObject } from '../../../lib/json.ts';
@@ -342,8 +342,8 @@ function conditionsOf(schema: CustomSchema, path: string): [CustomSchema, string
 }
 
 /**
- * Detects `anyOf: [{type: integer}, {type: string}]`, the only case in which a combinator branch may specify
- * a type.
+ * Detects `anyOf: [{type: integer}, {type: string}]`. In a CRD schema, this is the only case in which a
+ * branch of `allOf`, `anyOf`, `oneOf` or `not` may specify a type.
  */
 function isIntOrStringPair({ anyOf = [], allOf = [] }: CustomSchema, condition: CustomSchema): boolean {
   const pair = (branches: CustomSchema[]): boolean =>
@@ -354,8 +354,8 @@ function isIntOrStringPair({ anyOf = [], allOf = [] }: CustomSchema, condition: 
 }
 
 /**
- * Validates a branch of `allOf`, `anyOf`, `oneOf` or `not`. `structure` is the structural schema node that
- * the branch constrains.
+ * Validates one subschema of `allOf`, `anyOf`, `oneOf` or `not`. Such a subschema may only constrain fields
+ * that are declared outside these keywords. `structure` is the schema that declares those fields.
  */
 function checkCondition(condition: CustomSchema, structure: CustomSchema, place: Place): void {
   const { path, depth, report } = place;

@@ -122,8 +122,8 @@ function condition(schema: CustomSchema): Schema {
 }
 
 /**
- * Detects the `anyOf: [{type: integer}, {type: string}]` branches, which x-kubernetes-int-or-string makes
- * redundant.
+ * Returns whether a schema branch declares a type, as in `anyOf: [{type: integer}, {type: string}]`. Such
+ * branches are redundant, because x-kubernetes-int-or-string already allows both types.
  */
 function namesTypes({ type, anyOf = [] }: CustomSchema): boolean {
   return type !== undefined || (anyOf.length > 0 && anyOf.every(namesTypes));

@@ -21,9 +21,9 @@ export interface PodBudgetCounts {
 
 /** The controller, such as a job, that recreates a task when it is removed. */
 export interface TaskController {
-  /** Uniquely identifies the controller within the namespace. */
+  /** A key that identifies the task's owner, such as its job. The key is unique within the namespace. */
   key: string;
-  /** The number of tasks that the controller wants to run. */
+  /** The desired number of tasks of the workload, such as the replica count of a Deployment. */
   wanted: number;
 }
 
@@ -36,9 +36,9 @@ export function coversLabels(
 }
 
 /**
- * Computes the status counts of a PodDisruptionBudget. `tasks` are the tasks that the budget selects. If
- * `minAvailable` is an integer, the tasks alone are enough. Any other budget also needs the desired task
- * count of each task's controller. Returns undefined if such a count is unavailable.
+ * Computes the status counts of a PodDisruptionBudget. `tasks` are the tasks that the budget selects. A
+ * budget with `maxUnavailable` or a percentage also needs the desired replica count of each task's
+ * controller. Returns undefined if one of those replica counts is unavailable.
  */
 export function podBudgetCounts(
   { spec: { minAvailable, maxUnavailable } }: PodDisruptionBudget,

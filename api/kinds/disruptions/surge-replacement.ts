@@ -89,9 +89,9 @@ export function findReplacement(task: Task, tasks: readonly Task[]): Task | unde
 }
 
 /**
- * Returns whether the task has the Leaving condition, which means that it will be terminated once a
- * replacement task is ready on another node. This function ignores whether that wait has timed out. Use
- * `isLeaving` to check the timeout too.
+ * Returns whether the task has the Leaving condition. Such a task keeps running until its replacement is
+ * ready on another node, and is then terminated. Unlike `isLeaving`, this function does not check whether the
+ * wait for the replacement has timed out.
  */
 export function isMarkedLeaving({ status }: Pick<Task, 'status'>): boolean {
   return isConditionTrue(status.conditions, leavingCondition);

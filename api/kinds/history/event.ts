@@ -19,7 +19,9 @@ import {
 const nullableTime = (description: string) =>
   Type.Unsafe<string>({ anyOf: [{ type: 'string' }, { type: 'null' }], description });
 
-/** The fields of an event, under their core/v1 names. */
+/**
+ * The schemas of an Event's fields. The field names are those of the core/v1 Event, not of events.k8s.io/v1.
+ */
 export const eventFields = {
   involvedObject: withDefault(objectReferenceShape, {}),
   related: optional(objectReferenceShape),
@@ -133,9 +135,9 @@ export const eventKind = defineKind<Event>({
 });
 
 /**
- * Rewrites a field selector for events, so that Kubernetes names match the names that Gantry stores. The kind
- * Pod becomes Task, and the source `kubelet` becomes the name of Gantry's node agent. `reference` is the name
- * of the Event field that refers to the involved object.
+ * Translates the Kubernetes names in an Event field selector to the names that Gantry stores. The kind Pod
+ * becomes Task, and the source `kubelet` becomes the name of Gantry's node agent. `reference` is the name of
+ * the Event field that refers to the involved object, such as `involvedObject`.
  */
 export function translateEventSelector(
   requirements: readonly FieldRequirement[],

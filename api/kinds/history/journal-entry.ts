@@ -24,7 +24,7 @@ export interface JournalEntry {
   node?: string;
   job?: string;
   startTime?: string;
-  /** The names of the task's containers that ran. */
+  /** The names of the containers that ran in the task. */
   containers?: string[];
   queue?: string;
   /** The task's reserved resources and typical usage, in millicores and bytes. */

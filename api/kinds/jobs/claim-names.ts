@@ -10,9 +10,10 @@ export function claimNameOf(volume: string, task: string): string {
 }
 
 /**
- * Returns the spec with one volume added for each volume claim template. An added volume replaces an existing
- * volume of the same name. `task` is the name of the task that owns the PersistentVolumeClaims. It defaults
- * to a dummy name, for validating a job's template.
+ * Returns the task spec with one volume added for each volume claim template. An added volume replaces an
+ * existing volume of the same name. Each added volume refers to the PersistentVolumeClaim `<template
+ * name>-<task>`. `task` defaults to a dummy name, because there is no task yet when a job's template is
+ * validated.
  */
 export function withClaims<T extends { volumes?: Volume[] }>(
   spec: T,

@@ -4,8 +4,8 @@
  */
 export const jobNameLabel = 'gantry.dev/job';
 /**
- * The name of a job is used as the value of the `gantry.dev/job` label, so it has the length limit of a label
- * value.
+ * The maximum length of a job name. It equals the limit for a label value, because the name is stored in the
+ * `gantry.dev/job` label.
  */
 export const maxJobNameLength = 63;
 export const taskIndexLabel = 'gantry.dev/index';

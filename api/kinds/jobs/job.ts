@@ -304,11 +304,13 @@ export const jobKind = defineKind<Job>({
   strategy: {
     nameError: (name) => dnsLabelError(name, maxJobNameLength),
     applyDefaults: (job, old) => {
-      // When `spec.scale` is removed, the job keeps its current size unless the update sets `replicas`.
+      // If an update turns off autoscaling by removing `spec.scale`, keep the job's current size. An explicit
+      // `replicas` in the update takes precedence.
       if (old?.spec.scale && !job.spec.scale) job.spec.replicas ??= desiredTaskCount(old);
       defaultJob(job);
-      // When the template changes, remove the annotation that records a promoted canary. The rollout then
-      // starts with canary tasks again, even if the same template was promoted earlier.
+      // An annotation records that the user promoted a template, which lets it roll out beyond the canary
+      // tasks. Remove that annotation when the template changes. Every rollout then starts with canary tasks,
+      // even if the same template was promoted earlier.
       if (old && !isDeepStrictEqual(job.spec.template, old.spec.template))
         delete job.metadata.annotations?.[promotedTemplateAnnotation];
     },
@@ -336,7 +338,8 @@ export function defaultJob({ spec }: WithSpec): void {
   if (spec.type === 'Service' && !spec.scale) spec.replicas ??= 1;
   if (spec.scale?.behavior) spec.scale.behavior = withBehaviorDefaults(spec.scale.behavior);
   if (spec.type === 'Batch') {
-    // A NonIndexed job with `parallelism` but no `completions` is a work queue, so `completions` stays unset.
+    // Default `completions` to 1, except in a work queue job: a NonIndexed job that sets `parallelism` but
+    // not `completions`.
     if (!isWorkQueue(spec) || spec.parallelism === undefined) spec.completions ??= 1;
     spec.backoffLimit ??= defaultBackoffLimit(spec);
   }

@@ -8,8 +8,8 @@ import type { Task } from '../tasks/task.ts';
 import { queueLabel } from './job-labels.ts';
 
 /**
- * Label that the API server sets on a standalone task (a task without a job) that is in a queue. The task
- * also has the label that names its queue.
+ * The API server sets this label on a task that is in a queue but belongs to no job. A separate label,
+ * `queueLabel`, names the queue.
  */
 export const standaloneLabel = 'gantry.dev/standalone';
 
@@ -23,7 +23,10 @@ export function waitsForQueue({ spec }: { spec: Pick<Task['spec'], 'schedulingGa
   return (spec.schedulingGates ?? []).some(({ name }) => name === queueGate);
 }
 
-/** Returns a standalone task without its queue labels and its queue scheduling gate. */
+/**
+ * If the task is standalone (it has no job), returns a copy without its queue labels and its queue scheduling
+ * gate. Returns any other task unchanged.
+ */
 export function outsideQueue<T extends Pick<Task, 'metadata' | 'spec'>>(task: T): T {
   if (!isStandalone(task)) return task;
   const { [standaloneLabel]: _mark, [queueLabel]: _queue, ...labels } = task.metadata.labels ?? {};

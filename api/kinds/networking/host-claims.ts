@@ -9,9 +9,8 @@ import type { KubeObject } from '../../meta/object-meta.ts';
 import type { Ingress } from './ingress.ts';
 
 /**
- * The annotation that records since when an Ingress or route has requested each host name. The value is a
- * JSON object that maps each of these host claims to an RFC 3339 time. Only the API server writes the
- * annotation.
+ * The annotation that records when an Ingress or route first requested each of its host names. The value is a
+ * JSON object that maps each host name to an RFC 3339 time. Only the API server writes the annotation.
  */
 export const hostClaimsAnnotation = 'gantry.dev/host-claims';
 /**
@@ -21,18 +20,18 @@ export const hostClaimsAnnotation = 'gantry.dev/host-claims';
 export const shareWildcardAnnotation = 'gantry.dev/share-wildcard-with';
 
 /**
- * An Ingress claims each host name that it uses. This is the key of the claim for a rule that specifies no
- * host. Such a rule matches every host.
+ * An Ingress claims each host name that its rules use. A rule without a host name matches every host, and
+ * claims this special value instead.
  */
 export const anyHostClaim = '*';
 /**
- * An Ingress claims each host name that it uses, and each claim has a key. A default backend that applies to
- * all hosts has no host name, so its claim uses this special key.
+ * Gantry records which host names each Ingress requests (its host claims). A default backend that applies to
+ * all hosts has no host name, so it is recorded under this key instead.
  */
 export const defaultBackendClaim = 'defaultBackend';
 /**
- * An Ingress claims each host that it uses, and each claim has a key. The key for a host in `spec.tls` starts
- * with this prefix, so that it differs from the key for the same host in `spec.rules`.
+ * The API server records when an Ingress first requested each host name, keyed by host. Hosts from `spec.tls`
+ * get this key prefix, so that they are recorded separately from the same hosts in `spec.rules`.
  */
 export const tlsClaimPrefix = 'tls:';
 
@@ -61,8 +60,9 @@ export interface ClaimingRoute extends KubeObject {
 }
 
 /**
- * Returns the key that identifies a route's request for a hostname on one parent, such as a Gateway listener.
- * An example is `infra/shared/https shop.example`. An empty `hostname` means all hosts.
+ * Returns a key for one hostname of a route on one of the route's parents. For example, `infra/shared/https
+ * shop.example` is the host `shop.example` on listener `https` of the Gateway `infra/shared`. An empty
+ * `hostname` means all hosts.
  */
 export function routeClaim({ metadata }: KubeObject, parent: ParentReference, hostname: string): string {
   const { namespace = metadata.namespace, name, sectionName, port, group, kind } = parent;

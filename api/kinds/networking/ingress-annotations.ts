@@ -30,8 +30,8 @@ const accessNames: readonly RegExp[] = [
   /^(?:inbound-cidrs|security-groups|security-group-prefix-lists|mutual-authentication)$/,
   /^(?:policy|allowed_(?:users|groups|domains|idp_claims)|allow_any_authenticated_user)$/,
   /^(?:waf|modsecurity|enable-modsecurity|enable-owasp|app-protect|web-acl)/,
-  // These annotations point to separate configuration objects of other ingress controllers. Such an object
-  // may configure authentication, so the annotations count as restricting access.
+  // Other ingress controllers use these annotations to refer to a separate configuration object. That object
+  // may require clients to authenticate. Assume therefore that these annotations restrict client access.
   /^(?:router\.middlewares|router\.tls\.options|plugins|plugin-config-name|policies|modules|traffic-policy)$/,
 ];
 
@@ -84,7 +84,11 @@ export function unsupportedAnnotations({ metadata: { annotations = {} } }: KubeO
   return { access, other: keys.filter((key) => !access.includes(key)) };
 }
 
-/** Explains why an object is not served. `subject` is, for example, `the Ingress` or `Service web`. */
+/**
+ * Returns the message for an Ingress or Service whose requests the proxy denies, because it has access
+ * control annotations that Gantry does not enforce. `keys` lists those annotations. `subject` is, for
+ * example, `the Ingress` or `Service web`.
+ */
 export function notServedMessage(subject: string, keys: readonly string[]): string {
   return `${subject} is not served (requests get 403) because Gantry does not enforce ${keys.join(', ')}; use an ingress controller that does, or list the annotations in ${ignoreAnnotationsAnnotation} to serve it unprotected`;
 }

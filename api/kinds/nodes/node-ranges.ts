@@ -30,7 +30,10 @@ export interface NodeRange {
   address: string;
 }
 
-/** Parses the data of the node ranges ConfigMap, skipping malformed entries. */
+/**
+ * Parses the ConfigMap `gantry-node-ranges`, which lists the CIDRs of each node's tasks. Skips malformed
+ * entries.
+ */
 export function readNodeRanges(data: Readonly<Record<string, string>> = {}): NodeRange[] {
   return Object.entries(data).flatMap(([node, entry]) =>
     [...entry.matchAll(/(\S+) via (\S+)/g)].flatMap(([, range = '', address = '']) => {

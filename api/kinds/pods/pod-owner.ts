@@ -35,9 +35,9 @@ export function shownOwners(metadata: Metadata): Pick<Metadata, 'ownerReferences
 }
 
 /**
- * Returns the owner references to store when a client writes a Pod. Clients see a Kubernetes workload as the
- * Pod's owner, but the stored task is owned by a Gantry Job. This function changes the reference back from
- * the workload to that Job. `before` is the metadata of the stored task.
+ * Returns the owner references to store when a client writes a Pod. Clients see a Kubernetes workload, such
+ * as a Deployment, as the Pod's owner. The stored task is really owned by a Gantry Job, so the reference to
+ * the workload is replaced with the reference to that Job. `before` is the metadata of the stored task.
  */
 export function storedOwners(metadata: Metadata, before: Metadata = {}): Pick<Metadata, 'ownerReferences'> {
   const workload = workloadOf(before);

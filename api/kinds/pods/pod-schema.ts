@@ -46,13 +46,13 @@ const flag = (description: string): Schema => ({ type: 'boolean', description })
 const count = (description: string): Schema => ({ type: 'integer', minimum: 0, description });
 const texts = (description: string): Schema => ({ type: 'array', items: { type: 'string' }, description });
 /**
- * Marks a Pod field so that an unset value means empty or false, as in Kubernetes. This holds even if the
- * Task schema gives the unset field a different meaning.
+ * Marks a field of the Pod schema in which an omitted value is the same as an empty one (such as false or 0),
+ * as in Kubernetes. The mark applies even if omitting the same field in a Task means something else.
  */
 const emptyWhenAbsent = (schema: Schema): Schema => ({ ...schema, [absentMeans]: 'empty' });
 /**
- * Returns the schema of a JSON object that may have any properties. The individual properties are not
- * validated, so the API server can only store or reject the object as a whole.
+ * Returns the schema of a free-form JSON object. Any properties are allowed, and their values are not
+ * validated.
  */
 const open = (description: string): Schema => ({ type: 'object', additionalProperties: true, description });
 const closed = (description: string, properties: Record<string, Schema>): Schema => ({

@@ -80,8 +80,8 @@ function renamed(condition: Json, from: 0 | 1): Json {
 }
 
 /**
- * Converts the Pod status that a client wrote to a Task status. `before` is the stored Task status. Only the
- * fields that the client changed are applied to it.
+ * Applies a client's write of a Pod status to the stored Task status, `before`, and returns the new Task
+ * status. Only the fields that the client changed are applied.
  */
 export function taskStatus(status: Json, before: Json = {}): Json {
   const shown = podStatus(before);

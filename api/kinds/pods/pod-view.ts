@@ -1,11 +1,13 @@
 /**
- * Converts a Task to a Pod for reads, and a Pod to the stored Task for writes. Pure functions.
+ * Pods are stored as Task objects. This file converts a Task to a Pod for reads, and a Pod to a Task for
+ * writes. Pure functions.
  *
- * Most of a Pod's spec maps directly to the task's spec. The remaining fields are stored as a patch in an
- * annotation of the task. They are restored when the Pod is read, so no written field is lost.
+ * Most Pod spec fields have a Task equivalent. The others are stored as a patch in an annotation on the Task,
+ * and are restored when the Pod is read. No written field is lost.
  *
- * Only writes through the Pod API can set that annotation (see task.ts). If a user could edit it on the Task,
- * the next write of the Pod would apply the edit and change what the task runs.
+ * Only writes through the Pod API can set that annotation (see task.ts). Otherwise a user could edit the
+ * annotation on the Task. The edit would show up in the Pod's spec, and the next write of the Pod would
+ * change what the task runs.
  */
 import type { AnyObject } from '../../meta/object-meta.ts';
 import type { View } from '../define-kind.ts';
@@ -87,8 +89,8 @@ function canonicalJson(value: unknown): string {
 }
 
 /**
- * Converts a Task spec to a Pod spec. Pod fields that have no Task equivalent are stored in an annotation on
- * the task, and are not included in the result.
+ * Converts a Task spec to a Pod spec. The result lacks the Pod fields that have no Task equivalent. Those
+ * fields are stored separately, in an annotation on the task.
  */
 function asPodSpec(spec: Json): Json {
   const shown = Object.entries(spec).filter(([field]) => !taskOnlyFields.some((own) => own === field));
@@ -105,8 +107,8 @@ function asPodSpec(spec: Json): Json {
 /** Returns the part of a Pod spec that a Task spec can represent. */
 export function asTaskSpec(spec: Json): Json {
   const { securityContext, dnsPolicy, volumes, ...rest } = pruneUnknownFields(spec, taskSpecSchema) as Json;
-  // When a task is read as a Pod, an empty securityContext and the default dnsPolicy are filled in. Those two
-  // values therefore need not be stored in the task.
+  // Do not store an empty securityContext or the default dnsPolicy in the task. The API server fills in both
+  // values when the task is read as a Pod.
   const hasSecurityContext = Object.keys((securityContext ?? {}) as Json).length > 0;
   return {
     ...rest,

@@ -46,8 +46,8 @@ export const podKind = defineKind<Pod>({
       strategy.applyDefaults?.(pod);
       if (!old) pod.spec['enableServiceLinks'] ??= true;
       defaultPodSpec(pod.spec);
-      // Gantry fills in some default values whenever a Pod is read. Apply the same defaults to the updated
-      // spec, so that omitting them does not count as a change.
+      // A Pod that is read from the API shows some default values that Gantry fills in. Add the same defaults
+      // to the spec in an update, so that a client that omits them does not appear to change the spec.
       if (old) pod.spec = withPodViewDefaults(withoutPodViewDefaults(pod.spec)) as Pod['spec'];
     },
     validate: validatePod,
@@ -67,8 +67,8 @@ function fixedPodSpec(spec: Pod['spec']): unknown {
 }
 
 /**
- * Converts a Pod spec to a Task spec. If the Pod does not set `hostNetwork`, the Task spec gets `hostNetwork:
- * false`. The Pod therefore gets its own network namespace, if the nodes support that.
+ * Converts a Pod spec to a Task spec, with `hostNetwork` defaulting to false. By default a Pod therefore gets
+ * its own network namespace, if the nodes support that.
  */
 function asNetworkedSpec(spec: Pod['spec']): TaskSpec {
   return { hostNetwork: false, ...asTaskSpec(spec) } as TaskSpec;

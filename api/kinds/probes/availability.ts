@@ -1,7 +1,9 @@
 /**
- * Computes the availability, error budget and burn rate of a Probe from its results, which are stored in a
- * few time buckets. It counts results, not seconds. Periods without checks therefore count as neither up nor
- * down, and a clock jump causes no apparent downtime. Pure functions.
+ * Computes the availability, error budget and burn rate of a Probe, an object that runs a check periodically.
+ * The check results are stored as counts in a few time buckets. Pure functions.
+ *
+ * Availability is the fraction of checks that passed, not a fraction of time. A period without checks
+ * therefore counts as neither up nor down, and a clock jump does not look like downtime.
  */
 import { timestamp } from '../../meta/object-meta.ts';
 
@@ -31,7 +33,8 @@ export function recordCheckResult(history: History, isGood: boolean, nowMs: numb
   return Object.fromEntries(
     series.map(({ name, sizeMs, count }) => {
       const from = timestamp(Math.floor(nowMs / sizeMs) * sizeMs);
-      // Drop time buckets that start in the future. They were written while the clock was wrong.
+      // Check results are counted in time buckets. Drop any bucket that starts in the future, because it was
+      // written while the clock was wrong.
       const known = (history[name] ?? []).filter((bucket) => bucket.from <= from);
       const current = known.find((bucket) => bucket.from === from) ?? { from, good: 0, bad: 0 };
       const next = { from, good: current.good + (isGood ? 1 : 0), bad: current.bad + (isGood ? 0 : 1) };

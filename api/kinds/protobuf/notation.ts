@@ -46,7 +46,9 @@ export interface FieldRule {
   given?: string;
   /** The allowed values of an enum. */
   words?: string[];
-  /** For a list, the fields that identify an item. */
+  /**
+   * Set only if this protobuf field is a list. Names the fields that together identify an item of the list.
+   */
   keys?: string[];
 }
 

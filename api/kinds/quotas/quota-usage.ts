@@ -75,7 +75,8 @@ const proxyTask = {
 } as unknown as AnyObject;
 
 /**
- * Returns how much of the given quota an object uses. The object does not have to be in the quota's
+ * Returns how much of the given quota an object uses. The object may be in a different namespace than the
+ * quota. For example, the Service in front of a Gateway's proxies counts against the quotas of the Gateway's
  * namespace.
  */
 export function usageIn(quota: ResourceQuota, kind: Kind, object: AnyObject): ResourceAmounts {
@@ -103,7 +104,10 @@ function podUsage(spec: Parts): ResourceAmounts {
 const renamed = (amounts: ResourceAmounts, prefix: string): ResourceAmounts =>
   Object.fromEntries(Object.entries(amounts).map(([name, amount]) => [prefix + name, amount]));
 
-/** Copies limits into requests, so that the code that sums requests can sum limits. */
+/**
+ * Returns a copy of the containers in which each container's requests are replaced by its limits. The code
+ * that sums requests can then be reused to sum limits.
+ */
 export function withLimitsAsRequests({ containers, initContainers = [] }: Parts): Parts {
   const swapped = (list: Parts['containers']) =>
     list.map((container) => ({ ...container, resources: { requests: container.resources?.limits ?? {} } }));

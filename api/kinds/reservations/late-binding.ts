@@ -11,8 +11,8 @@ import type { Task } from '../tasks/task-schema.ts';
 import { reservationFor } from './reservation-units.ts';
 
 /**
- * Returns the reason why the task must be created without a node and bound to one in a second step. Returns
- * undefined if the task can be created with `spec.nodeName` set.
+ * Some tasks cannot be created with `spec.nodeName` set, and must be bound to their node in a separate
+ * request. For such a task, returns the reason. Otherwise returns undefined.
  */
 export function whyBoundLater(task: Pick<Task, 'metadata' | 'spec'>): string | undefined {
   const { containers, initContainers = [], schedulingGates = [] } = task.spec;

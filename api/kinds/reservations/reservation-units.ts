@@ -17,14 +17,14 @@ import { taskRequests } from '../tasks/task-request.ts';
 export const nonPreemptingAnnotation = 'gantry.dev/patient';
 
 /**
- * Annotation on a task that need not fit entirely in its Reservation. The task uses whatever reserved
- * capacity is left, and takes the rest of its requests from the node's free capacity.
+ * An annotation that lets a task use its Reservation even if the remaining reserved capacity is too small.
+ * The task takes what is left of the Reservation, and gets the rest from the node's free capacity.
  */
 export const partlyReservedAnnotation = 'gantry.dev/partly-reserved';
 
 /**
- * The type of a Reservation's status condition. The condition reports whether the requested capacity is
- * already reserved, or will be reserved by the Reservation's start time.
+ * The type of the condition that reports whether a Reservation can be met. That is the case if the requested
+ * capacity is already reserved, or will be reserved by the Reservation's start time.
  */
 export const acceptedCondition = 'Accepted';
 
@@ -52,7 +52,10 @@ export function reservationOf({ metadata, spec }: Labelled): string | undefined 
 }
 
 export interface UnitCapacity {
-  /** `namespace/name` of the Reservation's placeholder task that holds this capacity. */
+  /**
+   * The `namespace/name` of a placeholder task, which runs no process and only holds capacity for a
+   * Reservation.
+   */
   key: string;
   size: ResourceAmounts;
   /** The total requests of the tasks that run in this reserved capacity. */
@@ -80,7 +83,8 @@ export function unitCapacities(tasks: readonly Pick<Task, 'metadata' | 'spec'>[]
 
 /**
  * Returns the reserved capacity in which the task runs, or undefined if there is none. A Reservation holds
- * its capacity through placeholder tasks, and `units` has one entry for each placeholder.
+ * capacity with placeholder tasks, called units. `units` has the capacity of each one, keyed by
+ * `namespace/name`.
  */
 export function unitIn(
   units: ReadonlyMap<string, UnitCapacity>,
@@ -90,17 +94,16 @@ export function unitIn(
 }
 
 /**
- * Returns the part of a task's requests that a Reservation cannot cover. This part counts against the node
- * even if the task runs in reserved capacity. It consists only of the `pods` resource, which counts toward
- * the node's limit on the number of pods.
+ * Returns the part of a task's requests that counts against the node even if the task runs in a Reservation's
+ * capacity. This is only the `pods` resource, because every task counts toward the node's pod limit.
  */
 export function requestsOutsideUnit({ pods = 0 }: ResourceAmounts): ResourceAmounts {
   return pods === 0 ? {} : { pods };
 }
 
 /**
- * Returns how much of one resource is still free in a Reservation's placeholder task. The result is negative
- * if the tasks that use the placeholder were resized beyond its size.
+ * A placeholder task holds capacity for a Reservation. Returns how much of one resource is still unused in
+ * that capacity. The result is negative if the tasks that run in it were resized to more than it holds.
  */
 export function freeInUnit({ size, inside }: UnitCapacity, resource: string): number {
   return (size[resource] ?? 0) - (inside[resource] ?? 0);

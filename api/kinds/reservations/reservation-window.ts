@@ -42,8 +42,8 @@ function dailyWindow({ from = '', until = '', timeZone }: WindowSpec, nowMs: num
     Daily,
     Daily,
   ];
-  // Start the search for a daily window two days before now. One day is not enough, because a day can have 25
-  // hours at a daylight saving change.
+  // Look back two days for the most recent start of the Reservation's daily window. Looking back 24 hours is
+  // not enough, because a day can have 25 hours when daylight saving time ends.
   const begunMs = lastTime(begin, { afterMs: nowMs - 2 * dayMs, untilMs: nowMs });
   const endMs = begunMs === undefined ? undefined : nextTime(end, begunMs);
   if (begunMs !== undefined && endMs !== undefined && endMs > nowMs)

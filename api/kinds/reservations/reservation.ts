@@ -1,8 +1,9 @@
 /**
- * A Reservation holds capacity for tasks, now or at a future time, like alloc sets in Borg and reservations
- * in YARN. It consists of units. Each unit is a placeholder task (`spec.reservation`) that runs nothing and
- * is scheduled like any other task. A task that has the reservation label is bound to a unit's node, and uses
- * the capacity that the unit holds.
+ * A Reservation holds capacity for tasks, immediately or at a future time, like alloc sets in Borg and
+ * reservations in YARN. It holds the capacity through placeholder tasks, called units. A unit has
+ * `spec.reservation` set, runs nothing, and is scheduled like any other task. A real task opts in with the
+ * `gantry.dev/reservation` label. It is then bound to a unit's node, and uses the capacity that the unit
+ * holds.
  */
 import type { Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';

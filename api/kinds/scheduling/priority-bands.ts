@@ -79,9 +79,9 @@ const deadlineWeights: Readonly<Record<Band, number>> = {
 };
 
 /**
- * When a node's tasks must stop by a deadline, they are stopped one priority band at a time. This function
- * returns the tasks to stop next, which are those in the lowest band. `share` is the fraction (0 to 1) of the
- * time left until the deadline that these tasks get. Returns undefined if there are no tasks.
+ * Returns the next tasks to stop when all tasks on a node must stop by a deadline. Tasks are stopped one
+ * priority band at a time, lowest band first. `share` says how long these tasks may take to stop, as a
+ * fraction (0 to 1) of the remaining time. Returns undefined if there are no tasks.
  */
 export function nextBandToEvict<T>(
   tasks: readonly T[],

@@ -15,17 +15,16 @@ import { taskRequests } from '../tasks/task-request.ts';
 import { bandOf } from './priority-bands.ts';
 
 /**
- * Maps each resource that can be reclaimed to the separate resource name under which its reclaimed amount is
- * counted. A resource is reclaimed when one task has requested it but does not use it, so that other tasks
- * may use it.
+ * If a task requests more CPU or memory than it uses, the unused part can be reclaimed for other tasks.
+ * Reclaimed amounts are counted as separate resources. This map gives the name of each.
  */
 export const reclaimedResourceNames = { cpu: 'lent cpu', memory: 'lent memory' } as const;
 const reclaimableNames = Object.keys(reclaimedResourceNames) as (keyof typeof reclaimedResourceNames)[];
 
 /**
- * Converts the requests of a task that runs on reclaimed resources, which other tasks have requested but do
- * not use. Reclaimed cpu and memory are counted under separate resource names, so these two requests are
- * renamed. All other requests still count against the node's allocatable resources.
+ * Renames the cpu and memory requests of a task that runs on reclaimed resources. Reclaimed resources are
+ * those that other tasks have requested but do not use, and they are counted under separate resource names.
+ * The task's other requests are unchanged, and count against the node's allocatable resources as usual.
  */
 export function asReclaimedRequests(requests: ResourceAmounts): ResourceAmounts {
   const taken = { ...requests };
@@ -53,8 +52,8 @@ export function schedulableCapacity(
 }
 
 /**
- * Returns whether the task is in the production or monitoring band. Such tasks always get dedicated capacity
- * and never run on reclaimed resources.
+ * Returns whether the task's priority is in the production or monitoring band. Such tasks always get
+ * dedicated capacity. They never run on reclaimed resources, which other tasks have requested but do not use.
  */
 export function hasDedicatedCapacity({ priority = 0 }: { priority?: number }): boolean {
   const band = bandOf(priority);
@@ -62,8 +61,9 @@ export function hasDedicatedCapacity({ priority = 0 }: { priority?: number }): b
 }
 
 /**
- * Returns whether the task may run on reclaimed resources. A task without a job would not be restarted after
- * an eviction, so it must opt in with `lentRoom: Allowed`.
+ * Returns whether the task may run on reclaimed resources, which other tasks have requested but do not use. A
+ * task that runs on them risks eviction. Nothing recreates an evicted task that has no job, so such a task
+ * must opt in with `lentRoom: Allowed`.
  */
 export function mayBorrow(task: {
   priority?: number;
@@ -75,9 +75,8 @@ export function mayBorrow(task: {
 }
 
 /**
- * Returns the task's requests. If the task runs on reclaimed resources, its cpu and memory requests are
- * listed under the separate resource names `lent cpu` and `lent memory`. Reclaimed resources are resources
- * that other tasks have requested but do not use.
+ * Returns the task's requests. A task can run on reclaimed resources, which other tasks have requested but do
+ * not use. The cpu and memory requests of such a task are listed as `lent cpu` and `lent memory` instead.
  */
 export function accountedRequests({ spec }: Pick<Task, 'spec'>): ResourceAmounts {
   const requests = taskRequests(spec);

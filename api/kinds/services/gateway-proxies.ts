@@ -1,7 +1,9 @@
 /**
- * Computes the resource usage of a Gateway's proxies. The proxies run in kube-system, but count against the
- * quotas of the Gateway's namespace. Quota accounting attributes their usage to the Service in front of them,
- * because that Service exists for as long as the proxies do. Pure functions.
+ * Computes the resource usage of a Gateway's proxies. Pure functions.
+ *
+ * The proxies run in kube-system, but count against the quotas of the Gateway's namespace. Quota accounting
+ * records this usage on the Service that exposes the proxies, because that Service exists for as long as the
+ * proxies do.
  */
 import type { KubeObject } from '../../meta/object-meta.ts';
 import { splitKey } from '../../meta/object-meta.ts';
@@ -12,10 +14,13 @@ import { systemNamespace } from '../names.ts';
  * Gateway. The Gateway's full name may be too long for a label, so that name is stored in an annotation.
  */
 export const gatewayLabel = 'gantry.dev/gateway';
-/** The annotation on the proxy job and Service that holds the Gateway's `namespace/name`. */
+/**
+ * The annotation that holds a Gateway's `namespace/name`. It is set on the job that runs the Gateway's
+ * proxies, and on the Service in front of them.
+ */
 export const gatewayAnnotation = 'gantry.dev/gateway';
 
-/** The resource requests of each proxy container. Ingress proxies use the same values. */
+/** The resource requests of the containers in a Gateway's proxy task. Ingress proxies use the same values. */
 export const proxyRequests = {
   proxy: { cpu: '100m', memory: '64Mi' },
   routes: { cpu: '20m', memory: '96Mi' },
@@ -28,8 +33,9 @@ export const gatewayProxies = {
 } as const;
 
 /**
- * If the object is the Service in front of a Gateway's proxies, returns that Gateway's namespace. Returns
- * undefined for other objects, and for a Gateway in kube-system.
+ * A Gateway's proxies and the Service in front of them are in kube-system. If the object is such a Service,
+ * returns the namespace of the Gateway. Returns undefined for other objects, or if the Gateway itself is in
+ * kube-system.
  */
 export function gatewayNamespaceOf({ metadata }: KubeObject): string | undefined {
   if (metadata.namespace !== systemNamespace || metadata.labels?.[gatewayLabel] === undefined)

@@ -22,8 +22,8 @@ export function withFamiliesBefore(spec: Spec, before: Spec): Spec {
   const isSame = clusterIP === undefined || clusterIP === before.clusterIP;
   const clusterIPs = spec.clusterIPs ?? (isSame ? before.clusterIPs : undefined);
   const ipFamilies = spec.ipFamilies ?? before.ipFamilies;
-  // If the IP family policy is SingleStack, keep only the first entry of `clusterIPs` and of `ipFamilies`.
-  // The exception is a list that this update changed: such a list is left as the user wrote it.
+  // With the SingleStack policy, truncate `clusterIPs` and `ipFamilies` to their first entry. Do not truncate
+  // a list that the user changed in this update.
   const kept = <T>(now: T[] | undefined, then: T[] | undefined): T[] | undefined =>
     ipFamilyPolicy === 'SingleStack' && isDeepStrictEqual(now, then) ? now?.slice(0, 1) : now;
   const families = {

@@ -3,8 +3,8 @@
  * pool. controllers/load-balancer chooses the address and a node. The agent on that node then announces the
  * address on the local network.
  *
- * Invariant: if the status lacks the AddressAllotted condition, it belongs to another load balancer
- * implementation.
+ * Invariant: if a Service has an address but no AddressAllotted condition, another load balancer
+ * implementation assigned that address.
  */
 
 import { canonicalAddress, familyOf, isNetwork } from '../../../lib/ip-address.ts';
@@ -18,8 +18,8 @@ import type { Service } from './service-schema.ts';
 export const poolRecord = { namespace: systemNamespace, name: 'gantry-load-balancer' } as const;
 
 /**
- * The type of the status condition that marks a Service whose address in `status.loadBalancer` comes from the
- * cluster's own address pool.
+ * The type of a Service status condition. The condition means that the address in `status.loadBalancer` comes
+ * from the cluster's own pool of load balancer addresses.
  */
 export const addressAllocatedCondition = 'gantry.dev/AddressAllotted';
 
@@ -150,8 +150,8 @@ export function withoutLoadBalancerAddresses(service: Service): Service {
 }
 
 /**
- * Returns the Service with the AddressPending condition set to `message`, or removed if `message` is
- * undefined.
+ * Returns a copy of the Service whose AddressPending condition has the given message. If `message` is
+ * undefined, the copy has no such condition.
  */
 export function withPendingCondition(service: Service, message: string | undefined, nowMs: number): Service {
   const { conditions = [], ...status } = service.status;

@@ -6,11 +6,11 @@ import type { ObjectMeta } from '../../meta/object-meta.ts';
 
 /** The EndpointSlice label that names its Service. */
 export const serviceNameLabel = 'kubernetes.io/service-name';
-/** The EndpointSlice label that names the controller managing it. */
+/** The label that names the controller that manages an EndpointSlice. */
 export const managedByLabel = 'endpointslice.kubernetes.io/managed-by';
 /**
- * The value of the managed-by label that marks an EndpointSlice as owned exclusively by the endpoints
- * controller.
+ * The value of the managed-by label on the EndpointSlices that Gantry's endpoints controller manages. The
+ * controller treats every slice with this value as its own.
  */
 export const endpointsManager = 'endpointslice-controller.gantry.dev';
 

@@ -107,7 +107,7 @@ function defaultService(service: Service, old?: Service): void {
   // Typed clients send 0 for an unset targetPort, so treat 0 as unset.
   for (const port of spec.ports ?? []) port.targetPort ||= port.port;
   if (spec.clusterIP === '') delete spec.clusterIP;
-  // Some clients send an empty list for an unset field.
+  // Treat an empty list as unset, because some clients send `[]` instead of omitting the field.
   for (const field of ['clusterIPs', 'ipFamilies'] as const)
     if (spec[field]?.length === 0) delete spec[field];
   if (spec.type === 'ExternalName') {

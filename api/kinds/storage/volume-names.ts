@@ -29,8 +29,8 @@ interface VolumeAffinity {
 }
 
 /**
- * Annotation on a local volume, set to "true" once the node has created the volume's directory. Only while
- * the annotation is unset may the node create the directory for a task that mounts the volume.
+ * Annotation on a local volume, set to "true" once the node has created the volume's directory. After that,
+ * the node must not create the directory again, even if it is missing when a task mounts the volume.
  */
 export const hasDataAnnotation = 'gantry.dev/has-data';
 
@@ -85,9 +85,8 @@ interface PlacedVolume {
 }
 
 /**
- * Returns the name of the node that holds this volume's data. That node must not be deprovisioned. Returns
- * undefined if the volume was never used. Also returns undefined if the volume is being deleted and is no
- * longer bound.
+ * Returns the name of the node that holds this volume's data, and therefore must not be deprovisioned.
+ * Returns undefined if the volume was never used, or if it is unbound and being deleted.
  */
 export function nodeWithDataOf(volume: PlacedVolume): string | undefined {
   const { metadata, spec, status } = volume;
@@ -102,7 +101,10 @@ export function volumeWithClaim({ metadata, spec: { claimRef }, status }: Placed
   return `${metadata.name} (${status?.phase === 'Released' ? `retained from ${claim}` : claim})`;
 }
 
-/** Returns why an empty local directory cannot satisfy the claim, or undefined if it can. */
+/**
+ * A new local volume is an empty directory on a node. Returns why such a volume cannot satisfy the
+ * PersistentVolumeClaim, or undefined if it can.
+ */
 export function unsupportedClaimReason({
   spec,
 }: {

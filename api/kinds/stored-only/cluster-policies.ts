@@ -1,7 +1,7 @@
 /**
- * API Priority and Fairness (flowcontrol.apiserver.k8s.io/v1) and RuntimeClass (node.k8s.io/v1), stored for
- * compatibility. Gantry's API server has its own limits (api/server/http/overload.ts), and each node has one
- * runtime.
+ * Defines the kinds of API Priority and Fairness (flowcontrol.apiserver.k8s.io/v1) and RuntimeClass
+ * (node.k8s.io/v1). Gantry stores these objects for compatibility, but they have no effect. Its API server
+ * has its own request limits (api/server/http/overload.ts), and each node has only one container runtime.
  */
 import type { KubeObject } from '../../meta/object-meta.ts';
 import { names } from '../names.ts';

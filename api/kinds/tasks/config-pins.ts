@@ -19,11 +19,14 @@ export interface Pin {
    * read at this revision.
    */
   revision: string;
-  /** The time at which the ConfigMap or Secret was changed to the pinned version. */
+  /** The time at which this version of the ConfigMap or Secret was written. */
   time: string;
 }
 
-/** The pinned versions, keyed by object, such as `configmap/conf` or `secret/db`. */
+/**
+ * The version of each ConfigMap and Secret that a task is pinned to. The keys have the form `configmap/conf`
+ * or `secret/db`.
+ */
 export type Pins = ReadonlyMap<string, Pin>;
 
 interface Annotated {

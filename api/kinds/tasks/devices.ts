@@ -15,8 +15,8 @@ export const wholeDevice = 1000;
 export type DeviceShares = Readonly<Record<string, number>>;
 
 /**
- * Returns the allocatable resources that a node's agent reports. The amount of `gantry.dev/gpu-milli` is an
- * exception: it is computed from the node's list of devices.
+ * Returns a node's allocatable resources from its status. `gantry.dev/gpu-milli` is not taken from
+ * `status.allocatable`. It is computed as 1000 for each GPU in `status.devices`.
  */
 export function allocatableOf({
   allocatable,

@@ -60,7 +60,10 @@ export function formatReference(name: ImageName): string {
   return name.digest === undefined ? `${shortName(name)}:${name.tag}` : pinToDigest(name, name.digest);
 }
 
-/** Returns the normalized reference to the image with this digest in the repository of `name`. */
+/**
+ * Returns a normalized image reference that combines the repository of `name` with `digest`, such as
+ * `busybox@sha256:…`.
+ */
 export function pinToDigest(name: ImageName, digest: string): string {
   return `${shortName(name)}@${digest}`;
 }

@@ -41,8 +41,8 @@ export function taskSpiffeId({
 const suffix = '.task';
 
 /**
- * Returns a DNS name that identifies the task. A node agent includes this name when it requests a certificate
- * for the task. The name never appears in the issued certificate.
+ * Returns `<name>.<namespace>.task`. The node agent puts this DNS name in a certificate request to say which
+ * task the certificate is for. The issued certificate never contains the name.
  */
 export const taskHost = ({ metadata: { name, namespace } }: Identified): string =>
   `${name}.${namespace}${suffix}`;

@@ -49,8 +49,8 @@ export function targetPortNumber(
 }
 
 /**
- * The maximum length of a hostname. A longer task name is shortened in the middle, because its suffix
- * distinguishes the tasks of a job.
+ * The maximum length of a hostname. If the name of a job's task is longer, the hostname drops characters from
+ * the middle of the name. The end is kept, because it distinguishes the task from the job's other tasks.
  */
 const maxLength = 63;
 
@@ -61,8 +61,8 @@ export function taskHostName({ metadata: { name }, spec: { hostname, job } }: Ta
 }
 
 /**
- * Returns a hostname that stays the same when the task is replaced. For example, `web-0` in
- * `web-0.web.default.svc.…` is index 0 of the job `web`.
+ * Returns a hostname that stays the same when the task is replaced. For example, the task with index 0 in the
+ * job `web` has the hostname `web-0`, as in the DNS name `web-0.web.default.svc.…`.
  */
 export function memberHostName({ hostname, job, index }: Task['spec']): string | undefined {
   return hostname ?? (job === undefined || index === undefined ? undefined : shortened(job, `-${index}`));

@@ -13,8 +13,8 @@ type Changeable = Pick<
 >;
 
 /**
- * Returns the immutable part of a task spec. A container's `image` field may be set to a different value, but
- * it may not be added or removed.
+ * Returns the part of a task spec that an update must not change. For a container's `image`, only its
+ * presence is immutable: an update may change the image, but may not add or remove the field.
  */
 export function immutableSpec(spec: Changeable): unknown {
   const { containers, initContainers, ...others } = spec;

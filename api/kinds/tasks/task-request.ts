@@ -1,7 +1,7 @@
 /**
- * Computes the resources and host ports that a task takes from a node. The scheduler uses these numbers for
- * placement, and the API server uses the same ones to check bindings. Separate from task-spec.ts, so that
- * clients need not load its schema.
+ * Computes the resources and host ports that a task takes from a node. The scheduler uses the results to
+ * place tasks, and the API server uses them to check bindings. This file is separate from task-spec.ts, so
+ * that clients can import it without loading the task schema.
  */
 import { addAmounts, type ResourceAmounts, resourceAmounts } from '../../meta/quantity.ts';
 import type { Container, ContainerPort, InitContainer } from './task-container.ts';
@@ -31,7 +31,7 @@ export function hostPortKey({ protocol, hostPort, containerPort, hostIP = '' }: 
   return allAddresses.has(hostIP) ? port : `${port}@${hostIP}`;
 }
 
-/** Strips the `@address` suffix from a host port key. */
+/** Removes the address from a host port key. For example, `TCP/8080@10.0.0.7` becomes `TCP/8080`. */
 export function withoutAddress(key: string): string {
   const at = key.indexOf('@');
   return at < 0 ? key : key.slice(0, at);
@@ -47,7 +47,8 @@ export function hostPortsConflict(left: string, right: string): boolean {
 }
 
 /**
- * Returns the port that the task listens on at its own address. With host networking, that is the host port.
+ * Returns the port on which the task listens. With host networking, this is `hostPort` if that is set.
+ * Otherwise it is `containerPort`.
  */
 export function listeningPort(
   { hostPort, containerPort }: ContainerPort,

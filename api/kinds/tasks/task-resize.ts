@@ -1,10 +1,10 @@
 /**
- * In-place resize of a running task's containers (KEP-1287). Three sets of resources are tracked. The desired
- * resources are in the spec. The resources allocated to the task are recorded separately. The resources in
- * effect on the node are in status.containerStatuses[].resources.
+ * In-place resize of a running task's containers (KEP-1287). Each container has three sets of resources. The
+ * desired resources are in the spec. The allocated resources are in `allocatedResources` of the container's
+ * status. The resources in effect on the node are in `resources` of the container's status.
  *
- *   resize ─▶ fits: allocated, PodResizeInProgress ─▶ agent applies it ─▶ condition cleared, surplus released
- *          └─▶ does not fit: PodResizePending (Deferred | Infeasible); the task keeps its old resources
+ *    resize ─▶ fits: allocated, PodResizeInProgress ─▶ agent applies it ─▶ condition cleared, surplus released
+ *           └─▶ does not fit: PodResizePending (Deferred | Infeasible); the task keeps its old resources
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Cause } from '../../meta/api-error.ts';

@@ -216,7 +216,8 @@ export function defaultTemplateSpec(spec: TemplateSpec): void {
     const { requests, limits } = container.resources;
     if (limits) container.resources.requests = { ...schedulable(limits), ...requests };
   }
-  // A volume without a source is an emptyDir. This happens when YAML has `emptyDir:` without `{}`.
+  // Treat a volume that has only a name as an emptyDir. YAML that has `emptyDir:` instead of `emptyDir: {}`
+  // produces such a volume.
   for (const volume of spec.volumes ?? [])
     if (Object.keys(volume).every((field) => field === 'name')) volume.emptyDir = {};
   // Kubernetes serializes an unset `resourceFieldRef.divisor` as 0, so treat 0 as unset.

@@ -1,4 +1,7 @@
-/** The type of a batch/v1 Job, and the schema of its spec, which CronJob templates share. */
+/**
+ * Defines the TypeScript type of a batch/v1 Job, and the schema of its spec. A CronJob's job template uses
+ * the same schema.
+ */
 import type { Condition } from '../../meta/conditions.ts';
 import type { LabelSelector } from '../../meta/label-selector.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';

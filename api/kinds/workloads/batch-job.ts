@@ -92,8 +92,9 @@ function defaultBatchJob(spec: BatchJobSpec): void {
 }
 
 /**
- * Adds the labels and the selector that are generated from the Job's name and UID. Nested objects are
- * replaced, not mutated, because the API server may retry the request with a different generated name.
+ * Adds the labels and the selector that are generated from the Job's name and UID. Nested objects are copied
+ * instead of modified, so that the request's original values stay intact. The API server needs those values
+ * if it retries the request with a different generated name.
  */
 function identify(job: BatchJob, uid = ''): void {
   const { metadata, spec } = job;

@@ -174,8 +174,8 @@ function deadlineCauses({ spec }: DaemonSet): Cause[] {
 }
 
 /**
- * Checks that exactly one of maxSurge and maxUnavailable is non-zero: a node's new pod starts either before
- * or after its old one stops.
+ * Checks that exactly one of maxSurge and maxUnavailable is non-zero. With maxSurge, a node's new pod starts
+ * before the old pod stops. With maxUnavailable, it starts afterwards.
  */
 function updateCauses({ spec: { updateStrategy } }: DaemonSet): Cause[] {
   const { maxUnavailable, maxSurge } = updateStrategy.rollingUpdate ?? {};

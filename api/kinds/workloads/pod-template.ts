@@ -94,8 +94,8 @@ interface Templated {
 }
 
 /**
- * Returns a copy of the pod spec in which the values that could fail Gantry-specific validation are removed
- * or replaced.
+ * Gantry validates some pod fields more strictly than Kubernetes does. Returns a copy of the pod spec with
+ * those fields removed or replaced, so that the stricter checks pass.
  */
 function withoutGantryOnlyChecks(spec: Pod['spec']): Pod['spec'] {
   const lenient = ({

@@ -1,8 +1,9 @@
 /**
  * ReplicaSet (apps/v1). A ReplicaSet usually represents one revision of a Deployment. It counts the pods of
- * that revision, and is retained so that the Deployment can be rolled back. A ReplicaSet without an owner is
- * an independent workload. The code in controllers/deployment runs the pods of such a ReplicaSet through a
- * Gantry Job of type Service.
+ * that revision, and is retained so that the Deployment can be rolled back.
+ *
+ * A ReplicaSet without an owner is an independent workload. Its pods run as a Gantry Job with `spec.type:
+ * Service` (see controllers/deployment).
  */
 import { formatLabelSelector, type LabelSelector } from '../../meta/label-selector.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';

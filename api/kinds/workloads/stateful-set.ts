@@ -204,8 +204,8 @@ function ownCauses({ spec: { updateStrategy, serviceName, template } }: Stateful
 }
 
 /**
- * Validates the annotation that sets a StatefulSet's run policy. Like a Job's `runPolicy` field, the
- * annotation is immutable.
+ * Validates a StatefulSet's `gantry.dev/run-policy` annotation (AtLeastOnce or AtMostOnce). The annotation is
+ * immutable, like the `runPolicy` field of a Gantry Job.
  */
 function runPolicyCauses({ metadata }: StatefulSet, old: StatefulSet | undefined): Cause[] {
   const policyOf = (annotations: Record<string, string> = {}) =>

@@ -13,7 +13,8 @@ export function isSignedBy(certificate: X509Certificate, issuer: X509Certificate
 export function trustedIssuers(bundle: string, candidates: Iterable<X509Certificate>): X509Certificate[] {
   const issuers = certificatesIn(bundle).map((pem) => readCertificate(pem));
   const left = new Set([...candidates].filter(({ ca }) => ca));
-  // `issuers` grows during the loop, so that CAs signed by a newly added intermediate CA are found too.
+  // The loop appends each trusted intermediate CA to `issuers`, and later visits it too. It therefore finds
+  // chains of any length.
   for (const issuer of issuers)
     for (const candidate of left)
       if (isSignedBy(candidate, issuer)) {

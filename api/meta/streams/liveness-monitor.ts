@@ -25,8 +25,8 @@ export interface LivenessMonitorOptions {
  */
 const checkEveryMs = 1_000;
 /**
- * The extra time added to the probe timeout if this process was stalled, for example on a busy machine. It
- * lets the process read a response that has already arrived.
+ * If this process stalls, for example on a busy machine, a probe can time out while its response is waiting
+ * to be read. After a stall, the monitor extends the timeout by this much so that it can read the response.
  */
 const stallGraceMs = 1_000;
 

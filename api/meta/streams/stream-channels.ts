@@ -38,9 +38,9 @@ export const maxFrameBytes = 1024 * 1024;
 export const chunkBytes = 64 * 1024;
 
 /**
- * The WebSocket options for both the client and the server. They disable the WebSocket library's 30-second
- * close timeout. After closing a stream, the sender must keep waiting until a slow reader has received all
- * the data.
+ * The WebSocket options for both the client and the server. By default, the WebSocket library drops a
+ * connection 30 seconds after it is asked to close it. These options disable that timeout, because a slow
+ * reader may need longer to receive the remaining data.
  */
 export const socketOptions = {
   maxPayload: maxFrameBytes,

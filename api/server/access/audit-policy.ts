@@ -61,8 +61,8 @@ export const defaultAuditPolicy: AuditPolicy = {
 /** The request attributes that audit rules are matched against. */
 export interface AuditAttributes {
   /**
-   * The authenticated user, not an impersonated one. Impersonation therefore does not change which audit rule
-   * applies.
+   * The user who authenticated. If that user impersonates another, this is still the original user, so
+   * impersonation cannot change which audit rule applies.
    */
   user: User;
   verb: string;
@@ -110,8 +110,8 @@ function matchesResource(listed: GroupResources, path: ResourcePath): boolean {
   const { Pod, Task } = names;
   if (path.resource === Pod.plural && path.group === Pod.group)
     return matchesAs(listed, path, Task.group, Task.plural);
-  // A rule that names `pods` also matches requests for tasks. A rule for the whole core API group, with no
-  // resource list, does not.
+  // A task is Gantry's Pod, so a rule that names `pods` also matches requests for tasks. A rule that names
+  // only the core API group, without listing resources, does not match them.
   const isTask = path.resource === Task.plural && path.group === Task.group;
   return isTask && !!listed.resources?.length && matchesAs(listed, path, Pod.group, Pod.plural);
 }

@@ -117,8 +117,8 @@ export function fileAuditLog(file: string, { maxBytes, backups, onError }: Audit
     try {
       rotateFiles(file, backups);
       const next = open();
-      // The old stream flushes its buffered records to the rotated file, because renaming a file does not
-      // affect an open file descriptor.
+      // Close the old stream. Its buffered records still go to the old log file, even though that file has
+      // just been renamed, because the stream's file descriptor remains valid.
       stream.end();
       stream = next;
     } catch (error) {

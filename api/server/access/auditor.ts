@@ -40,8 +40,8 @@ export interface RequestFacts {
 }
 
 /**
- * The audit rule for a request that gets a 401 or 403 response and matches no rule of the audit policy. This
- * rule is built in, because a policy cannot select requests by status code.
+ * The fallback audit rule for denied requests (401 or 403). It applies if no rule of the audit policy matches
+ * the request. It is built in because an audit policy cannot select requests by status code.
  */
 const deniedRule: AuditRule = { level: 'Metadata' };
 

@@ -194,8 +194,8 @@ const ingressRules: readonly Rule[] = [
 function nodeRules(name: string): readonly Rule[] {
   return [
     { verbs: [...read, 'patch', 'delete'], group: 'gantry.dev', resources: ['tasks'] },
-    // The node agent needs the tasks/resize subresource to retry a resize that was deferred. The agent may
-    // not use it to change the task's resource requests.
+    // The node agent needs the tasks/resize subresource to retry a deferred resize. It may only retry the
+    // resize, and may not choose different resource requests.
     {
       verbs: ['get', 'update', 'patch'],
       group: 'gantry.dev',
@@ -270,7 +270,10 @@ export function authorize(attributes: RequestAttributes, grants?: Pick<Grants, '
   return decision.allowed || !grants || !isGranted(attributes, grants) ? decision : { allowed: true };
 }
 
-/** Returns whether RBAC allows the request, ignoring the built-in rules. */
+/**
+ * Returns whether an RBAC rule allows the request. Does not consult the fixed permissions of Gantry's own
+ * components.
+ */
 export function isGranted(attributes: RequestAttributes, grants: Pick<Grants, 'of'>): boolean {
   const rules = grants.of(attributes.user, 'path' in attributes ? undefined : bindingNamespaceOf(attributes));
   return rules.some((rule) =>

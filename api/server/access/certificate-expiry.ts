@@ -25,18 +25,15 @@ export class CertificateExpiryTracker {
   readonly #clients = new Map<string, Validity>();
 
   /**
-   * `own` returns the certificates that the API server currently uses. Its result maps each file name to a
-   * PEM certificate.
+   * `own` is a callback that returns the API server's current certificates, as a map from file name to PEM
+   * text.
    */
   constructor(clock: Clock, own: () => Readonly<Record<string, string>> = () => ({})) {
     this.#clock = clock;
     this.#own = own;
   }
 
-  /**
-   * Records the validity period of a certificate that a client presented. The certificate is one that the
-   * cluster CA signed.
-   */
+  /** Records the validity period of a user's client certificate, which the cluster CA has signed. */
   note(user: string, validity: Validity): void {
     this.#clients.delete(user);
     this.#clients.set(user, validity);

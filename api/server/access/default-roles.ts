@@ -9,7 +9,10 @@ import type { PolicyRule } from '../../kinds/access/policy-rule.ts';
 import { names } from '../../kinds/names.ts';
 import { anonymousUser, groupNames } from '../user.ts';
 
-/** If this annotation is `false`, a newer API server does not update the default role at startup. */
+/**
+ * An annotation for the default RBAC roles. If it is `false` on a role, a newer API server does not update
+ * that role at startup.
+ */
 export const autoUpdateAnnotation = 'rbac.authorization.kubernetes.io/autoupdate';
 
 const read = ['get', 'list', 'watch'];

@@ -71,9 +71,8 @@ function bindingsBySubject(objects: Iterable<CachedObject>): Map<string, Binding
 }
 
 /**
- * Returns the index key for an RBAC subject in one namespace. The index maps this key to the subject's
- * bindings. Including the namespace keeps lookups fast, even if a group has bindings in thousands of
- * namespaces.
+ * Returns the index key under which the role bindings of an RBAC subject in one namespace are stored. The key
+ * includes the namespace, so that lookups stay fast even if a group has bindings in thousands of namespaces.
  */
 function within(subject: string, namespace: string | undefined): string {
   return namespace === undefined ? subject : `${subject} in ${namespace}`;

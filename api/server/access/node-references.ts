@@ -19,7 +19,9 @@ interface Reference {
   plural: string;
   namespace: string | undefined;
   name: string;
-  /** Set if the node requests the object as it was at an earlier revision. The value is that revision. */
+  /**
+   * The revision to read, if the node requests an earlier version of the object instead of the current one.
+   */
   asOf?: number | undefined;
 }
 

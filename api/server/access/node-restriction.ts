@@ -95,8 +95,8 @@ export function nodeDenialReason(user: User, kind: AnyKind, change: Change): str
 }
 
 /**
- * Restricts a node to its own Events. The node needs to read and update those Events, because its event
- * recorder increments their `count`.
+ * Allows a node to access only the Events that it recorded itself. It may read and update them as well as
+ * create them, because it increments an Event's `count` when the event recurs.
  */
 function eventDenialReason(node: string, { verb, old }: Change): string | undefined {
   if (!eventVerbs.includes(verb)) return 'a node may only record events';

@@ -81,9 +81,9 @@ export class RequestLimits {
 function specialLane(user: User, path: RequestPath): Lane | undefined {
   const { resource = '', namespace } = path.type === 'resource' ? path : {};
   if (nodeNameOf(user) !== undefined)
-    // Requests for Events get their own concurrency limit, because tenant workloads can make all nodes send
-    // Events at once. A node's transactions, which are requests with several writes, count toward that same
-    // limit. The reason is that node agents use transactions only to batch Events.
+    // A node's requests for Events get their own concurrency limit, because tenant workloads can make all
+    // nodes send Events at once. Node agents use transactions (requests with several writes) only to batch
+    // Events, so their transactions count toward the same limit.
     return resource === names.Event.plural || resource === 'transactions' ? 'event' : 'system';
   const isClusterLease =
     resource === names.Lease.plural && (namespace === systemNamespace || namespace === nodeLeaseNamespace);

@@ -18,7 +18,10 @@ export interface ReviewKind {
   version: string;
   kind: string;
   plural: string;
-  /** Whether the review is namespaced, and so covers only resources in its namespace. */
+  /**
+   * Whether this kind of access review is namespaced. Such a review checks permissions only within its own
+   * namespace.
+   */
   namespaced?: true;
 }
 
@@ -73,7 +76,10 @@ export function reviewKindOf(
 interface ReviewContext {
   user: User;
   grants: Pick<Grants, 'of'>;
-  /** The namespace of the request. Set only for a namespaced review. */
+  /**
+   * The namespace in the request's URL. Set only if the kind of review is namespaced, such as
+   * LocalSubjectAccessReview.
+   */
   namespace?: string | undefined;
 }
 

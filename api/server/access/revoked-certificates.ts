@@ -42,8 +42,8 @@ export function withoutRevoked(authenticator: Authenticator, cache: WatchCache):
 }
 
 /**
- * Calls `onChange` whenever the credentials ConfigMap (revocations and rotations) may have changed. Returns a
- * function that unsubscribes.
+ * Calls `onChange` whenever the ConfigMap that records revoked certificates and credential rotations may have
+ * changed. Returns a function that unsubscribes.
  */
 export function onCredentialsChange(cache: WatchCache, onChange: () => void): () => void {
   return cache.kind(names.ConfigMap).subscribe({

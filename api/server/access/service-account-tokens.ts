@@ -23,8 +23,8 @@ const issuer = 'gantry';
 const skewSeconds = 10;
 const pemBlock = /-----BEGIN [^-]+-----[^-]+-----END [^-]+-----/g;
 /**
- * The kinds of object that a token can be bound to. Each key is the field that identifies such an object in
- * the token's `kubernetes.io` claim.
+ * The kinds of object that a service account token can be bound to. The keys are field names in the token's
+ * `kubernetes.io` claim. For example, the claim's `pod` field identifies a Task.
  */
 const boundKinds = { pod: names.Task, secret: names.Secret };
 const shape = /^([\w-]{1,500})\.([\w-]{1,3000})\.([\w-]{86})$/;
@@ -70,7 +70,8 @@ export interface TokenKeys {
    */
   former?: string;
   /**
-   * The ID of the key rotation that generated `signing`. Unset or 0 if the key did not come from a rotation.
+   * The ID of the key rotation that generated the current signing key. Unset or 0 if the key did not come
+   * from a rotation.
    */
   rotation?: number;
 }
@@ -78,7 +79,7 @@ export interface TokenKeys {
 interface OwnKeys {
   keys: TokenKeys;
   privateKey: KeyObject;
-  /** The encoded JWT header of the tokens that this key signs. */
+  /** The encoded JWT header of the tokens that are signed with `privateKey`. */
   header: string;
   /**
    * This server's current and previous public keys. All tokens signed with one key have the same JWT header,

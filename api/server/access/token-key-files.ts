@@ -9,8 +9,8 @@ import { readPki } from './server-files.ts';
 import type { TokenKeys } from './service-account-tokens.ts';
 
 /**
- * Matches the line in `sa.key` that records the ID of the key rotation that generated the signing key. The ID
- * is stored in the same file as the key, so that both are replaced atomically.
+ * Matches a line such as `# rotation 3` in `sa.key`. The number is the ID of the key rotation that generated
+ * this signing key. The ID and the key are in the same file, so that both are replaced atomically.
  */
 const rotationLine = /^# rotation (\d+)$/m;
 

@@ -35,8 +35,8 @@ export class TokenStreams {
   }
 
   /**
-   * Starts tracking a request if it is long-running and was authenticated by a bearer token. Called for every
-   * response.
+   * Called for every response. If the request is long-running and uses a bearer token, starts checking
+   * periodically whether that token has been revoked.
    */
   add(request: ApiRequest, response: ApiResponse): void {
     if ((Buffer.isBuffer(response.body) && !response.stream) || request.certificate) return;

@@ -12,8 +12,9 @@ import type { Call } from '../call.ts';
 import { maySign } from './signing-requests.ts';
 
 /**
- * Checks that the user may write a bootstrap token Secret. The user must have permission to approve the
- * certificate requests that the token allows. Throws ApiError Forbidden otherwise. Other Secrets are ignored.
+ * Checks that the user may write a bootstrap token Secret. A bootstrap token lets its holder obtain
+ * certificates, so the user must have permission to approve requests for those certificates. Throws ApiError
+ * Forbidden otherwise. Other Secrets are ignored.
  */
 export function admitBootstrapToken(call: Call, object: AnyObject): void {
   const { groups = [] } = storedToken(object as Secret) ?? {};

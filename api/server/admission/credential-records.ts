@@ -30,9 +30,9 @@ export function guardCredentialRecord({ user, served, backend }: Call, { metadat
 }
 
 /**
- * Admits a create or update of a ConfigMap that controls which credentials the cluster accepts. Checks the
- * user's permission. Throws ApiError BadRequest if a revocation entry is malformed, because such an entry
- * would revoke nothing.
+ * Admission check for creates and updates of the ConfigMaps that control which credentials the cluster
+ * accepts. Only cluster administrators may write them. Throws ApiError BadRequest if a revocation entry is
+ * malformed, because such an entry would revoke nothing.
  */
 export function admitCredentialRecord(call: Call, object: AnyObject): void {
   const { namespace, name } = object.metadata;

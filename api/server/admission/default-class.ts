@@ -35,7 +35,10 @@ export function admitIngress({ backend: { cache } }: Call, object: AnyObject): v
   if (name !== undefined) spec.ingressClassName = name;
 }
 
-/** Returns the names of the classes that are annotated as the default, newest first. */
+/**
+ * Returns the names of the objects of `kind`, such as IngressClass, that are annotated as the default class.
+ * The newest comes first.
+ */
 function newestDefault(cache: WatchCache, kind: KindNames, annotation: string): string[] {
   return [...cache.kind(kind).list()]
     .map((each) => each.parse().metadata)

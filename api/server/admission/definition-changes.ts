@@ -73,9 +73,9 @@ function prunedFields(
 }
 
 /**
- * Returns a function that takes a stored object and lists its unknown fields. These are the fields that
- * pruning would remove under this CustomResourceDefinition (CRD). If the CRD has no conversion webhook, every
- * object is checked against the schema of the CRD's storage version.
+ * Returns a function that lists the fields of a stored object that this CustomResourceDefinition (CRD) would
+ * prune. If the CRD has a conversion webhook, the function uses the schema of the version in which the object
+ * is stored. Otherwise it uses the schema of the CRD's storage version.
  */
 function pruning(definition: CustomResourceDefinition): (object: CachedObject) => string[] {
   const kind = storedKind(definition);

@@ -69,9 +69,8 @@ function allTimes(ingress: AnyObject): Times {
 }
 
 /**
- * Returns the time at which each host name was added to a Gateway API route. Only hosts that an update added
- * are included. The route's original hosts need no entry, because the Gateway API already orders routes by
- * creation time.
+ * Returns the time at which each host name was added to a Gateway API route. Hosts that the route has had
+ * since its creation get no entry, because the route's creation time applies to them.
  */
 function routeTimes({ backend: { clock } }: Call, object: AnyObject, old: AnyObject): Times {
   const claimsOf = (route: AnyObject): string[] => routeClaims(route as ClaimingRoute);
@@ -83,9 +82,9 @@ function routeTimes({ backend: { clock } }: Call, object: AnyObject, old: AnyObj
 type Times = Map<string, number>;
 
 /**
- * Compares the hosts that an Ingress or route lists before and after a write. In the result, `added` lists
- * the new hosts. `times` maps each host that is in both lists to the recorded time at which the object first
- * listed it.
+ * Compares the hosts that an Ingress or route lists before and after a write. In the result, `added` holds
+ * the new hosts. `times` covers the hosts that were kept, and gives the time at which the object first listed
+ * each one.
  */
 function compare(claims: string[], before: string[], old?: AnyObject): { times: Times; added: string[] } {
   const [wanted, had] = [new Set(claims), new Set(before)];

@@ -37,8 +37,8 @@ export function withNodePorts(backend: Backend, spec: Spec, before: Spec | undef
   const { healthCheckNodePort: health = 0, ...rest } = spec;
   const externalTrafficPolicy = spec.externalTrafficPolicy ?? before?.externalTrafficPolicy ?? 'Cluster';
   const kept = health || before?.healthCheckNodePort || 0;
-  // This generator of free node ports has to scan all other Services. Create it lazily, so that the scan
-  // happens only when a port must be allocated.
+  // Finding free node ports requires a scan of all other Services. Create the generator lazily, so that the
+  // scan happens only if a port must be allocated.
   let free: Generator<number, undefined> | undefined;
   const nextFree = (): number | undefined => {
     free ??= freePorts(backend, [...wanted, { nodePort: kept }]);

@@ -11,7 +11,7 @@ import type { ServedKind } from '../objects/kind-table.ts';
 import { invalidError } from '../schema/field-errors.ts';
 
 /**
- * Rewrites each owner reference so that it names the kind under which the owner is stored. Throws ApiError
+ * Rewrites owner references to Pods as references to Tasks, because Pods are stored as Tasks. Throws ApiError
  * Invalid if a newly added reference points to an owner in another namespace.
  */
 export function admitOwners(call: Call, object: AnyObject, old?: AnyObject): void {
@@ -43,8 +43,8 @@ function ownerProblem(
 }
 
 /**
- * Returns the namespace that contains the owner, or undefined if the owner is not in the cache. The search
- * starts with the namespace given in `first`.
+ * Searches the cache for the object that an owner reference points to, and returns that object's namespace.
+ * The namespace `first` is searched before the others. Returns undefined if the object is not found.
  */
 function namespaceOf(
   { name, uid }: OwnerReference,

@@ -50,10 +50,10 @@ function pinned(kind: string, object: AnyObject): Set<string> {
   const templates = jobSpecsOf(kind, object).flatMap(({ spec }) => templatesOf(spec));
   const annotated = kind === kindId(names.Task) ? [object] : templates.map(({ template }) => template);
   const pins = annotated.flatMap(({ metadata }) => [...parseConfigPins(metadata)]);
-  // A job can follow a ConfigMap or Secret, and an annotation on the job lists the revision that the job used
-  // most recently. If the ConfigMap or Secret is deleted, the job keeps using the listed revision. The
-  // revisions in the annotation therefore need the same permission check as revisions that a user pins
-  // explicitly.
+  // A job with `spec.update.follow: settings` rolls out changes to its ConfigMaps and Secrets. An annotation
+  // on the job lists the revisions that were last rolled out. If one of those objects is deleted, the job
+  // keeps using the listed revision. Editing the annotation is therefore another way to pin a revision, and
+  // needs the same permission check.
   if (kind === kindId(names.Job)) pins.push(...parseConfigPins(object.metadata, followedAnnotation));
   return new Set(pins.map(([name, { revision }]) => `${name}@${revision}`));
 }

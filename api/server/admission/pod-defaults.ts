@@ -1,6 +1,7 @@
 /**
- * Applies Kubernetes defaults to a new Pod where they differ from those of a task: its own network namespace
- * and the default service account. Also converts `spec.nodeName` to a node selector.
+ * Applies the Kubernetes defaults to a new Pod, where they differ from the defaults of a Gantry Task. The Pod
+ * gets its own network namespace and the default service account. Also converts `spec.nodeName` to a node
+ * selector.
  */
 
 import { defaultAccount, hostnameLabel, names, taskNetworksCondition } from '../../kinds/names.ts';

@@ -118,8 +118,8 @@ function forbiddenError(
 }
 
 /**
- * Returns a warning that lists the existing tasks that violate a namespace's tightened policy. Those tasks
- * keep running.
+ * Called when a namespace's Pod Security level may have become stricter. Returns a warning that lists the
+ * existing tasks that violate the new rules. Those tasks keep running.
  */
 function existingTaskWarnings({ backend }: Call, namespace: AnyObject, old: AnyObject): string[] {
   const [rules, before] = [rulesOf(labelsOf(namespace), 'enforce'), rulesOf(labelsOf(old), 'enforce')];

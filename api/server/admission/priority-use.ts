@@ -23,8 +23,8 @@ interface ClassUse {
   /** The field path of the spec that contains `priorityClassName`. */
   path: string;
   /**
-   * The spec that contains `priorityClassName`, with the replica count removed. Admission compares this field
-   * before and after an update to detect whether anything other than the replica count changed.
+   * The spec that contains `priorityClassName`, without its replica count. Admission compares the old and new
+   * values on an update. If they are equal, at most the replica count changed.
    */
   content: unknown;
 }

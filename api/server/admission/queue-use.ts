@@ -78,14 +78,14 @@ function admitTask(call: Call, object: AnyObject, old?: AnyObject): void {
       ]);
     return;
   }
-  // Clear any queue state that the task already has. A user may create a standalone task from a copy of
-  // another, such as the output of `kubectl get -o yaml`. A queue must admit that copy like any new task.
+  // Clear any queue admission state that the new task already has, so that it is admitted like any other. A
+  // user may have copied that state from an existing task, for example with `kubectl get -o yaml`.
   Object.assign(task, outsideQueue(task));
   refuseLabel(call, object);
   const queue = namespaceQueue(call, object);
   if (queue === undefined) return;
-  // Add the task to its namespace's queue only if it is a standalone task. A job's tasks use the job's queue,
-  // and a Mesos framework's tasks use the queue of the framework's role.
+  // A namespace can name a queue in a label. Only standalone tasks join that queue. A job's tasks use the
+  // job's queue, and a Mesos framework's tasks use the queue of the framework's role.
   if (
     isController ? task.spec.reservation === undefined : isOfFramework(object) && mayUpdateQueueStatus(call)
   )
@@ -117,9 +117,9 @@ function isOfFramework(object: AnyObject): boolean {
 }
 
 /**
- * Returns whether the user may update the status of Queues. The component that launches tasks for Mesos
- * frameworks has this permission, because that component creates a task and updates the queue's usage in a
- * single transaction.
+ * Returns whether the user may update the status of Queues. Admission uses this permission to recognize the
+ * component that launches tasks for Mesos frameworks. That component needs the permission because it updates
+ * a queue's usage whenever it creates a task, in the same transaction.
  */
 function mayUpdateQueueStatus({ user, backend }: Call): boolean {
   const { group, plural: resource } = names.Queue;

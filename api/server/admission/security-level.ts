@@ -55,9 +55,9 @@ export function securityViolations(level: SecurityLevel, spec: Spec, path: strin
 }
 
 /**
- * Returns a violation for each field of a task spec that uses the host network. A fixed `hostPort` is a
- * violation too. It redirects that port of the node to the task, even if another process is listening on the
- * port.
+ * Returns a violation if a task spec sets `hostNetwork`, and one for each fixed `hostPort`. A fixed
+ * `hostPort` is not allowed because it redirects the node's port to the task, even if another process is
+ * listening on that port.
  */
 export function hostNetworkViolations(spec: Spec, path: string): Cause[] {
   const ports = containersOf(spec, path).flatMap(([{ ports = [] }, field]) =>

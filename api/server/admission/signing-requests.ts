@@ -31,12 +31,12 @@ export function admitSigningRequest(call: Call, object: AnyObject): void {
 }
 
 /**
- * Returns the host names and addresses that a node may have in its certificate. These are the node's name and
- * the source address of its request.
+ * Returns the host names and addresses that a node may have in its certificate: the node's name, and the
+ * source address of its request.
  *
- * Any host in the API server's own certificate is excluded, so that the node cannot impersonate the API
- * server. For example, a request that comes through a proxy can have one of the API server's addresses as its
- * source.
+ * Names and addresses that appear in the API server's own certificate are excluded, so that the node cannot
+ * impersonate the API server. This matters if the request comes through a proxy, for example. Its source
+ * address can then be one of the API server's addresses.
  */
 function hostsOf({ user, request, backend }: Call): string[] {
   const node = nodeNameOf(user);

@@ -15,8 +15,8 @@ import type { ExtensionClient } from './extension-client.ts';
 
 const conversionTimeoutMs = 30_000;
 /**
- * The approximate size limit of the objects in one ConversionReview, which keeps the webhook's response below
- * the maximum body size.
+ * Objects are sent to a conversion webhook in batches of about this size, one batch per ConversionReview.
+ * Batching keeps the webhook's responses below the maximum body size.
  */
 const maxBytes = 1024 * 1024;
 

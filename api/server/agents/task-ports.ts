@@ -40,9 +40,9 @@ export interface TaskRoute {
 }
 
 /**
- * Returns `https://AGENT/ROUTE/NAMESPACE/NAME[/CONTAINER]?uid=UID`. Throws ApiError BadRequest for a segment
- * that could cause path traversal, which would be dangerous because the API server calls agents with its own
- * credentials.
+ * Returns the node agent URL for a task: `https://AGENT/ROUTE/NAMESPACE/NAME[/CONTAINER]?uid=UID`. Throws
+ * ApiError BadRequest if a segment could cause path traversal. The API server calls agents with its own
+ * credentials, so a user must not be able to steer the request to another path.
  */
 export function taskUrlOn(node: Node, { metadata }: Task, { route, container }: TaskRoute): URL {
   const { namespace = '', name = '', uid = '' } = metadata;

@@ -28,7 +28,7 @@ const intervalMs = 30_000;
 const automanaged = 'kube-aggregator.kubernetes.io/automanaged';
 
 /**
- * The value of the `automanaged` label that marks an APIService as created for custom resources. Such an
+ * The value of the `automanaged` label on APIServices that were created for custom resources. Such an
  * APIService is deleted when its API version is no longer served.
  */
 const ofCustomKinds = 'true';
@@ -59,7 +59,8 @@ export class ApiServices {
     const wake = (): void => this.#loop.wake();
     this.#unsubscribe = [
       kinds.onChange(wake),
-      // Reconcile after a credential rotation, which replaces the client CA.
+      // Also reconcile after a credential rotation. A rotation replaces the client CA, and the reconcile
+      // publishes that CA for aggregated API servers.
       onCredentialsChange(cache, wake),
       cache.kind(names.APIService).subscribe({ onEvent: wake, onReset: wake }),
     ];

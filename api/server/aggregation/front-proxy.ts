@@ -39,8 +39,8 @@ export async function frontProxyOf(backend: Backend): Promise<FrontProxy> {
         Object.entries(data).map(([name, pem]) => [name, Buffer.from(pem).toString('base64')]),
       ),
     });
-    // Wait for the watch cache to catch up, and then read the Secret with the front proxy's certificate from
-    // the cache. Another API server may have created that Secret first, with a different certificate.
+    // Another API server may have created the Secret first, with a different certificate. Wait for the watch
+    // cache to catch up, and use the stored certificate instead of the one generated above.
     await backend.cache.waitUntilCurrent();
   }
   return secrets.get(key)!.fact(readFrontProxy);

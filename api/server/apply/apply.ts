@@ -49,8 +49,8 @@ export interface Applied {
 }
 
 /**
- * The name of a synthetic field manager. An object may have no managedFields when it receives its first
- * server-side apply. This manager then becomes the owner of all existing fields.
+ * A synthetic field manager. If an object has no managedFields at its first server-side apply, all of its
+ * existing fields are assigned to this manager.
  */
 const beforeFirstApply = 'before-first-apply';
 
@@ -114,9 +114,9 @@ function requireNoConflict(
 }
 
 /**
- * Returns the field managers and their fields for the object that is about to be stored. Fields that no
- * longer exist are removed from every manager. The manager that made the apply gets a new timestamp only if
- * the apply changed something.
+ * Returns the final field ownership for an object that is about to be stored after a server-side apply.
+ * Fields that the object does not contain are removed from every field manager. The manager that sent the
+ * apply request gets a new timestamp only if the request changed something.
  */
 export function finalizeOwners(
   schema: JsonSchema,

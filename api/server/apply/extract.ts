@@ -17,9 +17,9 @@ import type { TrackedView } from './tracked-view.ts';
 type Children = ReadonlyMap<string, Child> | undefined;
 
 /**
- * Returns the set of fields that an applied configuration specifies. For a nested object or list, the set
- * normally contains the inner fields but not the enclosing field. The enclosing field is included in two
- * cases: when it is empty, and when it is itself a list item or a map value.
+ * Returns the set of fields that a server-side apply configuration specifies. For example, `{ spec: {
+ * replicas: 3 } }` yields `spec.replicas`, but not `spec` itself. An enclosing object or list is included
+ * only if it is empty, or if it is itself a list item or a map value.
  */
 export function fieldsOf(schema: JsonSchema, configuration: unknown): FieldSet {
   return fieldsAmong(childrenOf(schema, configuration));
@@ -69,8 +69,9 @@ function specNode(schema: JsonSchema, spec: unknown): FieldSet {
 }
 
 /**
- * Returns the spec with an empty `nodeName`, for use as a cache key. The node name does not affect which
- * fields the spec has, so tasks on different nodes can share one cache entry.
+ * Returns the task spec with an empty `nodeName`. The result is the key under which the spec's set of managed
+ * fields is cached. That set does not depend on the node name, so tasks on different nodes can share one
+ * cache entry.
  */
 function withoutNode(spec: unknown): unknown {
   const { nodeName } = (spec ?? {}) as { nodeName?: unknown };
@@ -78,8 +79,8 @@ function withoutNode(spec: unknown): unknown {
 }
 
 /**
- * Returns the set of all fields inside a newly created value. If `isOwned` is true, the set also includes the
- * field that holds the value.
+ * Returns the managedFields set that covers every field nested in `value`, which is a newly created value. If
+ * `isOwned` is true, the set also includes `value` itself, as the `.` entry.
  */
 function newNode(schema: JsonSchema, value: unknown, isOwned = true): FieldSet {
   const children = childrenOf(schema, value);
@@ -117,9 +118,10 @@ function collect(
 }
 
 /**
- * `set` is a set of managed fields. Returns those of its fields that still exist in `value`. The schema may
- * have changed to declare an object or list atomic. The fields inside that object or list are then replaced
- * by one entry for the whole.
+ * Takes a set of managed fields, and returns those that still exist in `value`.
+ *
+ * The schema may have changed since the set was recorded, so that an object or list has become atomic. The
+ * result then has one entry for that whole object or list, instead of one for each field inside it.
  */
 export function fieldsWithin(schema: JsonSchema, set: FieldSet, value: unknown): FieldSet {
   const children = childrenOf(schema, value);

@@ -8,8 +8,8 @@
  * - `i:<n>`: the list item at that index.
  * - `.`: marks that the enclosing field is in the set too, in addition to the fields inside it.
  *
- * Invariants: field sets are immutable. Below the root, a node without children stands for a field, so every
- * node contributes at least one field.
+ * Invariants: field sets are immutable. Every leaf of the trie is a field in the set, so the trie has no
+ * empty branches. The only exception is the root of an empty set.
  */
 
 export interface FieldSet {
@@ -39,9 +39,9 @@ export function hasSelf(node: FieldSet | undefined): boolean {
 }
 
 /**
- * A field set is a tree with one node per field. Builds the node for one field other than the root. `own` is
- * whether the field itself is in the set. Returns undefined if neither the field nor any nested field is in
- * the set.
+ * Builds the node for one field in a field set, which is a tree with one node per field. Do not use it for
+ * the root. `own` is whether the field itself is in the set, and `inside` holds its nested fields. Returns
+ * undefined if neither the field nor any nested field is in the set.
  */
 export function fieldNode(own: boolean, inside: FieldSet): FieldSet | undefined {
   if (isEmptySet(inside)) return own ? leaf : undefined;
@@ -59,8 +59,9 @@ export function elementsIn(node: FieldSet): string[] {
 interface Combination {
   keep: (left: boolean, right: boolean) => boolean;
   /**
-   * Whether a set operation, such as union or difference, keeps the fields that exist only in its left
-   * operand. `rightOnly` is the same for the right operand.
+   * Whether the result of a set operation includes fields that are only in the left operand. For example,
+   * this is true for a union and false for an intersection. `rightOnly` is the equivalent for the right
+   * operand.
    */
   leftOnly: boolean;
   rightOnly: boolean;

@@ -1,7 +1,9 @@
 /**
- * Merges an applied configuration into the live value, without modifying either. Objects are merged member by
- * member, and keyed lists and sets item by item; all other values are replaced. `withoutFields` then removes
- * the fields that the manager no longer applies.
+ * The merge step of server-side apply. Merges an applied configuration into the live value, without modifying
+ * either. Objects are merged field by field. Lists with merge keys and sets are merged item by item. All
+ * other values are replaced.
+ *
+ * Removing the fields that the field manager has stopped applying is a separate step (`withoutFields`).
  */
 
 import { isJsonObject } from '../../../lib/json.ts';
@@ -97,8 +99,8 @@ function remainingItems(schema: JsonSchema, list: readonly unknown[], removal: R
 }
 
 /**
- * Returns a field's value without the nested fields that no field manager owns any more. Returns undefined if
- * the whole field is removed.
+ * Removes the nested fields that have lost their last field manager from a field's value, and returns the
+ * rest. Returns undefined if the whole field is removed.
  */
 function remaining({ schema, value, item }: Child, element: string, { before, owned }: Removal): unknown {
   const was = before[element];

@@ -62,8 +62,8 @@ function membersOf(schema: JsonSchema, object: Record<string, unknown>): Map<str
 }
 
 /**
- * Returns the items of a keyed list or a set, by key. If several different items have the same key, they are
- * combined and treated as a single atomic field.
+ * Returns the items of a list whose `x-kubernetes-list-type` is `map` or `set`, indexed by each item's key.
+ * If several different items have the same key, they are combined and treated as a single atomic field.
  */
 function itemsOf(schema: JsonSchema, list: readonly unknown[]): Map<string, Child> {
   const children = new Map<string, Child>();
@@ -100,8 +100,8 @@ export function mapKeysOf(schema: JsonSchema): string[] {
 }
 
 /**
- * Returns the `anyOf` alternative of the schema that matches the value's type (array or object), or else the
- * schema itself.
+ * If the schema has `anyOf` alternatives, returns the one whose type matches the value (array or object).
+ * Returns the schema itself if no alternative matches.
  */
 export function branchFor(schema: JsonSchema, value: unknown): JsonSchema {
   if (!schema.anyOf || typeof value !== 'object') return schema;

@@ -46,7 +46,10 @@ export function appliedView(
   return Object.keys(metadata ?? {}).length === 0 ? rest : { metadata, ...rest };
 }
 
-/** Returns all fields of the object that a manager can own through any endpoint, including the status. */
+/**
+ * Returns all fields of the object that a field manager can own. The result includes the status, even if the
+ * status can be written only through a subresource.
+ */
 export function wholeView(object: AnyObject): TrackedView {
   return trackedView({ statusSubresource: false }, object, undefined);
 }

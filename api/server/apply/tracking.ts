@@ -28,8 +28,8 @@ import { type TrackedView, trackedView } from './tracked-view.ts';
 export type Track = (call: Call, object: AnyObject) => void;
 
 /**
- * Returns the function that sets a new object's managedFields. If the client sent `[{}]` as managedFields,
- * tracking is disabled and the function does nothing.
+ * Returns a function that sets a new object's managedFields. A client can turn off field ownership tracking
+ * by sending `managedFields: [{}]`. The returned function then does nothing.
  */
 export function trackerOf({ metadata }: AnyObject): Track {
   return isReset(metadata.managedFields) ? () => {} : trackCreate;

@@ -49,8 +49,8 @@ const nodes = kindId(names.Node);
 const namespaces = kindId(names.Namespace);
 const claims = kindId(names.PersistentVolumeClaim);
 /**
- * Kinds that describe existing infrastructure or data rather than desired state. A restore to the same
- * cluster does not delete or roll back these objects.
+ * Kinds that describe existing infrastructure or data rather than desired state. When a backup is restored to
+ * the cluster that it was taken from, objects of these kinds are neither deleted nor rolled back.
  */
 const infrastructureKinds = new Set([
   nodes,
@@ -65,7 +65,7 @@ export function decideRestore(saved: RegistryState, now: RegistryState, end: Mar
   return steps.filter(({ key }) => !isMachineRecord(key, now.objects.has(key)));
 }
 
-/** Plans a restore to the cluster that the backup was taken from. */
+/** Plans how to restore a backup into the same cluster that it was taken from. */
 class SameClusterRestore {
   readonly #saved: RegistryState;
   readonly #now: RegistryState;
@@ -127,9 +127,9 @@ class SameClusterRestore {
     const { ownerReferences: before = [], ...metadata } = object.metadata;
     const ownerReferences = before.filter(({ uid }) => {
       const owner = this.#now.withUid(uid);
-      // Keep any owner reference that points to a task. An object with such a reference is a
-      // PersistentVolumeClaim that is meant to be deleted with the task. Either the claim is for an ephemeral
-      // volume, or a scale-down is removing the claim.
+      // Keep owner references that point to a task. Only PersistentVolumeClaims have such a reference, and it
+      // makes sure that the claim is deleted with the task. It is set on the claims of ephemeral volumes, and
+      // on claims that a scale-down is removing.
       return !owner || owner.kindId === tasks || this.#stays(owner);
     });
     if (ownerReferences.length === before.length) return undefined;
@@ -175,9 +175,9 @@ class SameClusterRestore {
   }
 
   /**
-   * Returns whether an object that has been deleted since the backup should be restored. An object that a
-   * controller owns is restored only if its owner is restored too. If the owner still exists, the owner's
-   * controller decides whether to recreate the object.
+   * Returns whether to restore an object that has been deleted since the backup. If the object has a
+   * controlling owner, it is restored only if the owner was also deleted and is being restored. If the owner
+   * still exists, the owner's controller decides whether to recreate the object.
    */
   #isRestored(item: Item): boolean {
     const maker = ownerUidOf(item);
@@ -318,7 +318,10 @@ function recordSteps(wanted: ReadonlyMap<string, Entry>, current: readonly Entry
 
 const isClaim = ({ key }: Entry): boolean => isClaimKey(key);
 
-/** Returns the store key of the object that holds an IP address or port allocation. */
+/**
+ * Takes a store entry that records an allocated IP address or port. Returns the store key of the object that
+ * owns the address or port.
+ */
 function holderOf({ value }: Entry): string {
   return JSON.parse(value.toString()) as string;
 }
@@ -328,9 +331,9 @@ function isFinished({ object }: Item): boolean {
 }
 
 /**
- * Resets a task to Pending and unbinds it from its node, so that it is scheduled again. This is for restored
- * tasks that have no controller. Nothing would recreate such a task, and its former node may no longer have
- * capacity for it.
+ * Resets a restored task to Pending and unbinds it, so that it is scheduled again. Its former node may no
+ * longer have capacity for it. This applies to tasks that have no controller, because nothing would recreate
+ * them.
  */
 function unscheduled({ status: _status, spec, ...rest }: AnyObject): AnyObject {
   const { nodeName: _node, ...desired } = spec ?? {};

@@ -18,8 +18,8 @@ import type { Entry, RegistryState } from './registry-state.ts';
 const recordKey = storeKey(names.ConfigMap, credentialsKey);
 
 /**
- * Returns the backup's entries, with one change. The certificate revocations that are currently in effect in
- * the cluster are added to the backup's copy of the ConfigMap that lists revocations.
+ * Adds the cluster's current certificate revocations to a backup, so that a restore does not undo them.
+ * Returns the backup's entries, of which only the ConfigMap that lists revocations is changed.
  */
 export function keepRevocations(saved: readonly Entry[], now: RegistryState): Entry[] {
   const entries = new Map(saved.map((entry) => [entry.key, entry]));

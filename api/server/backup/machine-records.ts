@@ -16,15 +16,16 @@ const secret = (name: string): string => storeKey(names.Secret, `${systemNamespa
 const keys = new Set([
   configMap(storeRecord.name),
   storeKey(names.ConfigMap, `${publicNamespace}/${clusterInfo}`),
-  // This ConfigMap publishes two CA certificates: the cluster's client CA, and the CA that signed the
-  // certificate in the front-proxy-client Secret.
+  // This ConfigMap holds two CA certificates: the cluster's client CA and the front proxy CA. The front proxy
+  // CA signed the certificate in the front-proxy-client Secret.
   configMap('extension-apiserver-authentication'),
   secret('front-proxy-client'),
 ]);
 
 /**
- * Returns whether a restore must leave the store key unchanged because it describes the current machines.
- * `exists` is whether the cluster currently has an object at this key.
+ * Returns whether a backup restore must leave this store key unchanged. This applies to objects that describe
+ * the cluster's current machines and their credentials, such as bootstrap token Secrets. `exists` is whether
+ * the cluster currently has an object at this key.
  */
 export function isMachineRecord(key: string, exists: boolean): boolean {
   if (keys.has(key) || key.startsWith(secret(bootstrapSecretName('')))) return true;

@@ -31,9 +31,9 @@ const transientKinds = new Set([
 export function isTransient({ key, leaseId = 0 }: { key: string; leaseId?: number }): boolean {
   const parsed = parseStoreKey(key);
   if (parsed.type === 'object') return leaseId !== 0 || transientKinds.has(parsed.kindId);
-  // This key is not an API object. Only two types of such keys are backed up, because they must stay
-  // consistent with the objects: the resources allocated on each node, and the allocated IP addresses and
-  // ports. The remaining keys hold temporary state that API servers use to coordinate.
+  // This store key is not an API object. Of such keys, a backup includes only those that must stay consistent
+  // with the objects: each node's allocated resources, and the allocated IP addresses and ports. All other
+  // such keys hold temporary state with which API servers coordinate.
   return !isAllocationKey(key) && !isClaimKey(key);
 }
 

@@ -26,8 +26,8 @@ export async function putVersions(store: Store, versions: readonly BackupEntry[]
 
 /**
  * Splits the object versions from a backup into batches, oldest first. Each batch is written in one
- * transaction, and so gets one store revision. An object's versions are ordered by store revision, so a batch
- * never contains two versions of the same object.
+ * transaction and gets one store revision. Two versions of the same object must go in different batches,
+ * because their store revisions determine their order.
  */
 function* batchesOf(versions: readonly BackupEntry[]): Generator<BackupEntry[]> {
   const byObject = new Map<string, BackupEntry[]>();

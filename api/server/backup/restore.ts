@@ -38,10 +38,7 @@ const listPage = 5000;
  * performs the restore dies, they keep doing so until this TTL expires.
  */
 const leaseSeconds = 30;
-/**
- * A restore waits until this server's watch cache has observed that the restore has started or ended. This is
- * the poll interval for that wait.
- */
+/** How often a restore checks whether this server's watch cache has seen the restore start or end. */
 const pollMs = 20;
 /**
  * A restore repeatedly compares the store with the backup and writes the differences. This is the maximum
@@ -70,7 +67,7 @@ async function* entriesFrom(store: Store, first: ListResult): AsyncGenerator<Key
   }
 }
 
-/** Returns the writes that restoring the backup would perform now. */
+/** Returns the writes that a restore of the backup would make, given the current contents of the store. */
 export async function planRestore(parts: RestoreBackend, { entries }: Backup): Promise<Step[]> {
   const current: KeyValue[] = [];
   for await (const kv of (await storedNow(parts.store)).entries) current.push(kv);
@@ -80,9 +77,9 @@ export async function planRestore(parts: RestoreBackend, { entries }: Backup): P
 }
 
 /**
- * Restores the backup. Requests that are already in flight may still write to the store, so a restore can
- * take several passes. Returns the writes of the first pass, which describe what changed. Throws ApiError
- * Conflict if another restore is in progress.
+ * Restores the backup. Requests that were already in flight can still change the store, so the restore
+ * repeats in passes until nothing is left to write. Returns the writes of the first pass, as a summary of
+ * what the restore changed. Throws ApiError Conflict if another restore is in progress.
  */
 export async function restore(backend: Backend, backup: Backup): Promise<Step[]> {
   const closing = await acquireRestoreLock(backend);
@@ -111,8 +108,8 @@ function uidOf(kv: KeyValue | undefined): string | undefined {
 }
 
 /**
- * Takes the restore lock. Every API server then rejects reads and writes until the caller releases the lock
- * by calling `open` on the result.
+ * Takes the cluster-wide lock for restoring a backup. While the lock is held, every API server rejects reads
+ * and writes. Call `open` on the result to release the lock.
  */
 async function acquireRestoreLock({
   store,

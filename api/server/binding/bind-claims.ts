@@ -160,10 +160,9 @@ export class ClaimPlan {
   }
 
   /**
-   * The preconditions for the store transaction that binds the tasks. The preconditions for
-   * PersistentVolumeClaims come first, followed by those for PersistentVolumes. The order matters: if the
-   * transaction fails, the `learn` method receives the current value of each key, and expects the values in
-   * this order.
+   * The preconditions for the store transaction that binds the tasks. Those for PersistentVolumeClaims must
+   * come before those for PersistentVolumes. A failed transaction returns the current value of each key in
+   * the same order, and the `learn` method relies on that order.
    */
   get compares(): Compare[] {
     return [

@@ -64,7 +64,7 @@ export type BindBackend = Pick<
 >;
 
 export interface BindRules {
-  /** Whether the binds are all-or-nothing. */
+  /** Whether the tasks are bound to their nodes atomically: either all of them are bound, or none. */
   atomic: boolean;
   /**
    * An optional store revision. If the resources allocated on a node have changed since this revision, every
@@ -254,8 +254,9 @@ export class BindTransaction {
   }
 
   /**
-   * Updates this object's copies of the nodes, tasks and PersistentVolumeClaims after a store transaction has
-   * failed. The failed transaction returns their current values, which are passed in `current`.
+   * Refreshes the local copies of the nodes, tasks and PersistentVolumeClaims that the binds involve. Called
+   * after a store transaction has failed. `current` holds the up-to-date values, which the store returns with
+   * the failure.
    */
   async #learn(
     { accepted, allocations, claims }: BindDecision,
@@ -271,9 +272,9 @@ export class BindTransaction {
       this.#tasks.set(task.key, kv && CachedObject.fromStore(task.key, kv));
     }
     await claims.learn(current.slice(2 * count + accepted.length));
-    // A failed store transaction returns current values only for the tasks that it included. It did not
-    // include the tasks whose binds were rejected on the basis of cached state. If there are any such tasks,
-    // their current values must still be read from the store.
+    // The failed store transaction returned current values only for the tasks that were part of it. Some
+    // binds may have been rejected earlier, based on cached state, so their tasks were left out. The current
+    // values of those tasks must still be read from the store.
     this.#fresh = accepted.length === this.#open.length;
   }
 
@@ -316,7 +317,10 @@ function abortedWithPlan({ name }: BindRequest, refused: ReadonlyMap<BindRequest
   );
 }
 
-/** Returns the resources that a node offers to tasks. Meant to be memoized with `CachedObject.fact`. */
+/**
+ * Returns the resources that a node offers to tasks. Pass this function to `CachedObject.fact`, which caches
+ * the result for each version of the Node.
+ */
 export function nodeSupplyOf(node: AnyObject): Omit<NodeSpace, 'allocation' | 'used'> {
   const { status } = node as Node;
   const devices = (status.devices ?? []).map((device) => device.name);
@@ -366,8 +370,8 @@ interface Fit {
   wanted: TaskAllocation;
   claimed: TaskClaims;
   /**
-   * The resources that are deducted from the node's free capacity for this task, keyed by resource name. This
-   * excludes resources that come from capacity that a Reservation already holds.
+   * The resources that this task takes from the node's free capacity, by resource name. Anything that the
+   * task takes from a Reservation is excluded, because that capacity is already allocated.
    */
   taken: ResourceAmounts;
 }

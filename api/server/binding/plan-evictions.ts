@@ -1,7 +1,7 @@
 /**
- * Performs the evictions that a scheduler requests for preemption. One atomic write does two things. It marks
- * the victims for deletion with their grace period, and records the reason in their status. It also sets
- * `status.nominatedNodeName` on the preempting tasks.
+ * Performs the evictions that a scheduler requests for preemption. A single atomic write makes these changes:
+ * - It marks the victims for deletion with their grace period, and records the reason in their status.
+ * - It sets `status.nominatedNodeName` on the preempting tasks.
  *
  * Disruption budgets are respected unless an eviction explicitly overrides them. The victims' resources are
  * not released here. They become free only after the node agents have stopped the victims.
@@ -51,9 +51,9 @@ const maxAttempts = 16;
  * ApiError NotFound or Conflict if a task cannot be nominated, and TooManyRequests if an eviction would
  * violate a disruption budget.
  *
- * A victim that is already deleted, finished or terminating counts as evicted. If a victim is still being
- * bound to its node, the call fails with Conflict. Otherwise that victim would start running and never free
- * its resources for the preempting task.
+ * A victim that is already deleted, finished or terminating counts as evicted. A victim that is still being
+ * bound to its node does not: it is about to start and use the resources that the preempting task needs. The
+ * call then fails with Conflict.
  */
 export async function evictAndNominate(backend: BindBackend, requests: Requests): Promise<void> {
   const disruptions = requests.evictions.map((eviction) => ({
@@ -67,16 +67,16 @@ export async function evictAndNominate(backend: BindBackend, requests: Requests)
     commitWithRetries(guard, backend, requests),
   );
   const victims = written.filter(({ metadata }) => metadata.deletionTimestamp !== undefined);
-  // Choose the scheduler that the eviction Events name as their source: the scheduler of the first updated
-  // task in `written`. Preempting tasks come first in that list, so this is normally the scheduler that
-  // requested the preemption. If the list has no preempting task, the first victim's scheduler is used.
+  // Each eviction Event names a scheduler as its source. Use the scheduler of the first task in `written`.
+  // That list has the preempting tasks before the victims, so this is normally the scheduler that requested
+  // the preemption. If the list has only victims, it is the first victim's scheduler.
   const component = written[0]?.spec.schedulerName ?? '';
   await reportEvictions(backend, victims, { component, type: 'Warning' });
 }
 
 /**
- * Commits the nominations and evictions, retrying on conflicts. Returns the updated tasks, with the nominated
- * tasks first.
+ * Writes a preemption to the store: nominates nodes for the preempting tasks, and evicts the victims. Retries
+ * on conflicts. Returns the updated tasks, with the preempting tasks first.
  */
 async function commitWithRetries(guard: Guard, backend: BindBackend, requests: Requests): Promise<Task[]> {
   const { cache, clock } = backend;
@@ -169,9 +169,9 @@ function nominated(task: Task, { name, uid, node }: BindRequest): Task {
 }
 
 /**
- * Returns a copy of the task, with the copy marked for deletion. Returns undefined if the task needs no
- * eviction. The grace period is at least one second, so that the node agent, not the API server, reports when
- * the task has terminated.
+ * Returns a copy of the task that is marked for deletion, or undefined if the task needs no eviction. The
+ * grace period is at least one second, so that the API server does not remove the task at once. It waits for
+ * the node agent to report that the task has terminated.
  */
 function evicted(
   task: Task,

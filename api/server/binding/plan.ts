@@ -33,8 +33,9 @@ export interface Plan {
   revision: number | undefined;
   binds: readonly PlannedBind[];
   /**
-   * Evictions that are needed for the scheduling plan as a whole, rather than for one of its binds. Only an
-   * AllOrNothing plan has them. They are in addition to the evictions of the individual binds.
+   * A scheduler sends its binds (task-to-node assignments) as one plan. These evictions free capacity for the
+   * plan as a whole. Each bind may also have evictions of its own. Only an AllOrNothing plan has plan-wide
+   * evictions.
    */
   evictions: readonly EvictionRequest[];
 }
@@ -54,8 +55,9 @@ const nodesAtOnce = 32;
 type Outcomes = Map<BindRequest, BindOutcome>;
 
 /**
- * Commits a plan and returns the outcome of each bind, in order. Rejects if the evictions of an AllOrNothing
- * plan fail, in which case no task was evicted.
+ * Commits a scheduler's plan, which is a batch of binds and evictions. Returns the outcome of each bind, in
+ * order. If the plan's mode is AllOrNothing and its evictions fail, the promise rejects and no task is
+ * evicted.
  */
 export async function commitPlan(backend: BindBackend, plan: Plan): Promise<BindOutcome[]> {
   const outcomes: Outcomes = new Map();

@@ -58,8 +58,7 @@ async function objectsAt(
   const later = new Map<string, HistoryRecord>();
   for await (const kv of scanPrefix(backend.store, key === undefined ? prefix : versionsKey(kind, key))) {
     const version = readVersion(kv);
-    // Skip historical versions of an object that cannot be decrypted. The object's next readable version is
-    // used instead.
+    // Skip a recorded version if it cannot be decrypted. The object's next readable version is used instead.
     if (version.unreadable !== undefined || Date.parse(version.time) <= atMs) continue;
     const changed = kv.key.slice(versionsPrefix(kind).length, kv.key.lastIndexOf('/'));
     const known = later.get(changed);

@@ -34,9 +34,9 @@ export function serveEndpoints(
   if (path.resource !== names.Endpoints.plural || path.group !== names.Endpoints.group) return;
   if (user.name === componentNames.controllers || cache.isComputed(endpointsKind)) return;
   followEndpoints(cache);
-  // From now on, the API server also serves Endpoints objects that it computes from Services and
-  // EndpointSlices. Close the existing watches on Endpoints, so that their clients list again and receive the
-  // computed objects too.
+  // The API server has just started to compute Endpoints objects from Services and EndpointSlices. Existing
+  // watches on Endpoints see only the stored objects. Close them, so that their clients relist and receive
+  // the computed objects too.
   hubs.end(anyKind(endpointsKind));
 }
 

@@ -91,8 +91,9 @@ async function reportApiServers(backend: Backend): Promise<ApiServerReport[]> {
       ...(problem ? { problem } : {}),
     };
   });
-  // Omit a server that is unreachable and is not in the list of cluster members. Such a server has left or
-  // changed its address, and its registration stays in the store for a few more seconds.
+  // Omit an API server that is unreachable and is not a recorded member of the cluster. It has left the
+  // cluster or changed its address. It is listed here only because its registration stays in the store for a
+  // few more seconds.
   const present = (await Promise.all(running)).filter(
     ({ name, problem }) => name !== undefined || problem !== unresponsive || recorded.length === 0,
   );
@@ -118,8 +119,9 @@ async function problemOf({ nodeClient, clock }: Backend, server: string): Promis
 }
 
 /**
- * Removes a dead server's etcd member, and then its entry in the membership ConfigMap. The entry is removed
- * last so that an interrupted request can be retried. A cluster with an external etcd has no such ConfigMap.
+ * Removes a dead control plane server from the cluster. Removes its etcd member first, and then its entry in
+ * the ConfigMap that lists the servers. In this order, an interrupted request can be retried. A cluster with
+ * an external etcd has no such ConfigMap.
  */
 async function removeServer(backend: Backend, etcd: EtcdEndpoints, name: string): Promise<void> {
   await backend.cache.waitUntilCurrent();

@@ -160,8 +160,8 @@ export class EtcdMaintenance {
 
   async #defragment({ endpoint, sizeBytes, usedBytes }: MemberStatus): Promise<void> {
     const { etcd, dataDirectory, logger } = this.#options;
-    // Check the free space on this machine's disk, because the disks of other etcd members cannot be checked.
-    // All members hold the same data, so the local disk is a reasonable estimate.
+    // Defragmentation needs free space on the member's disk, but only this machine's disk can be checked. All
+    // etcd members hold the same data, so the free space here is a reasonable estimate for the other members.
     if (freeBytesIn(dataDirectory) < usedBytes)
       throw new ApiError(
         'InsufficientStorage',

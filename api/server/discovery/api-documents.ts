@@ -79,9 +79,9 @@ export class ApiDocuments {
   }
 
   #kinds(): AnyKind[] {
-    // `servedKinds` lists the stored kinds before the kinds that the server computes on request, such as
-    // metrics. If a stored kind and a computed kind have the same resource name, clients therefore resolve
-    // the name to the stored kind.
+    // The order matters: `servedKinds` lists stored kinds first, and then kinds that the server computes on
+    // request, such as metrics. If two kinds have the same resource name, clients pick the first one, which
+    // is the stored kind.
     return servedKinds(this.#table);
   }
 

@@ -46,7 +46,10 @@ export interface DiscoveredResource {
 /** A kind that this server serves, or a resource of an aggregated API server. */
 export type Discovered = AnyKind | DiscoveredResource;
 
-/** Returns every resource that discovery lists for the kinds, including the create-only resources. */
+/**
+ * Returns the resources that API discovery lists: one for each of the given kinds, plus those that support
+ * only `create`, such as bindings and token reviews.
+ */
 export function resourcesOf(kinds: readonly Discovered[]): DiscoveredResource[] {
   const stored = kinds.map((kind) =>
     'subresources' in kind ? kind : { verbs: objectVerbs, ...kind, subresources: subresourcesOf(kind) },

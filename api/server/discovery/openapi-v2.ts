@@ -88,8 +88,9 @@ function propertiesMessage(properties: Record<string, JsonSchema>): Buffer {
 }
 
 /**
- * Encodes the schema's `x-…` extension keywords as protobuf. Each keyword becomes a `NamedAny { name, Any {
- * 2: yaml } }` message with the field number `field`. Values are written as JSON, which is valid YAML.
+ * Encodes the schema's `x-…` extension keywords as protobuf. Each keyword becomes a NamedAny message under
+ * the field number `field`. The message holds the keyword's name and its value as YAML text, in field 2 of a
+ * nested Any. The text is written as JSON, which is valid YAML.
  */
 function extensions(schema: JsonSchema, field: number): ProtobufField[] {
   return Object.entries(schema)

@@ -166,7 +166,8 @@ function documented(schema: JsonSchema, refTo: (name: string) => JsonSchema): Js
     if (node['x-kubernetes-int-or-string']) return described(refTo(intOrStringName), node.description);
     const isNullable = anyOf?.some(({ type }) => type === 'null');
     const value = isNullable ? anyOf?.find(({ type }) => type !== 'null') : undefined;
-    // kubectl explain (up to 1.30) does not accept a boolean `additionalProperties`.
+    // Drop `additionalProperties` if it is a boolean, because `kubectl explain` 1.30 and earlier does not
+    // accept that.
     const open = isJsonObject(additionalProperties) ? { additionalProperties } : {};
     if (value) return { ...value, ...rest, nullable: true };
     return { ...rest, ...open, ...(anyOf ? { anyOf } : {}) };

@@ -177,9 +177,9 @@ export class EncryptedStore implements Store {
   #encrypt(operation: Operation): Operation {
     if (operation.type !== 'put' || !isSecretStoreKey(operation.key)) return operation;
     if (!this.isEncrypting) {
-      // Encryption is not enabled yet, so Secrets are written as plaintext. The exception is a history entry,
-      // which records an earlier version of a Secret: write a placeholder instead of its contents. History
-      // entries are never encrypted afterwards, so their plaintext would stay in the store for 30 days.
+      // Encryption is not enabled yet, so write Secrets as plaintext. For a history entry (an earlier version
+      // of a Secret), write a placeholder instead. Enabling encryption later does not encrypt existing
+      // history entries, so their plaintext would stay in the store for 30 days.
       const isPast = isVersionKey(operation.key);
       return isPast ? { ...operation, value: unreadableVersion('it was not encrypted yet') } : operation;
     }

@@ -60,8 +60,8 @@ export async function writeKeyFile(file: string, keys: readonly SecretKey[]): Pr
     }
     await rename(draft, file);
   } catch (error) {
-    // Remove the temporary file after a failed write. The write is retried repeatedly, so temporary files
-    // would otherwise accumulate, even on a disk that is already full.
+    // Remove the temporary file if the write fails. Failed writes are retried, and each attempt would
+    // otherwise leave another temporary file behind, even when the disk is full.
     await rm(draft, { force: true });
     throw error;
   }

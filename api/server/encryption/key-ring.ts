@@ -1,8 +1,8 @@
 /**
- * An API server's encryption keys for Secrets. The newest key encrypts, and all keys can decrypt. A missing
- * key is requested from the other API servers.
+ * An API server's encryption keys for Secrets. Secrets are encrypted with the newest key, and can be
+ * decrypted with any key. If this server lacks a key, it requests the key from the other API servers.
  *
- * Invariant: a key is written to the key file before it encrypts anything.
+ * Invariant: a key is written to the key file before it is used to encrypt anything.
  */
 import { type Clock, systemClock } from '../../../lib/clock.ts';
 import { newSecretKey, type SecretKey } from './encrypted-value.ts';
@@ -70,8 +70,8 @@ export class KeyRing {
   }
 
   /**
-   * Generates and stores a new key. Its timestamp is later than that of every existing key, even if those
-   * came from a server whose clock is ahead.
+   * Generates and stores a new encryption key. The new key's timestamp is later than that of every existing
+   * key, even of a key created by a server whose clock is ahead.
    */
   async make(): Promise<SecretKey> {
     await this.read();
@@ -86,8 +86,8 @@ export class KeyRing {
   }
 
   /**
-   * Looks for missing keys in the key file, and then on the other API servers. Resolves once all obtainable
-   * keys have been added.
+   * Fetches the encryption keys with these IDs, unless this server already has them. Tries the key file
+   * first, and then the other API servers. Resolves once every key that could be found has been added.
    */
   async find(ids: readonly string[]): Promise<void> {
     const nowMs = this.#clock.monotonicMs();

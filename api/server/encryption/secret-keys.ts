@@ -22,14 +22,14 @@ import type { KeyRing } from './key-ring.ts';
 export const secretKeysPath = '/secret-keys';
 const intervalMs = 3_600_000;
 /**
- * How long an upgraded server waits after startup before it enables encryption. The upgrade may still be
- * rolled back, and the previous release can read only plaintext Secrets.
+ * After an upgrade, the API server waits this long from startup before it starts to encrypt Secrets. The
+ * upgrade may still be rolled back during that time, and the previous release cannot read encrypted Secrets.
  */
 const rollbackWindowMs = 10 * 60_000;
 const retryMs = 60_000;
 /**
- * How long an encryption key is retained after a rotation has replaced it. A backup up to this age can
- * therefore be restored without importing its keys.
+ * How long an encryption key is kept after a rotation has replaced it. During this time, a backup that was
+ * encrypted with the old key can be restored without importing that key.
  */
 const keyRetentionMs = 30 * 86_400_000;
 const askMs = 3000;
@@ -88,8 +88,9 @@ export class SecretKeys {
   }
 
   /**
-   * Enables Secret encryption, unless a cluster upgrade requires it to be deferred. Then starts the
-   * background loop that manages the encryption keys.
+   * Enables Secret encryption, and starts the background loop that manages the encryption keys. Older
+   * releases cannot read encrypted Secrets. Encryption is therefore deferred while an API server runs such a
+   * release, or while an upgrade could be rolled back to one.
    */
   async start(): Promise<void> {
     await this.#begin().catch((error: unknown) => {
@@ -216,8 +217,8 @@ export class SecretKeys {
   }
 
   /**
-   * Returns true if the cluster cannot be rolled back to a release without Secret encryption. This is the
-   * case if the store is new, or if any API server already has an encryption key.
+   * Returns true if there is no need to allow for a rollback to a Gantry release that cannot read encrypted
+   * Secrets. This is the case if the cluster is new, or if any API server already has an encryption key.
    */
   async #hasNoEarlierRelease(): Promise<boolean> {
     const { store, keys } = this.#parts;
@@ -228,9 +229,9 @@ export class SecretKeys {
 
   async #rewrite(): Promise<void> {
     const { store, keys, logger } = this.#parts;
-    // The watch caches hold a placeholder for each Secret that could not be decrypted. Rewrite such a Secret
-    // as soon as its encryption key is available. The write makes the caches replace the placeholder with the
-    // real Secret.
+    // Rewrite each Secret that could not be decrypted, as soon as its encryption key is available. The watch
+    // caches hold a placeholder object for such a Secret. The write produces a watch event, which replaces
+    // the placeholder with the real Secret.
     const closed = [...store.closed];
     const lost = new Set<string>();
     for await (const kv of scanPrefix(store.stored, secretPrefixes.objects)) {

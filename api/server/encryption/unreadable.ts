@@ -36,7 +36,10 @@ export function whyUnreadable({ unreadable }: AnyObject): string | undefined {
   return typeof unreadable === 'string' ? unreadable : undefined;
 }
 
-/** Throws ApiError InternalError if the object is the placeholder for a Secret that cannot be decrypted. */
+/**
+ * Throws ApiError InternalError if the object is a Secret that the API server could not decrypt. Such a
+ * Secret is cached as a placeholder object.
+ */
 export function refuseUnreadable(kind: AnyKind, object: CachedObject): void {
   if (kind.plural !== names.Secret.plural || kind.group !== names.Secret.group) return;
   const why = object.fact(whyUnreadable);

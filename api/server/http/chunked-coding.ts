@@ -10,9 +10,8 @@ export class SharedChunks {
   #chunk: Buffer = Buffer.alloc(0);
 
   /**
-   * Wraps `piece` in HTTP chunked encoding, and caches only the most recent result. One cache entry is
-   * enough, because the server writes a buffer to all responses that need it before it encodes the next
-   * buffer.
+   * Wraps `piece` in HTTP chunked encoding. Only the most recent result is cached. That is enough, because
+   * the server sends one piece to all of its recipients before it moves on to the next piece.
    */
   chunkOf(piece: Buffer): Buffer {
     if (piece === this.#piece) return this.#chunk;

@@ -1,12 +1,12 @@
 /**
  * Limits the number of in-flight requests, so that overload results in status 429 instead of a crash.
  * Requests are divided into classes (`Lane`), such as reads and writes, and each class has its own limit.
- * access/request-limits.ts chooses the class of a request, and the client that it counts against.
+ * access/request-limits.ts decides which class and which client a request belongs to.
  *
- * Invariant: a client's request is admitted only if the client has fewer requests in flight than the class
- * has capacity left (dynamic thresholds: Choudhury and Hahne, 1998). A single client can therefore use half
- * of the limit. With n busy clients, each gets 1/(n + 1) of the limit, and the same share stays free for a
- * new client. As an exception, a client's first two requests may use a reserve above the limit.
+ * Invariant: a request is admitted only if its client holds fewer slots in the class than are still free
+ * (dynamic thresholds: Choudhury and Hahne, 1998). For example, with a limit of 400, a single client can have
+ * 200 requests in flight. With n busy clients, each gets 1/(n + 1) of the limit, and the same share stays
+ * free for a new client. As an exception, a client's first two requests may use a reserve above the limit.
  */
 import { ApiError } from '../../meta/api-error.ts';
 import type { Metrics } from '../metrics.ts';
@@ -58,8 +58,8 @@ const waitingLanes: readonly string[] = ['long-running', 'stream', 'dashboard'] 
 
 const guaranteedSlots = 2;
 /**
- * Each class of requests has a limit on its in-flight requests. A class may exceed its limit by this
- * fraction. Only clients with fewer than `guaranteedSlots` requests in flight may use this extra capacity.
+ * The fraction by which a class of requests may exceed its in-flight limit. This extra capacity is only for
+ * clients that have fewer than `guaranteedSlots` requests in flight.
  */
 const reserve = 0.25;
 const retryAfterSeconds = 1;

@@ -1,7 +1,8 @@
 /**
- * Parses request paths. Paths are not normalized. Percent-escapes are allowed only for characters that are
- * valid in an object name, because many clients send names such as `system%3Aviewer`. A client therefore
- * cannot use an escaped slash, a `..` segment or a double slash to disguise which object it addresses.
+ * Parses request paths. A client must not be able to disguise which object it addresses by using a `..`
+ * segment, a double slash or an escaped slash. Paths are therefore never normalized, and percent-escapes are
+ * allowed only for characters that are valid in an object name. Those escapes are needed because many clients
+ * send names such as `system%3Aviewer`.
  */
 
 import { Memo } from '../../../lib/memo.ts';
@@ -66,8 +67,9 @@ function parse(rawPath: string): RequestPath {
 }
 
 /**
- * Returns the error message for an invalid path segment. If the segment is an escaped non-ASCII name such as
- * café, the message reports an invalid name instead of an invalid escape.
+ * Returns the error message for an invalid URL path segment. For a percent-encoded non-ASCII name such as
+ * `caf%C3%A9`, the message says that the name "café" is not allowed, instead of complaining about the
+ * encoding.
  */
 function segmentProblem(written: string): string {
   const name = /%[c-f]/i.test(written) ? unescaped(written)?.slice(0, 80) : undefined;

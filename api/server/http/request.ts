@@ -47,8 +47,8 @@ export interface ApiResponse {
   headers: Record<string, string | string[]>;
   body: Buffer | AsyncIterable<Buffer>;
   /**
-   * How to split the body into messages for a WebSocket client. If unset, the body is sent as a plain HTTP
-   * response.
+   * If the client is connected by WebSocket, this specifies where to split the body into messages. If unset,
+   * the body is sent as a plain HTTP response.
    */
   messages?: MessageBoundary;
   /**

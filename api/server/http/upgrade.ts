@@ -39,8 +39,8 @@ export interface StreamLimits {
   /** How long a stream may carry no data in either direction before it is closed. */
   idleMs: number;
   /**
-   * The maximum size of one client message. Node agents reject any message that is larger than this setting's
-   * default value.
+   * The maximum size of one client message, in bytes. Node agents always enforce the default limit, even if
+   * this setting is higher.
    */
   messageBytes: number;
 }

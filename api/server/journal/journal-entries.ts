@@ -1,4 +1,7 @@
-/** Converts API writes to journal entries, skipping routine ones. Pure functions. */
+/**
+ * Converts API writes to entries of the cluster journal, which `gantry timeline` shows. Routine writes are
+ * skipped. Pure functions.
+ */
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import type { Event } from '../../kinds/history/event.ts';
 import type { JournalEntry } from '../../kinds/history/journal-entry.ts';
@@ -80,8 +83,8 @@ function ofTask(
   const phase = next && String(next.status?.['phase']);
   const isOver = phase === undefined || isTerminal(phase as Task['status']['phase']);
   if (!isOver || isTerminal(current.field(kind, 'status.phase') as Task['status']['phase'])) return undefined;
-  // If the request was for a Pod, read the stored Task instead. The journal entry needs the `spec.job` field,
-  // which only the Task has.
+  // Pods are stored as Tasks. If the request was for a Pod, read the stored Task, because the journal entry
+  // needs `spec.job` and a Pod has no such field.
   const task = (kind.view || !next ? current.parse() : next) as Task;
   const { namespace = '', name, uid, labels } = task.metadata;
   const queue = labels?.[queueLabel];
@@ -113,9 +116,8 @@ function ofTask(
 }
 
 /**
- * Returns the reason why the task was removed, if its status records one. The reason is the message of the
- * task's Leaving condition. A task gets that condition when a replacement task is started before the task
- * itself is removed.
+ * Returns why the task was removed, if its status records a reason. The reason is the message of the task's
+ * Leaving condition. That condition marks a task that keeps running while its replacement starts.
  */
 function removalReason({ status }: Task): string[] {
   const { message } = conditionOf(status.conditions, leavingCondition) ?? {};

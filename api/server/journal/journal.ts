@@ -88,8 +88,8 @@ export class Journal implements WriteObserver {
       const entry = journalEntry(write, clock.now());
       if (entry) this.#waiting.push(entry);
     } catch (error) {
-      // The API write that this entry describes is already committed, so a failure to journal it must not
-      // fail the request.
+      // Only log the error. The API write is already committed, so a failure to create its journal entry must
+      // not fail the request.
       logger.warn({ err: error, kind: write.kind.kind }, 'failed to create a journal entry for a write');
     }
   }
@@ -117,8 +117,8 @@ export class Journal implements WriteObserver {
       this.#waiting = this.#waiting.slice(entries.length);
       this.#addedBytes += value.length;
     }
-    // The journal is normally trimmed once an hour. If much data has been added, trim it right away, because
-    // the store could fill up before the next hourly trim.
+    // Old journal entries are normally removed once an hour. If much data has been added, remove them right
+    // away, because the store could fill up within the hour.
     if (this.#addedBytes < defaultMaxBytes / 2) return;
     this.#addedBytes = 0;
     this.#trimmer.wake();
@@ -141,10 +141,9 @@ export const keyTime = (epochMs: number): string =>
   String(Math.max(0, Math.trunc(epochMs))).padStart(15, '0');
 
 /**
- * Journal entries are stored in batches, and each batch is keyed by the time of its first entry. This is the
- * longest period that the entries of one batch are expected to span. A read starts this long before the
- * requested period, so that it finds batches that began earlier. A batch spans a longer period than usual if
- * its entries accumulated while the store was unavailable.
+ * The longest time that one batch of journal entries is expected to span. A batch can span many minutes if
+ * its entries accumulated while the store was unavailable. Each batch is keyed by the time of its first
+ * entry. A read therefore starts this long before the requested period, to find batches that began earlier.
  */
 const longestBundleMs = 600_000;
 
@@ -188,15 +187,16 @@ export async function boundJournal(store: Store, mostBytes: number = defaultMaxB
       else if (size - bytes > share) tooLarge.set(namespace, size - bytes);
       else tooLarge.delete(namespace);
     }
-    // Stop on a write conflict. It means that another API server is trimming the journal too, and together
-    // the two servers would remove too many entries.
+    // Stop on a write conflict, which means that another API server is also removing old journal entries. If
+    // both servers continued, they would remove too many.
     if (kept.length < entries.length && !(await replaceBundle(store, bundle, kept))) return;
   }
 }
 
 /**
- * Returns the journal entries in one stored batch. The batch is compressed as a whole, so each entry's size
- * is computed as its proportional share of the compressed size.
+ * Returns the journal entries in one stored batch, each with an estimate of its stored size. Exact sizes are
+ * unknown, because the batch is compressed as a whole. The compressed size is divided among the entries in
+ * proportion to their JSON length.
  */
 async function entriesWithSizes(
   bundle: Buffer,

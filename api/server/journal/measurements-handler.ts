@@ -89,8 +89,8 @@ function parseMeasurementsQuery(query: URLSearchParams): MeasurementsQuery {
 }
 
 /**
- * The kind that a user must be allowed to read in order to see each type of metrics history (cluster, node,
- * queue and so on).
+ * Maps each scope of the metrics history to the kind that a user needs permission to read. For example,
+ * cluster metrics require permission to read Nodes.
  */
 const kindsMeasured = {
   cluster: names.Node,

@@ -44,7 +44,10 @@ const maxObjectsPerValue = 4_000;
  * The limits add up to 64 MiB.
  */
 const mostBytes = (thing: MeasurementScope): number => (thing === 'task' ? 17 : 3) << 20;
-/** The maximum random delay, so that API servers that started together do not all sample at once. */
+/**
+ * Each API server delays its metric samples by a random time of at most this long. Servers that started
+ * together then do not all sample at once.
+ */
 const spreadMs = 10_000;
 
 type Parts = Pick<Backend, 'cache' | 'summaries' | 'clock' | 'random' | 'logger' | 'store'>;

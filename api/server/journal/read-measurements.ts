@@ -56,8 +56,8 @@ interface Query extends Period {
 }
 
 /**
- * Reads the metrics history of a period: one-minute samples where they exist, and ten-minute samples before
- * that.
+ * Reads the metrics history for a time range. Returns one-minute samples as far back as they exist, and
+ * ten-minute samples for the earlier part of the range.
  */
 export async function readMeasured(
   store: Store,
@@ -73,8 +73,8 @@ export async function readMeasured(
   const untilMs = Math.min(toMs, (minutes.times[0] ?? Number.POSITIVE_INFINITY) - 1);
   const steps = await readLevel(store, coarse, thing, { fromMs: stepsFromMs, toMs: untilMs, isWanted });
   const { times, objects } = joined([steps, minutes]);
-  // Samples from before `notBeforeMs` were excluded when the history was read. Drop any object that has no
-  // samples left as a result, so that the caller does not learn the object's name.
+  // Omit objects that have no samples at or after `notBeforeMs`. The result must reveal nothing from before
+  // that time, not even the name of an object.
   if (notBeforeMs > 0)
     for (const [key, columns] of objects)
       if (Object.values(columns).every((column) => column.every((value) => value === null)))

@@ -20,8 +20,8 @@ import { mapConcurrently } from '../transactions/concurrency.ts';
 import { type Measured, rounded, type Sample } from './measured-block.ts';
 
 /**
- * Each recorded metric series is keyed by the object that it measures. The cluster as a whole has a single
- * series, which uses this key.
+ * The key under which cluster-wide metrics are recorded. All other metrics are recorded under the key of the
+ * object that they measure.
  */
 export const clusterKey = 'cluster';
 const nodesAtOnce = 32;
@@ -31,13 +31,13 @@ const nodesAtOnce = 32;
  */
 const maxTaskSeries = 20_000;
 
-/** The task fields that sampling needs, cached per object revision. */
+/** The task fields that are needed to take a metrics sample. They are cached until the task changes. */
 interface TaskFacts {
   uid: string;
   node: string | undefined;
   /**
-   * The groups whose metric totals include this task, in addition to the cluster as a whole. Each entry is a
-   * pair: the type of the group, such as `job`, and the key of the group's object.
+   * The groups whose metric totals include this task, apart from the whole cluster. Each entry holds a group
+   * type, such as `job`, and the key that identifies that job or other object.
    */
   groups: [MeasurementScope, string][];
   state: 'pending' | 'running' | 'succeeded' | 'failed' | 'unknown';

@@ -21,8 +21,8 @@ interface SelectableMeta {
 type Reader<T> = (object: AnyObject) => T;
 
 /**
- * Caches selectable metadata for objects that are about to be stored. The key is an object's serialized
- * bytes. The value holds the object's labels and fields that selectors can match on.
+ * Caches the labels and fields that selectors can match on, for objects that are about to be stored. The key
+ * is the buffer that holds the serialized object.
  */
 const described = new WeakMap<Buffer, readonly SelectableMeta[]>();
 
@@ -42,10 +42,10 @@ export class CachedObject {
   /** The serialized JSON, including the resourceVersion. */
   readonly bytes: Buffer;
   /**
-   * A cache of this object's labels and fields, in the form that selectors match on. The cache has a separate
-   * entry for each kind as which the object was requested, newest entry first. Separate entries are needed
-   * because one stored object can be served as several kinds, such as Task and Pod, or in several API
-   * versions. Its fields can differ between these forms, and can change when a CRD is updated.
+   * Caches this object's labels and fields for selector matching, newest entry first. One stored object can
+   * be served as several kinds, such as Task and Pod, or in several API versions. Its fields can differ
+   * between these forms, and can change when a CRD is updated. Each form that a client requests therefore
+   * gets its own entry.
    */
   #metas: readonly SelectableMeta[] = [];
   #facts: Map<Reader<unknown>, unknown> | undefined;
@@ -68,9 +68,8 @@ export class CachedObject {
     const object = new CachedObject(key, modRevision, withRevision(value, modRevision));
     const metas = described.get(value);
     if (metas) object.#metas = metas;
-    // The labels and fields that selectors need are precomputed, and cached with the buffer of the serialized
-    // object as the key. Delete that cache entry now instead of waiting for the buffer to be garbage
-    // collected, because an in-process store may hold the buffer for a long time.
+    // The object has taken over the labels and fields that `describeValue` cached for this buffer. Delete the
+    // WeakMap entry explicitly, because an in-process store can keep the buffer alive for a long time.
     if (metas) described.delete(value);
     return object;
   }
@@ -100,8 +99,8 @@ export class CachedObject {
   }
 
   /**
-   * The kinds for which this object's labels and fields have already been extracted and cached, for use by
-   * label and field selectors.
+   * One stored object can be served as several kinds, such as Task and Pod. These are the kinds for which the
+   * object has already cached the labels and fields that selectors match on.
    */
   get kinds(): AnyKind[] {
     return this.#metas.map(({ kind }) => kind);

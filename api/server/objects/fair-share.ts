@@ -1,12 +1,13 @@
 /**
- * Divides a storage budget, in bytes, fairly among namespaces. The result is used to trim the object history
- * and the journal.
+ * Divides a storage budget, in bytes, fairly among namespaces. The API server uses the result to limit the
+ * space that old object versions take. It limits the journal (the entries that `gantry timeline` shows) in
+ * the same way.
  */
 
 /**
- * Computes a common size limit by max-min fairness. If every size above the limit is cut down to it, the sum
- * of `sizes` fits in `budget`. Returns the highest such limit, so that only the largest sizes are cut.
- * Returns Infinity if the sum already fits.
+ * Returns the highest per-namespace size limit at which all namespaces together fit in `budget` (max-min
+ * fairness). Only the namespaces above the limit have to shrink. For example, `sizes` of 10, 50 and 90 with a
+ * budget of 100 give a limit of 45, because 10 + 45 + 45 = 100. Returns Infinity if the sizes already fit.
  */
 export function fairShare(sizes: Iterable<number>, budget: number): number {
   const ascending = [...sizes].sort((left, right) => left - right);

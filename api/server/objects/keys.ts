@@ -4,14 +4,16 @@
  * - `/registry/<group|core>/<plural>/[<namespace>/]<name>`: API objects.
  * - `/registry/allocations/<node>`: the tasks bound to a node.
  * - `/registry/claims/<what>`: a value that only one object may hold, such as an IP address.
- * - `/registry/disruptions/<budget>`, `/registry/quotas/<namespace>`: the last consumer of a disruption
- *   budget or quota.
+ * - `/registry/disruptions/<budget>`: the most recent eviction under a disruption budget.
+ * - `/registry/quotas/<namespace>`: written by every create in a namespace that has quotas, so that
+ *   concurrent creates conflict.
  * - `/registry/apiservers/<address>`: the running API servers.
  * - `/registry/tokenkeys/<address>`: the keys that verify each API server's tokens.
  * - `/registry/restoring`: exists while a backup is being restored.
  * - `/versions/<group|core>/<plural>/[<namespace>/]<name>/<change>`: an object's state before a change. No
  *   cache watches these.
- * - `/journal/<time>-<id>`: a bundle of journal entries.
+ * - `/journal/<time>-<id>`: a batch of entries of the journal, which is the API server's log of changes and
+ *   task events.
  * - `/measurements/<step>/<thing>/<time>/<part>`: a block of the metrics history.
  */
 import type { KindNames } from '../../kinds/names.ts';
@@ -22,8 +24,8 @@ const disruptionPrefix = '/registry/disruptions/';
 export const apiServerPrefix = '/registry/apiservers/';
 export const restoringKey = '/registry/restoring';
 /**
- * A store key that records that per-namespace storage limits have been introduced in this cluster. An API
- * server writes it when the limits are enforced for the first time.
+ * A store key that marks a one-time migration as done. The migration raises the storage limit of each
+ * namespace that is too large for the default limit (see reconcilers/large-namespaces.ts).
  */
 export const storageLimitsKey = '/registry/storagelimits';
 export const tokenKeyPrefix = '/registry/tokenkeys/';
@@ -100,9 +102,10 @@ export function tokenKeyKey(address: string): string {
 }
 
 /**
- * Several requests can be combined into one store transaction. Returns whether more than one of them may
- * write this key. That is allowed for two types of key: the record of the resources allocated on a node, and
- * the key that guards a namespace's ResourceQuotas.
+ * Returns whether several requests may write this key when they are combined into one store transaction. Only
+ * two types of key allow this:
+ * - The key that lists the resources allocated on a node.
+ * - The key that detects concurrent writes against a namespace's ResourceQuotas.
  */
 export function isSharedKey(key: string): boolean {
   return isAllocationKey(key) || key.startsWith(quotaPrefix);

@@ -28,9 +28,8 @@ export function encodeObject(
 }
 
 /**
- * Returns the stored bytes of an object with the resourceVersion inserted. The result is not allocated from
- * the shared buffer pool of Node.js. In that pool, one small, long-lived buffer would prevent a whole 8 KiB
- * block from being freed.
+ * Inserts the resourceVersion into an object's stored JSON. The returned buffer does not come from Node's
+ * shared buffer pool, where one small, long-lived buffer would keep a whole 8 KiB block in memory.
  */
 export function withRevision(stored: Buffer, revision: Revision): Buffer {
   const at = stored.indexOf(metadataOpening) + metadataOpening.length;

@@ -180,9 +180,9 @@ function deadlineAfter(
       deletionGracePeriodSeconds: wanted,
     };
   }
-  // The object is already being deleted. Keep its deletion deadline unless this request shortens the grace
-  // period. A request without gracePeriodSeconds normally leaves the deadline unchanged. It shortens the
-  // deadline only if the object's default grace period has become 0 since the first delete request.
+  // The object is already being deleted. Move its deletion deadline only if this request shortens the grace
+  // period. A request without gracePeriodSeconds does so in only one case: the object's default grace period
+  // has dropped to 0 since the first delete request.
   if (wanted >= granted || (gracePeriodSeconds === undefined && usual > 0)) return {};
   const deadlineMs = Date.parse(deletionTimestamp) - (granted - wanted) * 1000;
   return { deletionTimestamp: timestamp(deadlineMs), deletionGracePeriodSeconds: wanted };

@@ -31,7 +31,10 @@ export class VersionConverter {
     this.#parts = parts;
   }
 
-  /** Converts stored objects to the version of `kind`, preserving their order. */
+  /**
+   * Converts stored objects to the API version that `kind` specifies. The results are in the same order as
+   * the input.
+   */
   async readAll(
     kind: AnyKind,
     stored: readonly CachedObject[],

@@ -109,8 +109,8 @@ function statusOf(definition: CustomResourceDefinition, taken: TakenNames, nowMs
 
 /**
  * Computes a CRD's `status.acceptedNames`. Each name in the CRD's spec is accepted unless another kind
- * already uses it. If a name is taken and the CRD is established, the CRD keeps the name that was accepted
- * earlier.
+ * already uses it. If an established CRD is changed to a name that is taken, the previously accepted name
+ * stays in effect.
  */
 function acceptNames(
   { spec: { group, names }, status }: CustomResourceDefinition,

@@ -18,8 +18,8 @@ export interface HistoryLimits {
 const defaultLimits: HistoryLimits = { perObject: 50, bytes: 256 << 20 };
 const intervalMs = 3_600_000;
 /**
- * The history is normally trimmed once an hour. Once this many bytes of history have been added, it is
- * trimmed immediately, because an hour of heavy writes could fill the store.
+ * Old object versions are normally trimmed once an hour, but an hour of heavy writes could fill the store.
+ * Trimming therefore starts early once this many bytes of versions have been added.
  */
 const earlyAfterBytes = 128 << 20;
 /** The number of deletes per transaction. etcd allows 128 operations by default. */
@@ -85,8 +85,8 @@ export async function removeOldVersions(
 }
 
 /**
- * Returns the oldest store revision to retain. If all object versions before that revision are deleted, the
- * remaining versions fit in `mostBytes`. Returns undefined if all versions already fit.
+ * Returns the oldest store revision to retain, so that the retained object versions fit in `mostBytes`.
+ * Returns undefined if all versions already fit.
  */
 function oldestWithin(kept: RetainedVersion[], mostBytes: number): Revision | undefined {
   let bytes = 0;
@@ -97,7 +97,7 @@ function oldestWithin(kept: RetainedVersion[], mostBytes: number): Revision | un
   return undefined;
 }
 
-/** Yields the stored history, grouped by object. */
+/** Yields the past versions of objects from the store, as one array per object. */
 async function* objectsOf(store: Backing['store']): AsyncGenerator<KeyValue[]> {
   let versions: KeyValue[] = [];
   for await (const version of scanPrefix(store, versionPrefix)) {

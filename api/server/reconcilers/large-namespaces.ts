@@ -13,9 +13,9 @@ import type { Backend } from '../call.ts';
 import { storageLimitsKey } from '../objects/keys.ts';
 
 /**
- * Raises the storage limit of each namespace that is too large for its current limit. This runs once per
- * cluster, and a store key records that it has been done. The key is written last. If the API server crashes
- * midway, the next API server to start therefore finishes the work.
+ * Raises the storage limit of each namespace that is too large for its current limit. This runs only once per
+ * cluster: as its last step, it writes a marker key to the store. If the API server crashes midway, the
+ * marker is missing, and the next API server to start finishes the work.
  */
 export async function raiseLimitsOfLargeNamespaces(backend: Backend): Promise<void> {
   const { store, cache, kinds, objects, storage, logger } = backend;

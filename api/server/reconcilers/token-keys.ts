@@ -102,8 +102,9 @@ export class TokenKeyExchange {
   }
 
   /**
-   * Generates and saves the keys that a rotation of the service account signing key requires, and returns the
-   * new keys. Returns the current keys if no change is needed or if saving fails.
+   * Carries out a rotation of the service account signing key on this server. Generates any key that the
+   * rotation needs, saves the updated keys and returns them. Returns the current keys if they are already up
+   * to date, or if saving fails.
    */
   async #rotated(rotation: TokenKeyRotation | undefined): Promise<TokenKeys> {
     const { tokens, logger } = this.#backend;
@@ -145,8 +146,8 @@ export class TokenKeyExchange {
   }
 
   /**
-   * Watches the public keys that the API servers publish in the store. When a new API server starts, this
-   * server then accepts the new server's tokens immediately.
+   * Watches the store for the public keys that API servers publish. This lets this server accept the tokens
+   * of a newly started API server immediately.
    */
   #follow(fromRevision: number): void {
     this.#watch ??= this.#backend.store.watch(tokenKeyPrefix, fromRevision, {
@@ -159,9 +160,9 @@ export class TokenKeyExchange {
   }
 
   /**
-   * Publishes this server's public keys in a store entry that is valid for at least two hours. The entry is
-   * renewed when it has one hour left. Most tokens are valid for one hour, so the entry outlasts the tokens
-   * that were signed with these keys.
+   * Publishes the public keys that verify this server's service account tokens. They go into a store entry
+   * that is valid for at least two hours, and is renewed when one hour is left. Most tokens are valid for one
+   * hour, so they expire before the entry does.
    */
   async #publish(written: KeyValue | undefined, keys: TokenKeys): Promise<void> {
     const { store, tokens, clock } = this.#backend;

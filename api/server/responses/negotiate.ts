@@ -39,9 +39,9 @@ export function prefersYaml(accept: string | undefined): boolean {
 }
 
 /**
- * Throws ApiError NotAcceptable if the server can produce none of the representations in the Accept header.
- * There is no fallback to plain JSON here, because a client that asks only for a Table cannot read anything
- * else. `isPlain` means that the resource has no Table or metadata-only representation.
+ * Throws ApiError NotAcceptable if the server supports none of the formats in the Accept header. It does not
+ * fall back to plain JSON, because a client that asks only for a Table cannot read anything else. `isPlain`
+ * is true if the resource cannot be served as a Table or as metadata only.
  */
 export function requireServable(accept: string | undefined, isPlain: boolean): void {
   if (!accept?.includes('as=')) return;

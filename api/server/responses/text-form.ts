@@ -7,8 +7,8 @@ import { prefersYaml } from './negotiate.ts';
 type FormatRequest = Pick<ApiRequest, 'url' | 'headers'>;
 
 /**
- * The largest JSON response that is reformatted. Formatting is slow, so larger responses must be requested as
- * plain JSON.
+ * The maximum size of a response that the server converts to YAML or indented JSON. The conversion is slow,
+ * so clients must request larger responses as plain JSON.
  */
 const maxBytes = 2 * 1024 * 1024;
 

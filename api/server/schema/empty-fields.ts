@@ -9,8 +9,8 @@ import { absentMeans } from '../../kinds/shapes.ts';
 import type { JsonSchema } from './json-schema.ts';
 
 /**
- * `old` and `next` are the old and new versions of an object. Copies each field that is empty in `old` and
- * missing from `next`. Modifies `next` in place.
+ * Restores empty fields that an update left out. If a field is empty in the old object (`old`) and missing
+ * from the new one (`next`), the empty value is copied into `next`. Modifies `next` in place.
  */
 export function keepEmptyFields(schema: JsonSchema, next: unknown, old: unknown): void {
   if (Array.isArray(next) && Array.isArray(old)) {

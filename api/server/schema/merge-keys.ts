@@ -3,20 +3,23 @@
  * including a Node's taints, are replaced as a whole.
  *
  * The rules come from the schema extensions `x-kubernetes-patch-strategy` and `x-kubernetes-patch-merge-key`.
- * kubectl reads the same extensions from OpenAPI. It can therefore recognize an unchanged manifest even if
- * the server added defaults to list items.
+ * kubectl reads the same extensions from OpenAPI, and uses them to match a manifest's list items to the
+ * stored ones. This lets it recognize an unchanged manifest even if the server added defaults to those items.
  */
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import { type KindNames, names } from '../../kinds/names.ts';
 import type { JsonSchema } from './json-schema.ts';
 
 /**
- * Marks an object field that a strategic merge patch replaces as a whole instead of merging. An example is
- * the selector of a PodDisruptionBudget. In `MergeKeys`, this value takes the place of a merge key.
+ * A special value that `MergeKeys` can hold instead of a merge key. It marks an object field that a strategic
+ * merge patch replaces as a whole, such as the selector of a PodDisruptionBudget.
  */
 export const replaced = '$replace';
 
-/** Maps the path of each merged list to its merge key, or to '' for a list of primitive values. */
+/**
+ * The merge keys for strategic merge patch, keyed by the path of each list. The key is '' for a list of
+ * primitive values.
+ */
 export type MergeKeys = Readonly<Record<string, string>>;
 
 /** Returns whether the kind supports strategic merge patch. As in Kubernetes, custom kinds do not. */

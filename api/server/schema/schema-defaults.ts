@@ -73,9 +73,8 @@ interface Member {
   /** The field's schema. Undefined if the field's value never needs defaulting or normalization. */
   inner: JsonSchema | undefined;
   /**
-   * The empty value ('' or 0) that means "unset" for this field. If the field is set to that value, it is
-   * treated as omitted, because the value would otherwise fail validation. Undefined if no empty value has
-   * this meaning for the field.
+   * For some fields, '' or 0 would fail validation, and is treated as if the field were omitted. This is that
+   * value, or undefined if the field has none.
    */
   absentAs: '' | 0 | undefined;
   initial: unknown;

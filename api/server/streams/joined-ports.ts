@@ -23,8 +23,8 @@ export class JoinedPorts implements MessageStream {
   }
 
   /**
-   * Adds a listener. Its `closed` callback runs when the connections to all ports have closed, or as soon as
-   * one connection fails.
+   * Adds a listener for the messages of all forwarded ports. The listener's `closed` callback runs when the
+   * connections to all ports have closed, or as soon as one of them fails.
    */
   listen(listener: MessageListener): void {
     let open = this.#ports.length;

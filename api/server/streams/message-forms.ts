@@ -19,7 +19,10 @@ import { agreedProtocol } from '../../meta/streams/stream-requests.ts';
 
 export interface MessageForm {
   isBinary: boolean;
-  /** Encodes a frame for the client. Returns undefined if this subprotocol omits the frame. */
+  /**
+   * Encodes a frame for the client. Returns undefined if the client's WebSocket subprotocol does not send
+   * such frames.
+   */
   encode(frame: Buffer): Buffer | undefined;
   decode(message: Buffer): Buffer;
 }

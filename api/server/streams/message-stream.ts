@@ -26,7 +26,10 @@ export interface MessageListener {
 /** A bidirectional message stream. It starts paused. */
 export interface MessageStream {
   readonly isClosed: boolean;
-  /** Adds a listener. Several listeners may be added before `resume`. */
+  /**
+   * Adds a listener. The stream starts paused, so several listeners can be added before `resume` starts the
+   * delivery of messages.
+   */
   listen(listener: MessageListener): void;
   pause(): void;
   resume(): void;

@@ -1,8 +1,9 @@
 /**
  * Decodes SPDY/3 header blocks. Each direction of a connection has one compression context that persists
- * across blocks. The uncompressed layout, with sizes in bits, is:
+ * across blocks.
  *
- *   count 32 ( length 32 name length 32 value ) × count
+ * An uncompressed block starts with the number of headers. Each header follows as: name length, name, value
+ * length, value. The number of headers and the lengths are 32-bit integers.
  */
 import { constants, inflateRawSync } from 'node:zlib';
 import { spdyProtocolError } from '../../meta/streams/spdy-frames.ts';

@@ -58,7 +58,10 @@ export function channelTransport(request: UpgradeRequest): Transport {
   return webSocket(request);
 }
 
-/** Selects the transport for port-forward. Throws ApiError BadRequest. */
+/**
+ * Selects the transport for a port-forward request: SPDY, WebSocket, or SPDY tunneled over WebSocket. Throws
+ * ApiError BadRequest if the client requests no supported protocol.
+ */
 export function portTransport(request: UpgradeRequest): Transport {
   if (isSpdy(request)) return spdy(request, 'spdy ports', [portProtocol]);
   const offered = request.headers[webSocketHeader]?.split(',').map((word) => word.trim());

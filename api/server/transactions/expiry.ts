@@ -10,9 +10,8 @@ import type { WriteStore } from './transaction-batcher.ts';
 
 const bucketMs = 60_000;
 /**
- * Determines how many objects with a TTL share one store lease. Objects that are created in the same time
- * window share a lease. The length of the window is the objects' TTL divided by this constant, but at least
- * one minute.
+ * Objects with the same TTL share one store lease if they are created in the same time window. The window's
+ * length is the TTL divided by this constant, but at least one minute.
  */
 const bucketsPerLife = 1000;
 
@@ -52,9 +51,9 @@ export class Expiry {
   }
 
   /**
-   * Wraps `store` to handle writes whose store lease no longer exists, for example after a restore. The
-   * wrapper fails such a write with ServiceUnavailable. It also discards the cached leases, so that a retry
-   * gets a new lease.
+   * An object with a TTL is attached to a store lease, and that lease can disappear, for example in a
+   * restore. Returns a wrapper around `store` that fails a write with ServiceUnavailable if its lease is
+   * gone. The wrapper also discards the cached leases, so that a retry gets a new one.
    */
   over(store: WriteStore): WriteStore {
     return {

@@ -89,13 +89,14 @@ export class JointTransaction implements WriteStore {
 }
 
 /**
- * Keeps only the last write to each shared store key. A key is shared if several requests in one transaction
- * may write it (see `isSharedKey`).
+ * Several requests in one transaction may write the same store key (see `isSharedKey`). This function keeps
+ * only the last write to each such key.
  *
- * Dropping the earlier writes loses no data, because there are only two types of shared key:
- * - A key that lists the resources allocated on a node. Its last write includes all earlier changes
+ * No data is lost, because there are only two types of shared key:
+ * - A node's list of allocated resources. The last write includes all earlier changes
  *   (allocation-records.ts).
- * - A key that guards a namespace's ResourceQuotas. It has no content.
+ * - A namespace's ResourceQuota key. It has no content, and is written only to make concurrent creates
+ *   conflict.
  */
 function withoutOverwritten(operations: readonly Operation[]): Operation[] {
   const last = new Map(operations.map((operation) => [operation.key, operation]));

@@ -55,7 +55,8 @@ export class KeyedLock {
 export type Lock = Pick<KeyedLock, 'run' | 'runAll'>;
 
 /**
- * A lock that does nothing. It is used when several requests are committed in one transaction. Each request
- * waits until all the others have submitted their writes, so a real lock would cause a deadlock.
+ * A lock that does nothing, for requests that are committed together in one transaction. A real lock would
+ * deadlock: one request would hold it while waiting for the others to submit their writes, and the others
+ * would wait for the lock.
  */
 export const noLock: Lock = { run: (_key, act) => act(), runAll: (_keys, act) => act() };

@@ -7,9 +7,8 @@
 import { ApiError, hasReason } from '../../meta/api-error.ts';
 
 /**
- * When a call to the store times out, other requests may be queued behind that call. A request that has been
- * queued for longer than this limit is rejected immediately. A request that has waited less is still sent to
- * the store.
+ * When a store call times out, the requests that are queued behind it are checked against this limit. Those
+ * that have waited longer are rejected immediately. The others are still sent to the store.
  */
 export const maxQueuedMs = 1000;
 

@@ -36,9 +36,8 @@ const maxBytes = 512 * 1024;
  */
 const maxBatchAttempts = 3;
 /**
- * The errors with which the store rejects a whole batch because of a single transaction in it. For example,
- * the transaction uses an expired lease, or writes to a full store. These errors guarantee that nothing was
- * written.
+ * Errors that one bad transaction can cause for its whole batch, for example by using an expired lease or by
+ * writing to a full store. After any of these errors, nothing in the batch has been written.
  */
 const rejectionReasons: Reason[] = ['BadRequest', 'NotFound', 'RequestEntityTooLarge', 'InsufficientStorage'];
 
@@ -126,9 +125,9 @@ export class TransactionBatcher {
 type Failed = Extract<TransactionResult, { succeeded: false }>;
 
 /**
- * Called for each transaction in a batch after the batch's combined preconditions (compares) have failed. If
- * one of this transaction's own preconditions failed, returns the transaction's failure result. Returns
- * undefined if all of its own preconditions hold.
+ * A batch of transactions fails if any of their preconditions (compares) fails. This function checks one
+ * transaction of a failed batch. Returns a failure result if one of that transaction's own preconditions
+ * failed, and undefined otherwise.
  */
 export function ownFailure(
   { compares }: Transaction,

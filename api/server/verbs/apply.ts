@@ -46,7 +46,7 @@ function isApply({ request }: Call): boolean {
 const maxAttempts = 4;
 
 export async function applyObject(call: Call): Promise<ApiResponse> {
-  // Validate the field manager before reading the body.
+  // Reject a missing or invalid `fieldManager` parameter before reading the request body.
   applyManager(call);
   const configuration = await readConfiguration(call);
   for (let attempt = 1; ; attempt++) {

@@ -7,8 +7,8 @@ import type { Revision } from '../../store/store.ts';
 
 export interface Continuation {
   /**
-   * The store revision at which the paginated list is read. The value 0 means that the list continues at the
-   * current revision. It is used after the list's original revision has expired.
+   * The store revision at which the next page of the list is read. 0 means the current revision. The server
+   * uses 0 when the revision of the first page has expired.
    */
   revision: Revision;
   /** The key of the last object returned. */

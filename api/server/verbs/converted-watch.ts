@@ -38,7 +38,7 @@ export async function* convertedFrames(
   watch: ConvertedWatch,
 ): AsyncGenerator<Buffer> {
   try {
-    // The watch hub, which distributes events to watchers, never splits a line across two chunks.
+    // Each chunk of the watch stream contains only whole lines, so it can be converted on its own.
     for await (const chunk of stored)
       yield* await convertLines(chunk.toString().split('\n').slice(0, -1), watch);
   } catch (error) {
@@ -68,7 +68,10 @@ async function convertLines(lines: readonly string[], watch: ConvertedWatch): Pr
   return frames;
 }
 
-/** An object that starts to match the field selector is ADDED, and one that stops matching is DELETED. */
+/**
+ * Builds the watch event to send to the client. If an update makes an object match the field selector, the
+ * event is ADDED. If an update makes it stop matching, the event is DELETED.
+ */
 async function frameOf(
   type: EventType,
   object: CachedObject,

@@ -103,8 +103,9 @@ function reasonIn({ metadata }: EvictionBody): string {
 }
 
 /**
- * Returns the task's job if the eviction should start a new task before it terminates the old one. That is
- * the case if an annotation requests it and the job supports it. Otherwise returns undefined.
+ * Decides whether an eviction should start a replacement task before it terminates the old one. This requires
+ * the annotation `gantry.dev/stand-in: first` on the Eviction or the task, and a job that supports it.
+ * Returns the task's job if so, and undefined otherwise.
  */
 function jobForReplacement({ backend: { cache }, path }: Call, { metadata }: EvictionBody): Job | undefined {
   const task = cache.kind(names.Task).get(`${path.namespace}/${path.name}`)?.parse() as Task | undefined;

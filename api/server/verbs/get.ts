@@ -113,9 +113,9 @@ async function find(call: Call): Promise<CachedObject | undefined> {
 }
 
 /**
- * Throws ApiError Expired if the revision belongs to an earlier namespace, which had the same name as the
- * requested namespace and has been deleted. Whenever a client specifies a revision, call this function before
- * reading the store at that revision.
+ * A namespace can be deleted and then recreated with the same name. Throws ApiError Expired if `revision`
+ * belongs to the deleted namespace. Call this function before every read of the store at a revision that a
+ * client specified.
  */
 export async function rejectFormerRevision(call: Call, revision: number): Promise<void> {
   const error = await formerRevisionError(call.backend, readOf(call), revision);

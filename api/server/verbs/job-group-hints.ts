@@ -29,8 +29,9 @@ export async function withJobGroupHints<T>(call: Call, handle: (call: Call) => P
 }
 
 /**
- * Warns that a list of batch/v1 objects omits Gantry's own jobs, which are in a different API group. Only
- * kubectl gets the warning, because other clients specify the API group explicitly.
+ * Gantry's own job kinds have the same resource names as those in batch/v1, but a different API group. This
+ * function warns that a batch/v1 list does not include them. Only kubectl gets the warning, because other
+ * clients specify the API group explicitly.
  */
 function warnOfGantryJobs({ backend, path: { resource, namespace }, request, user, warnings }: Call): void {
   const kind = ownKinds.find(({ plural }) => plural === resource);
@@ -59,8 +60,8 @@ function isUsersOwn(object: AnyObject): boolean {
 }
 
 /**
- * Checks whether an object with the requested name exists in the gantry.dev API group. If so, and if the user
- * may read that object, returns its kind.
+ * Looks for an object with the requested resource, namespace and name in the gantry.dev API group. Returns
+ * the object's kind if the object exists and the user may read it.
  */
 function gantryKindWithName({
   backend,

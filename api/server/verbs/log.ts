@@ -40,8 +40,8 @@ export async function taskLog(call: Call): Promise<ApiResponse> {
 interface LogRequest {
   task: Task;
   /**
-   * The node agent refuses to return the logs of tasks that are older than this time. Those tasks belonged to
-   * a deleted namespace that had the same name as the current one.
+   * The node agent refuses to return the logs of tasks that are older than this time. A namespace can be
+   * deleted and recreated with the same name, and such tasks belonged to the deleted namespace.
    */
   notBefore?: string | undefined;
 }
@@ -94,9 +94,9 @@ async function ownLog(call: Call, { task, notBefore }: LogRequest): Promise<Asyn
 }
 
 /**
- * Fetches an archived log through another node, for use when the task's node is unavailable or has deleted
- * the log. Agents with `--log-archive` share one archive. Tries a few nodes in case one is down, and returns
- * undefined if no copy is found.
+ * Fetches a task's log from the log archive. This is used when the task's node is unavailable or has deleted
+ * the log. All agents with `--log-archive` share one archive, so another node can serve the log. Tries a few
+ * nodes in case one is down. Returns undefined if none of them finds the log.
  */
 async function archivedLog(
   call: Call,

@@ -20,7 +20,7 @@ export interface ProxyTarget {
   /** The path and query to request from the backend. */
   path: string;
   isSecure: boolean;
-  /** Headers that override the request's headers of the same name. */
+  /** Headers to set on the forwarded request. Each replaces the client's header of the same name. */
   headers?: Readonly<Record<string, string | string[]>>;
   connect(): Promise<Duplex>;
 }

@@ -4,10 +4,10 @@
  * therefore never exceed the node's capacity. When a task shrinks, the released resources become free only
  * after the node agent has applied the change.
  *
- * If an earlier resize was deferred, a request that changes nothing retries that resize.
+ * To retry a resize that was deferred, a client can send a request that changes nothing.
  *
- * Some tasks run no process and only hold capacity for a Reservation. Resizing such a task succeeds or fails
- * immediately.
+ * A placeholder task runs no process and only holds capacity for a Reservation. A resize of a placeholder
+ * task is never deferred: it succeeds or fails immediately.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { names } from '../../kinds/names.ts';

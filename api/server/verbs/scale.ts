@@ -1,6 +1,6 @@
 /**
- * Handles the `scale` subresource (autoscaling/v1 Scale) of scalable kinds, and the `demand` subresource of
- * jobs.
+ * Handles the `scale` subresource (autoscaling/v1 Scale) of scalable kinds. Also handles the `demand`
+ * subresource of jobs, which reports incoming traffic so that a job can scale up from zero.
  */
 
 import { durationMs } from '../../../lib/duration.ts';
@@ -84,10 +84,10 @@ export function readScale(
 }
 
 /**
- * Handles POST jobs/{name}/demand, which reports that a client is trying to reach the job's tasks. Node
- * agents and ingress proxies send it. The autoscaler uses it to scale a job with `scale.min: 0` up from zero
- * and keep it running. The request carries no data; the job records only the approximate time of the last
- * demand. Throws ApiError NotFound.
+ * Handles POST jobs/{name}/demand. Node agents and ingress proxies send this request when a client tries to
+ * reach the job's tasks. For a job with `scale.min: 0`, it makes the autoscaler scale the job up from zero
+ * and keep it running. The request has no data. Only the approximate time of the latest request is recorded
+ * in the job. Throws ApiError NotFound.
  */
 export async function noteDemand(call: Call): Promise<ApiResponse> {
   const nowMs = call.backend.clock.now();
@@ -101,9 +101,10 @@ export async function noteDemand(call: Call): Promise<ApiResponse> {
 }
 
 /**
- * Returns whether the job's `lastDemandTime` needs an update. Many nodes constantly report that clients are
- * trying to reach the job. To limit writes, the field is updated only a few times per `idleAfter` period. It
- * is also updated after the clock has moved backward.
+ * Returns whether to update `lastDemandTime`, the last time that a client tried to reach a job that can scale
+ * to zero. Many nodes report this demand constantly. To limit writes, the field is updated only if it differs
+ * from the current time by more than a fifth of the job's `idleAfter`. A difference in either direction
+ * counts, in case the clock has moved backward.
  */
 function shouldRecordDemand({ spec: { scale }, status }: Job, nowMs: number): boolean {
   if (!scale || scale.min > 0) return false;

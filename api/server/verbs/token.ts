@@ -64,8 +64,8 @@ function accountOf(call: Call): Account {
 }
 
 /**
- * Returns the task that the token will be bound to. Throws ApiError NotFound, or Conflict if it has
- * terminated or uses another service account.
+ * Returns the task that the token will be bound to. Throws ApiError NotFound if the task does not exist.
+ * Throws Conflict if the task has terminated or uses another service account.
  */
 function boundTask({ backend }: Call, { namespace, name }: Account, bound: BoundObject): Task {
   const found = backend.cache.kind(names.Task).get(`${namespace}/${bound.name}`);

@@ -53,8 +53,9 @@ export async function updateObject(call: Call): Promise<ApiResponse> {
   const { fieldValidation } = writeParameters(call.query);
   call.warnings.push(...checkFields(call.served, body, fieldValidation));
   const { kind, schema } = call.served;
-  // For built-in kinds, if the request omits a field whose stored value is empty, keep the stored value. Do
-  // not do this for custom resources, because only their controller knows what an unset field means.
+  // For built-in kinds, an empty field and an omitted field mean the same. If the request omits a field that
+  // is stored as empty, keep the stored value. Custom resources are excluded, because only their controller
+  // knows what an omitted field means.
   const isCustom = kind.storageVersion !== undefined;
   const { object } = await changeObject(call, (stored) => {
     // The update may be attempted several times. Give each attempt its own copy of the request body, because
@@ -127,9 +128,9 @@ export function requireVisibleToNode(call: Call, old: AnyObject): void {
 
 function proposedOf(call: Call, old: AnyObject, propose: Proposal): AnyObject {
   const { served } = call;
-  // Skip the read access check for the `demand` subresource. A node calls that subresource to scale up a job,
-  // even if the node is not allowed to read the job. The request has no body, so it cannot be used to learn
-  // the job's content.
+  // A node may normally update only objects that it may read, because errors could reveal an object's
+  // content. The `demand` subresource is exempt. Nodes call it to scale up a job, even one that they may not
+  // read. The request has no body, so it cannot be used to probe the job's content.
   if (call.path.subresource !== 'demand') requireVisibleToNode(call, old);
   const proposed = propose(draftOf(old));
   const { uid, resourceVersion } = proposed.metadata;

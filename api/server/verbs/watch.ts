@@ -19,9 +19,9 @@ import { formerRevisionError, onNamespaceDeleted, readOf } from '../writes/forme
 import { convertedFrames, storedFormat } from './converted-watch.ts';
 
 /**
- * If a watch request has no timeoutSeconds, the watch lasts for a random time between 30 and 60 minutes.
- * Clients then have to reconnect, which spreads them across the API servers again after a server has
- * restarted.
+ * A watch request without timeoutSeconds ends after a random time between 30 and 60 minutes, and the client
+ * must reconnect. This rebalances the clients across the API servers, for example after a restart has left
+ * one server without clients.
  */
 const defaultTimeoutSeconds = 1800;
 
@@ -43,8 +43,8 @@ export async function watchObjects(call: Call): Promise<ApiResponse> {
     if (former) return streamResponse([errorFrame(former)]);
   }
 
-  // Do not use `await` below this line. Without an `await`, the watch's live events start exactly where its
-  // initial events end.
+  // Do not use `await` below this line. A change could arrive during the wait, and fall between the watch's
+  // initial events and its live events.
   const asked = eventFormat(served, representationOf(call), clock);
   const format = served.kind.conversion ? storedFormat(asked) : asked;
   const kindCache = cache.kind(served.kind);

@@ -120,12 +120,12 @@ export class KindCache {
   }
 
   /**
-   * Returns the events after `revision`, oldest first. Returns undefined if the ring buffer has already
-   * dropped some of them.
+   * Returns the events after `revision`, oldest first. Returns undefined if some of them are no longer
+   * cached.
    *
-   * One revision can have several events, for example when many tasks are bound to nodes in one write. If
-   * `revision` itself has several events, the result includes them too. The client may have disconnected
-   * before it received them all.
+   * One write can produce several events with the same revision, for example when it binds many tasks to
+   * nodes. A watch client may disconnect after receiving only some of them. So if `revision` itself has
+   * several events, they are all returned again.
    */
   eventsAfter(revision: Revision): KindEvent[] | undefined {
     if (revision < this.oldestRevision) return undefined;
@@ -181,8 +181,9 @@ export class KindCache {
     [this.#ring, this.#ringStart, this.#ringBytes] = [[], 0, 0];
     this.oldestRevision = revision;
     this.#facts = undefined;
-    // Increment the change counter without adding an event to the ring buffer. This deliberately makes
-    // `keysChangedAfter` return undefined, so that its callers rescan all objects.
+    // Count the cache reset as a change, but add no event for it to the buffer of recent events.
+    // `keysChangedAfter` then cannot tell which keys changed, and returns undefined. This is deliberate: it
+    // makes the callers rescan all objects.
     this.#changes++;
     for (const listener of this.#listeners) listener.onReset();
   }
@@ -201,8 +202,8 @@ export class KindCache {
     const event = this.#ring[this.#ringStart++]!;
     this.#ringBytes -= event.object.bytes.length;
     this.oldestRevision = event.revision;
-    // Remove dropped events from the ring buffer's array only occasionally. This keeps the average cost low,
-    // without keeping many dropped events in memory.
+    // Events that were dropped from the ring buffer stay in its array until enough of them have accumulated.
+    // Removing them in bulk keeps the average cost per event low, and wastes little memory.
     if (this.#ringStart > 1024 && this.#ringStart * 8 > this.#ring.length) {
       this.#ring = this.#ring.slice(this.#ringStart);
       this.#ringStart = 0;

@@ -14,7 +14,10 @@ export interface Selection {
    * function `selects` skips these requirements, and `selectsConverted` checks them later.
    */
   convertedFields: readonly FieldRequirement[];
-  /** A string that identifies the selection. Watchers with the same string share event batches. */
+  /**
+   * The request's selectors as one string. Watches that have the same string select the same objects, so they
+   * can share batches of events.
+   */
   text: string;
 }
 
@@ -57,8 +60,9 @@ export function selects({ kind, namespace, labels, fields }: Selection, object: 
 }
 
 /**
- * Returns whether a converted object meets the field selector requirements that `selects` skipped. Call it
- * after the object has passed `selects` and a conversion webhook has converted it.
+ * The second step of selector matching, for objects that a conversion webhook has converted. `selects` runs
+ * before the conversion and skips the field selector terms that need the converted object. This function
+ * checks those terms.
  */
 export function selectsConverted({ kind, convertedFields }: Selection, object: CachedObject): boolean {
   return matchesFields(convertedFields, (field) => object.field(kind, field));

@@ -15,8 +15,8 @@ interface Remembered {
    */
   kind: Selection['kind'];
   /**
-   * The value of the watch cache's change counter at the time when the keys of the matching objects (`keys`)
-   * were computed.
+   * The watch cache counts its changes. This was the count when `keys`, the set of objects that match the
+   * selector, was computed.
    */
   changes: number;
   keys: Set<string>;

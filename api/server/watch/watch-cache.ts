@@ -28,8 +28,9 @@ import { NamespaceSizes } from './namespace-sizes.ts';
 const freshnessTimeoutMs = 3000;
 const nudgeAfterMs = 50;
 /**
- * The page size for listing the store. The pages are large because etcd scans all remaining keys for each
- * page. With a page size of 500, listing 60,000 keys would take twice as long.
+ * The number of keys per page when listing the store. For every page, etcd scans all remaining keys, so a few
+ * large pages are faster than many small ones. With 500 keys per page, listing 60,000 keys would take twice
+ * as long.
  */
 const listPage = 5000;
 const auditIntervalMs = 5 * 60_000;
@@ -41,8 +42,8 @@ interface Waiter {
 }
 
 /**
- * Returns the error for a resourceVersion that the server has not reached. Clients recognize the cause and
- * retry.
+ * Returns the error for a request whose resourceVersion is newer than any that this server has seen. The
+ * error has the cause ResourceVersionTooLarge, which tells clients to retry.
  */
 export function tooLargeVersion(message: string): ApiError {
   return new ApiError('Timeout', message, {
@@ -160,7 +161,7 @@ export class WatchCache {
     return this.#computed.has(kindId(kind));
   }
 
-  /** Yields the number of objects of each kind, identified as `group/plural`. */
+  /** Yields a pair for each kind: its ID (`group/plural`) and its number of cached objects. */
   *sizes(): Generator<[kindId: string, size: number]> {
     for (const [id, cache] of this.#kinds) yield [id, cache.size];
   }
@@ -345,9 +346,8 @@ export class WatchCache {
   }
 
   /**
-   * A special key exists in the store while a backup is being restored. This method handles events for that
-   * key. Once the key has been created, the cache ignores all other events. When the key is deleted, the
-   * cache relists from the store.
+   * Handles an event for the store key that marks a backup restore as in progress. While that key exists, the
+   * cache ignores all other events. When the key is deleted, the cache reloads its contents from the store.
    */
   #follow({ type }: StoreEvent): void {
     this.isRestoring = true;

@@ -23,14 +23,13 @@ import type { AllocationRecords } from './allocation-records.ts';
 export const maxAttempts = 16;
 
 /**
- * Describes where a new task is placed: the name of its node, and a function that adds the task to that
- * node's allocated resources.
+ * The node on which a new task is placed. `take` adds the task's requests to that node's allocated resources.
  */
 export interface Placement {
   node: string;
   /**
-   * Returns the allocation with the task added. Has no side effects. Throws ApiError Conflict if the task
-   * does not fit.
+   * Adds the task to the record of the node's allocated resources, and returns the new record. Has no side
+   * effects. Throws ApiError Conflict if the task does not fit on the node.
    */
   take: (allocation: Allocation, node: CachedObject) => Allocation;
 }

@@ -25,9 +25,9 @@ const taskKindId = kindId(names.Task);
 const volumeKindId = kindId(names.PersistentVolume);
 
 /**
- * The API server tracks the resources that are allocated on each node. This function returns how a write to
- * an object changes that allocation, or undefined if the write frees no resources. `next` is the new object,
- * or undefined for a deletion.
+ * The API server keeps a record of the resources that are allocated on each node. If a write frees resources,
+ * for example by deleting a task, this function returns the matching edit to that record. Otherwise it
+ * returns undefined. `next` is the object after the write, or undefined for a deletion.
  */
 export function allocationEdit(
   kind: AnyKind,

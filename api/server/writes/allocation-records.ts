@@ -50,16 +50,18 @@ export class AllocationRecords {
   }
 
   /**
-   * Called after a write conflict on a node's allocation record. Returns the version of the record from which
-   * the retry should start. `stored` is the version that was found in the store.
+   * Called after a write conflict on a node's allocation record, which lists the resources allocated on the
+   * node. Returns the version of the record that the retry should build on. `stored` is the version that was
+   * found in the store.
    */
   after(_node: string, stored: AllocationRecord | undefined): AllocationRecord | PlannedRecord | undefined {
     return stored;
   }
 
   /**
-   * Called before the API server submits a transaction that changes the resources allocated on a node. This
-   * base implementation does nothing. The subclass JointAllocationRecords overrides it.
+   * Called before the API server submits a transaction that changes the resources allocated on a node. Does
+   * nothing here. The subclass JointAllocationRecords uses it to remember the uncommitted change, so that
+   * later requests in the same transaction see it.
    */
   plan(_node: string, _write: AllocationWrite): void {}
 
@@ -106,7 +108,8 @@ export class JointAllocationRecords extends AllocationRecords {
   }
 
   /**
-   * Does nothing: this object is discarded when its transaction ends, so it has no need to remember writes.
+   * Does nothing. This instance lasts for only one transaction, so it does not need to remember which
+   * allocation records were written.
    */
   override wrote(): void {}
 }

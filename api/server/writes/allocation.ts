@@ -98,8 +98,9 @@ interface AllocationGroup {
 export function readAllocation(record: AllocationRecord | PlannedRecord | undefined): Allocation {
   if (!record) return { tasks: {} };
   if ('allocation' in record) return { ...record.allocation, tasks: { ...record.allocation.tasks } };
-  // Tasks with equal allocations are stored in groups, under `alike`. Older Gantry versions stored each task
-  // separately under `tasks`, so read both fields.
+  // The stored record has two possible fields for tasks, so read both. `alike` holds groups of tasks that
+  // have equal resource allocations. `tasks` holds one entry per task, and was written by older Gantry
+  // versions.
   const { alike = [], tasks = {}, ...rest } = JSON.parse(record.value.toString()) as WrittenAllocation;
   for (const { held, tasks: keys } of alike) for (const key of keys) tasks[key] = held;
   return { tasks, ...rest };
@@ -107,10 +108,11 @@ export function readAllocation(record: AllocationRecord | PlannedRecord | undefi
 
 function writtenAllocation({ tasks, ...rest }: Allocation): WrittenAllocation {
   /**
-   * Groups tasks that have equal resource allocations. The map holds each group under two keys. The first key
-   * is the allocation object itself. It gives a fast lookup for tasks that were decoded from the store,
-   * because the tasks of a group then share one object. The second key is the allocation's JSON text, which
-   * finds the group for a newly added task.
+   * Groups the tasks that have equal resource allocations. Each group is stored under two keys:
+   *
+   * - The allocation object. This is the fast lookup. It works for tasks that were decoded from the store,
+   *   because equal allocations are decoded to one shared object.
+   * - The allocation's JSON text. This finds the group for a newly added task, which has its own object.
    */
   const groups = new Map<TaskAllocation | string, AllocationGroup>();
   for (const [key, held] of Object.entries(tasks)) {
@@ -156,8 +158,8 @@ export function sumOf({ tasks, volumes = {} }: Allocation): ResourceAmounts {
   for (const task of Object.values(tasks)) {
     if (task.unit === undefined) addAmounts(sum, takenBy(task));
     else if (Object.hasOwn(tasks, task.unit)) reservedTasks.push(task);
-    // This task was bound to capacity that a Reservation held. The placeholder task that held the capacity
-    // has since been deleted. Count this task's requests directly against the node.
+    // The task was bound to capacity that a placeholder task held for a Reservation, but the placeholder has
+    // been deleted. Count the task's requests directly against the node.
     else addAmounts(sum, task.requests);
   }
   if (reservedTasks.length > 0) addTasksInUnits(sum, tasks, reservedTasks);
@@ -175,11 +177,15 @@ export interface NodeSpace {
   capacity: ResourceAmounts;
   /** The names of the node's devices. */
   devices: readonly string[];
-  /** The node's directory for local volumes, or undefined if it does not support them. */
+  /**
+   * The directory in which the node stores local volumes. Undefined if the node does not support local
+   * volumes.
+   */
   volumeDirectory: string | undefined;
   /**
-   * Whether the node runs tasks as plain processes. If so, its tasks share host ports with the tasks of other
-   * nodes that run on the same machine.
+   * Whether the node runs its tasks as plain processes instead of containers. Several nodes can run on one
+   * machine. If this is true, the node's tasks compete for host ports with the tasks of the other nodes on
+   * that machine.
    */
   sharesPorts: boolean;
 }
@@ -253,7 +259,10 @@ export function allocationWrite(
   return { next, compare, operation };
 }
 
-/** Returns the allocation without the task, or undefined if the task is not in it. */
+/**
+ * Returns a node's resource allocation record with the task removed, or undefined if the record does not list
+ * the task.
+ */
 export function withoutTask(allocation: Allocation, key: string): Allocation | undefined {
   if (!Object.hasOwn(allocation.tasks, key)) return undefined;
   const { [key]: _gone, ...tasks } = allocation.tasks;

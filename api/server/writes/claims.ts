@@ -15,15 +15,16 @@ export interface ClaimChange {
   compares: Compare[];
   operations: Operation[];
   /**
-   * The unique values, such as Service IPs, that the object claims for the first time in this write. Each
-   * value corresponds to the entry of `compares` at the same index.
+   * The cluster-wide unique values, such as Service IPs, that the object acquires in this write.
+   * `compares[i]` is the store transaction check for `taken[i]`.
    */
   taken: Claim[];
 }
 
 /**
- * Compares the unique values, such as Service IPs, that an object claims before (`old`) and after (`next`) a
- * write. Returns the store checks and operations that acquire the added values and release the removed ones.
+ * Some values, such as Service IPs, may belong to only one object at a time. Returns the store checks and
+ * operations that acquire the values that a write adds, and release those that it removes. `old` is the
+ * object before the write, and `next` is the object after it.
  */
 export function claimChange(
   kind: AnyKind,
@@ -48,9 +49,9 @@ export function claimChange(
 }
 
 /**
- * Called after a write's transaction has failed. The write may need values that must be unique, such as a
- * Service IP. Throws ApiError Invalid if another object has already claimed one of those values. `current`
- * holds the store entry that the transaction found for each value.
+ * Throws ApiError Invalid if a write needs a unique value, such as a Service IP, that another object already
+ * holds. Call it after the write's transaction has failed. `current` holds the store entry that the
+ * transaction found for each needed value.
  */
 export function rejectTakenClaims(
   kind: AnyKind,

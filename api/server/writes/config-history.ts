@@ -20,9 +20,9 @@ export interface ConfigHistoryQuery {
 }
 
 /**
- * Returns the ConfigMap or Secret as it was at revision `asOf`. The object's history may mark that version as
- * unreadable. In that case, the function returns a later version of the object, with the resourceVersion set
- * to 0.
+ * Returns the ConfigMap or Secret as it was at revision `asOf`. That version may be unavailable, for example
+ * because it was too large to be stored in the history. The function then returns a later version, with its
+ * resourceVersion set to 0.
  */
 export async function configAtRevision(
   { cache, store }: { cache: WatchCache; store: Store },
@@ -37,8 +37,8 @@ export async function configAtRevision(
   for (const kv of later.sort((left, right) => left.modRevision - right.modRevision)) {
     const { before, unreadable, time } = readVersion(kv);
     if (unreadable !== undefined) isLost = true;
-    // Skip the history entry for the object's creation, because that entry holds no earlier version of the
-    // object. Also skip entries that were recorded before the time `since`.
+    // Each history entry holds the object as it was before one write. Skip an entry that has no such version,
+    // as for the write that created the object. Also skip writes from before the time `since`.
     if (!before || time < since) continue;
     const then = new CachedObject(
       key,

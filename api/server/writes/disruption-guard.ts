@@ -19,8 +19,8 @@ import { jobBudgetsOver } from './job-budgets.ts';
 import { podBudgetsOver } from './pod-budgets.ts';
 
 /**
- * A disruption budget check adds these preconditions (compares) and operations to the store transaction in
- * which tasks are disrupted.
+ * The result of a disruption budget check. The caller adds these preconditions (`compares`) and operations to
+ * the store transaction that disrupts the tasks.
  */
 export interface GuardedWrite {
   compares: Compare[];
@@ -34,8 +34,8 @@ export interface GuardedWrite {
 export type Guard = () => Promise<GuardedWrite>;
 
 /**
- * The TTL of the store key that records the last disruption under a budget. The key only has to outlive the
- * in-flight transactions that check it.
+ * For each disruption budget, a store key records the latest disruption. This is the TTL of that key. It can
+ * be short, because only transactions that are still in flight check the key.
  */
 const recordSeconds = 60;
 
@@ -53,8 +53,9 @@ export class DisruptionGuard {
   readonly #cache: WatchCache;
   readonly #expiry: Expiry;
   /**
-   * A lock for each disruption budget, so that this API server performs the disruptions under one budget one
-   * at a time. If they ran concurrently, their store transactions would conflict.
+   * One lock per disruption budget. This API server uses it to process disruptions (such as evictions) one at
+   * a time for each budget. Concurrent disruptions under the same budget would cause store transaction
+   * conflicts.
    */
   readonly #lock: Lock;
 
@@ -66,9 +67,9 @@ export class DisruptionGuard {
   }
 
   /**
-   * Calls `act` with a guard: a function that checks all disruption budgets that cover the affected tasks.
-   * The guard returns revision checks and store operations. `act` must add them to the transaction that
-   * terminates the tasks.
+   * Enforces disruption budgets on a write that terminates tasks. `act` performs the write, and receives a
+   * guard function. The guard checks all budgets that cover the tasks, and returns revision checks and store
+   * operations. `act` must include these in its transaction.
    */
   keep<T>(disruptions: readonly Disruption[], act: (guard: Guard) => Promise<T>): Promise<T> {
     const budgets = [

@@ -34,8 +34,9 @@ export interface NamespacedRead {
 }
 
 /**
- * Returns the earliest time (RFC 3339) for which the user may read history, or undefined if there is no
- * limit.
+ * Returns the earliest time (RFC 3339) for which the user may read a namespace's historical data, such as old
+ * object versions. The limit hides the data of a deleted namespace that had the same name. Returns undefined
+ * if there is no limit.
  */
 export async function historyStartTime(sources: Sources, read: NamespacedRead): Promise<string | undefined> {
   const namespace = confinedTo(sources, read);
@@ -52,8 +53,9 @@ export async function historyStartTime(sources: Sources, read: NamespacedRead): 
 }
 
 /**
- * Returns an error if a read or watch uses a revision from before the namespace was created. The reason is
- * Expired, as after compaction, so that clients relist.
+ * Returns an error if a user who is limited to one namespace reads or watches from a revision before that
+ * namespace was created. The error's reason is Expired, as for a compacted revision, which makes clients
+ * relist.
  */
 export async function formerRevisionError(
   sources: Sources,
@@ -81,15 +83,16 @@ export function onNamespaceDeleted(sources: Sources, read: NamespacedRead, end: 
     onEvent: ({ type, object }) => {
       if (type === 'DELETED' && object.key === name) end();
     },
-    // Nothing to do, because the API server already closes all watches when the watch cache is reset.
+    // A reset of the watch cache needs no handling here, because the API server already closes all watches on
+    // a reset.
     onReset: () => {},
   });
 }
 
 /**
- * A deleted namespace may have had the same name as the current one. A user without cluster-wide permission
- * may read only data from the lifetime of the current namespace. Returns the current Namespace if this
- * restriction applies to the read, and undefined otherwise.
+ * A namespace can be deleted and then recreated with the same name. A user without cluster-wide permission
+ * must not read data from the deleted one. If this restriction applies to the read, returns the current
+ * Namespace. Otherwise returns undefined.
  */
 function confinedTo(
   { cache, grants }: Sources,
@@ -97,8 +100,9 @@ function confinedTo(
 ): CachedObject | undefined {
   if (namespace === undefined) return undefined;
   const asked = subresource === undefined ? { verb: 'list' } : { verb: 'get', subresource };
-  // Always restrict a node, even if it has cluster-wide permission. A node reads only on behalf of tasks that
-  // currently exist, so it never needs data from a deleted namespace of the same name.
+  // Limit a node to data from the current namespace's lifetime, even if the node has cluster-wide permission.
+  // A node reads only on behalf of existing tasks, so it never needs data from a deleted namespace of the
+  // same name.
   const readsAll =
     nodeNameOf(user) === undefined && authorize({ user, group, resource, ...asked }, grants).allowed;
   return readsAll ? undefined : cache.kind(names.Namespace).get(namespace);

@@ -21,8 +21,9 @@ import type { Allocation } from './allocation.ts';
  * Returns the task with each `hostPort: 0` replaced by a free port. Returns undefined if the node has no free
  * port left.
  *
- * The preferred port is chosen by a hash. `apart` is an extra input to that hash, so that nodes that share a
- * machine choose different ports.
+ * The search for a port starts at a hash of the task's namespace and job. If several nodes share one machine,
+ * pass a different `apart` string for each node. The string is added to the hash input, so that those nodes
+ * choose different ports.
  */
 export function withAllocatedPorts(task: Task, { tasks }: Allocation, apart?: string): Task | undefined {
   const { containers, initContainers = [] } = task.spec;
@@ -64,8 +65,9 @@ export function withAllocatedPorts(task: Task, { tasks }: Allocation, apart?: st
 function candidates({ metadata, spec }: Task, apart = ''): number[] {
   const { first, count } = dynamicHostPorts;
   const owner = `${metadata.namespace}/${spec.job ?? metadata.name}${apart}`;
-  // Start from a distant port on each new attempt to run the task. The previous port may have been in use,
-  // and a process that holds one port often holds adjacent ones too.
+  // Each retry of the task starts its search for a free host port far from where the previous attempt
+  // started. The previous attempt may have failed because another process held the port, and such a process
+  // often holds the adjacent ports too.
   const start = createHash('sha256').update(owner).digest().readUInt32BE(0) + (spec.attempt ?? 0) * 97;
   return Array.from({ length: count }, (_, step) => first + ((start + step) % count));
 }

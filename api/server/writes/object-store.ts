@@ -70,9 +70,8 @@ export interface WriteOptions {
 
 export interface ChangeOptions extends WriteOptions {
   /**
-   * A function that checks the write against ResourceQuotas or disruption budgets. The function returns
-   * preconditions on store revisions, and further store operations. Both are added to the write's
-   * transaction.
+   * A function that checks the write against ResourceQuotas or disruption budgets. It returns extra
+   * preconditions and store operations, which are added to the write's transaction.
    */
   guard?: Guard;
   /** The author of the change. If set, the object's previous state is recorded in the history. */
@@ -90,7 +89,10 @@ export interface CreateOptions extends ChangeOptions {
 
 /** Receives a notification for each committed write. */
 export interface WriteObserver {
-  /** Called after a write. `author` is set only if the write added a version to the history. */
+  /**
+   * Called after an object is written. `author` is set only if the write added an entry to the object's
+   * version history.
+   */
   note(write: ObjectChange & { kind: AnyKind; author?: Author | undefined }): void;
 }
 
@@ -104,8 +106,8 @@ export interface ObjectStoreDependencies {
   journal: WriteObserver;
   storage: StorageLimits;
   /**
-   * The tracker for the history of previous object versions. Before a version is added to that history,
-   * `noteVersion` is called with the version's size.
+   * Tracks the size of the stored history of objects. `noteVersion` is called with the size of each old
+   * object version, before that version is added to the history.
    */
   history: { noteVersion(bytes: number): void };
 }
@@ -234,9 +236,10 @@ export class ObjectStore {
   }
 
   /**
-   * Updates or removes one object, as determined by the `decide` callback. The object is converted to the API
-   * version that `kind` specifies. If `decide` was given a stale copy of the object, it is called again, so
-   * it must be pure. Throws ApiError NotFound, or any error from `decide`.
+   * Calls `decide` with the current object, and updates or removes the object according to the result. The
+   * returned object is in the API version that `kind` specifies. `decide` must be pure, because it is called
+   * again if its copy of the object turns out to be stale. Throws ApiError NotFound, or any error from
+   * `decide`.
    */
   change(kind: AnyKind, key: string, decide: Decision, options: ChangeOptions): Promise<Changed> {
     if (kind.conversion) return this.changeAfter(kind, key, async (current) => decide(current), options);
@@ -482,8 +485,8 @@ export class ObjectStore {
   }
 
   /**
-   * Makes one attempt to update a task together with the resources allocated on its node, on behalf of
-   * `changeWithAllocation`. Returns undefined after a write conflict.
+   * Performs one attempt of `changeWithAllocation`: updates a task, and in the same transaction the record of
+   * the resources allocated on its node. Returns undefined on a write conflict.
    */
   async #changeAllocated(
     kind: AnyKind,

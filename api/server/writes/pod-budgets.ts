@@ -77,8 +77,8 @@ function podRefusal(
 }
 
 /**
- * Returns whether the task is running but not ready, which Kubernetes calls an unhealthy Pod. Tasks that are
- * not running can always be evicted.
+ * Returns whether the task is running but not ready, which Kubernetes calls an unhealthy Pod. Returns false
+ * for a task that is not running. Such a task can always be evicted, whatever the disruption budget says.
  */
 function isUnready({ metadata, status }: Task): boolean {
   return (

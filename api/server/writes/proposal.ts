@@ -1,6 +1,6 @@
 /**
- * Computes a proposed change to one object before the change is written. object-store.ts first computes the
- * change from the cached object, and then commits the change to the store.
+ * Computes the result of a change to one object, without writing it. object-store.ts uses this file to apply
+ * the change to the cached object, and then commits the result to the store.
  */
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
@@ -39,9 +39,9 @@ export function propose(kind: AnyKind, current: CachedObject, decide: Decision):
 }
 
 /**
- * Computes a proposed write from a cached object. Returns undefined if the computation throws, or if the
- * write would change nothing. A stale cache can cause either outcome, so the caller must then retry with the
- * object from the store.
+ * Computes a write from the cached copy of an object. Returns undefined if the computation throws, or if the
+ * write would change nothing. Either outcome may just mean that the cache is stale. The caller must then read
+ * the object from the store and try again.
  */
 export function proposeOnCached(...details: Parameters<typeof propose>): Proposal | undefined {
   try {

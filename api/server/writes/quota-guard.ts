@@ -1,13 +1,14 @@
 /**
  * Enforces ResourceQuotas when objects are created, even if several API servers create objects at the same
- * time. Each namespace with quotas has a quota record, which is the store key `/registry/quotas/<namespace>`.
- * Namespaces without quotas have no record.
+ * time. Concurrent creates are detected through the store key `/registry/quotas/<namespace>`, which only
+ * namespaces with quotas have. A create has three steps:
  *
- * The guard reads the record, syncs the cache and checks the quota usage. One transaction then verifies that
- * the record is unchanged, stores the object and rewrites the record.
+ * 1. Read the key.
+ * 2. Wait for the watch cache to catch up, and check the quota usage.
+ * 3. In one transaction, verify that the key is unchanged, store the object and rewrite the key.
  *
- * Invariant: every create that counts against a quota also writes the record. If a usage check missed a
- * concurrent create, the guard has therefore read an outdated record, and its transaction fails.
+ * Invariant: every create that counts against a quota rewrites the key. If step 2 misses a concurrent create,
+ * that create has changed the key since step 1, so step 3 fails.
  */
 
 import { type KindNames, names } from '../../kinds/names.ts';
@@ -57,7 +58,10 @@ interface Addition {
   object: AnyObject;
 }
 
-/** Returns the object's storage kind and stored form. For example, a Pod is stored as a Task. */
+/**
+ * Returns the object as it is stored, and the kind under which it is stored. For example, a Pod is stored as
+ * a Task.
+ */
 function storedForm({ kind, object }: Addition): {
   of: Pick<KindNames, 'group' | 'plural'>;
   stored: AnyObject;
@@ -75,15 +79,18 @@ export class QuotaGuard {
     this.#planned = planned;
   }
 
-  /** Returns a QuotaGuard for several requests whose writes are committed in one transaction. */
+  /**
+   * Returns a QuotaGuard that checks ResourceQuotas for a group of requests that are committed in one
+   * transaction. Each check also counts the objects that the group's other requests are about to create.
+   */
   within(store: WriteStore): QuotaGuard {
     return new QuotaGuard({ ...this.#parts, store, lock: noLock }, new Map());
   }
 
   /**
-   * Calls `act`, the callback that creates a new object. If any ResourceQuota applies to the object, `act`
-   * receives a guard: a function that checks the quotas. The guard returns revision checks and store
-   * operations. `act` must add both to the transaction that creates the object.
+   * Enforces ResourceQuotas while the callback `act` creates a new object. If any quota applies to the
+   * object, `act` receives a `guard` function that checks the quotas. `act` must call it, and add the
+   * revision checks and store operations that it returns to the transaction that creates the object.
    */
   keep<T>(addition: Addition, act: (guard?: Guard) => Promise<T>): Promise<T> {
     const namespaces = this.#limitedNamespaces(addition);

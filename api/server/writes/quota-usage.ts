@@ -55,12 +55,12 @@ export class QuotaUsage {
     const parsed = quota.parse<ResourceQuota>();
     const used: ResourceAmounts = {};
     const ends = this.#kindsOf(parsed).map((kind) => {
-      // Create the `usage` function only once per quota. Each cached object memoizes the result of `usage`,
-      // with the function itself as the cache key. A new function would therefore have to recompute the
-      // result for every object.
+      // Create the `usage` function only once per quota. Each object in the watch cache remembers what
+      // `usage` returned for it, and uses the function itself as the lookup key. With a new function, the
+      // usage of every object would be computed again.
       const usage = (object: AnyObject): ResourceAmounts => usageIn(parsed, kind, object);
-      // Also count Services in kube-system, because the Services that expose a namespace's Gateways are
-      // created there but count against that namespace's quota.
+      // Also count Services in kube-system. The Service that exposes a Gateway is created there, but counts
+      // against the quota of the Gateway's namespace.
       const namespaces = new Set([
         namespace,
         ...(kindId(kind) === kindId(names.Service) ? [systemNamespace] : []),

@@ -3,8 +3,8 @@
  * tasks, called units, which run nothing. A real task can be bound to a unit. For as long as the unit exists,
  * that task uses the unit's capacity instead of the node's.
  *
- * The write that binds or terminates the task also moves the capacity between the unit and the task. No other
- * task can therefore take the capacity in between.
+ * Capacity passes from the unit to the task in the same write that binds the task. It passes back in the same
+ * write that terminates the task. The capacity is thus never free for another task to take.
  */
 import {
   chooseUnit,
@@ -17,7 +17,10 @@ import {
 import type { Task } from '../../kinds/tasks/task.ts';
 import { addAmounts, type ResourceAmounts } from '../../meta/quantity.ts';
 
-/** The fields of a task's allocation that reservation accounting needs. */
+/**
+ * The resources that a task holds on its node. Includes only the fields needed to compute how much of a
+ * Reservation's capacity is in use.
+ */
 interface Held {
   requests: ResourceAmounts;
   reservation?: string;
@@ -27,9 +30,12 @@ interface Held {
 type Tasks = Readonly<Record<string, Held>>;
 
 /**
- * Adds to `sum` the node resources that are used by tasks running inside a Reservation. The Reservation's own
- * capacity is not added here. Each of these tasks still counts toward the node's pod limit. If the tasks
- * request more than the Reservation holds for them, the excess also counts against the node.
+ * `reservedTasks` run in the capacity that a Reservation holds on a node. This function adds to `sum` what
+ * they use beyond that capacity:
+ * - their count toward the node's pod limit
+ * - any requests in excess of the reserved capacity
+ *
+ * It does not add the reserved capacity itself.
  */
 export function addTasksInUnits(sum: ResourceAmounts, tasks: Tasks, reservedTasks: readonly Held[]): void {
   for (const { requests } of reservedTasks) addAmounts(sum, requestsOutsideUnit(requests));
@@ -44,9 +50,9 @@ export function unitCapacityOf(tasks: Tasks, key: string): UnitCapacity {
 }
 
 /**
- * Chooses the reserved capacity that a task should use on a node. A Reservation holds capacity through
- * placeholder tasks, and this function returns the key of the chosen placeholder. The task must fit in that
- * placeholder's free capacity, unless an annotation on the task allows a partial fit.
+ * A Reservation holds capacity on a node through placeholder tasks. Chooses the placeholder whose capacity
+ * the task will use, and returns its key. The task must fit in that placeholder's free capacity, unless an
+ * annotation on the task allows a partial fit.
  */
 export function unitFor(task: Task, tasks: Tasks, requests: ResourceAmounts): string | undefined {
   const reservation = reservationFor(task);
@@ -58,9 +64,10 @@ export function unitFor(task: Task, tasks: Tasks, requests: ResourceAmounts): st
 }
 
 /**
- * A Reservation holds node capacity through placeholder tasks, and `key` identifies one of them. Returns the
- * additional node resources that a task would use if it ran on that placeholder's capacity. Resources that
- * the placeholder already holds are not counted.
+ * Returns the additional node resources that a task with these `requests` would use if it ran in a
+ * Reservation. A Reservation holds node capacity through placeholder tasks, and `key` identifies the
+ * placeholder whose capacity the task would use. Resources that the placeholder already holds are not
+ * counted.
  */
 export function takenWithUnit(tasks: Tasks, key: string, requests: ResourceAmounts): ResourceAmounts {
   const before = unitCapacityOf(tasks, key);

@@ -46,8 +46,8 @@ export interface SizedWrite {
 }
 
 /**
- * Some categories of writes have their own limit on a namespace's total storage size. Each value here is the
- * factor by which the namespace's normal limit is multiplied for that category.
+ * Multipliers of a namespace's storage limit, by category of write. For example, 1.25 lets the writes of a
+ * category exceed the limit by 25%.
  */
 const allowances = {
   /**
@@ -55,24 +55,28 @@ const allowances = {
    * storage limit, and an update that fixes the job would be rejected.
    */
   events: 0.25,
-  /** Controllers may exceed the limit, so that they can replace failed tasks in a full namespace. */
+  /**
+   * Controllers may exceed a namespace's storage limit, so that they can replace failed tasks in a full
+   * namespace.
+   */
   controllers: 1.25,
   /**
-   * Small updates may exceed a namespace's storage limit by more than any other kind of write. Users can
-   * therefore still scale down a job after controllers have filled the namespace with objects.
+   * Small updates get the highest storage limit of all writes. A user can therefore still scale down a job
+   * after controllers have filled the namespace up to their own limit.
    */
   smallUpdates: 1.5,
 };
 const smallUpdateBytes = 1024;
 
 /**
- * The size of the write burst that a namespace is allowed, in seconds. The burst size in bytes is this value
- * multiplied by the namespace's sustained write rate limit.
+ * The burst allowance of a namespace's write rate limit. A namespace may write this many seconds' worth of
+ * bytes at once, calculated at its sustained rate.
  */
 const burstSeconds = 300;
 /**
- * The burst allowance for updates that do not grow an object, expressed as seconds of writes at the sustained
- * rate limit. These updates are still rate limited, because each one stores a full new copy of the object.
+ * The burst size of a namespace's write rate limit, for updates that do not make an object larger. The size
+ * in bytes is this number of seconds multiplied by the allowed bytes per second. Such updates are rate
+ * limited too, because each one stores a full new copy of the object.
  */
 const shrinkingBurstSeconds = 360;
 
@@ -84,9 +88,9 @@ export class StorageLimits {
   readonly #grants: Pick<Grants, 'of'>;
   readonly #clock: Clock;
   /**
-   * The state of the write rate limiter, as one monotonic time per namespace. Suppose that the namespace's
-   * past writes had been processed at exactly the allowed rate. The stored value is the time at which the
-   * last of them would finish.
+   * The state of the write rate limiter. For each namespace, it holds the monotonic time until which past
+   * writes have used up the allowed rate. For example, a burst of ten seconds' worth of writes sets this time
+   * to ten seconds in the future.
    */
   readonly #busyUntilMs = new Map<string, number>();
   #sweptMs = 0;
@@ -133,9 +137,10 @@ export class StorageLimits {
     const { namespace = '' } = splitKey(key);
     const nowMs = this.#clock.monotonicMs();
     const fromMs = Math.max(nowMs, this.#busyUntilMs.get(namespace) ?? 0);
-    // Stop charging writes to the namespace's rate limit once its burst allowance is used up. Writes by
-    // cluster administrators are charged but never rejected. If there were no cap, they could exceed the
-    // allowance so far that the namespace's other users would be blocked for a long time.
+    // Once the namespace has used up its burst allowance, do not count further writes against its rate limit.
+    // This matters for writes by cluster administrators, which are counted but never rejected. Without this
+    // cap, those writes could put the namespace so far over its limit that other users would be blocked for a
+    // long time.
     if (fromMs - nowMs > shrinkingBurstSeconds * 1000) return;
     this.#busyUntilMs.set(namespace, fromMs + (bytes / this.settings.writeBytesPerSecond) * 1000);
     if (nowMs - this.#sweptMs < burstSeconds * 1000) return;

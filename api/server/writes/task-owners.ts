@@ -1,7 +1,7 @@
 /**
- * Finds the workload that owns a task, for use in disruption budget checks. Normally the owner is the task's
- * job. A cluster may run kube-controller-manager instead of Gantry's controllers. The owner is then the
- * Kubernetes workload that created the task as a Pod.
+ * Finds the workload that owns a task, for disruption budget checks. Normally the owner is the task's job. If
+ * the cluster runs kube-controller-manager instead of Gantry's controllers, the owner is the Kubernetes
+ * workload that created the Pod, such as a Deployment.
  */
 import { jobAsTaskController, type TaskController } from '../../kinds/disruptions/pod-budget-counts.ts';
 import { names } from '../../kinds/names.ts';

@@ -81,7 +81,8 @@ export interface HistoryRecord {
   /** The object before the change, or undefined if the change created it. */
   before?: AnyObject;
   /**
-   * Set if this history entry cannot provide the object as it was before the change. The value is the reason.
+   * The reason why the object's previous state cannot be read from this history entry. Unset if it can be
+   * read.
    */
   unreadable?: string;
 }

@@ -34,9 +34,9 @@ interface Place {
 }
 
 /**
- * The range of indexes for nodes that node pools provision. A node's index determines its IP addresses.
- * Indexes up to 100 belong to the nodes that `gantry up` creates. Addresses above this range are reserved for
- * load balancers (`balancerAddresses`).
+ * Each node of a local cluster has an index, which determines its IP addresses. Nodes that node pools
+ * provision get an index in this range. Lower indexes belong to the nodes that `gantry up` creates. The
+ * addresses for higher indexes are reserved for load balancers (`balancerAddresses`).
  */
 const firstIndex = 101;
 const lastIndex = 189;

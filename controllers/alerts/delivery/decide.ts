@@ -1,8 +1,8 @@
 /**
- * Decides when to send alert notifications to a receiver, and records the result of each attempt. The only
- * state is the status of the objects that the alerts are about. A burst of alerts is batched into one
- * message, and the next message follows a minute later at the earliest. Failed deliveries are retried with
- * exponential backoff. Pure functions.
+ * Decides when to send alert notifications to a receiver, and records the result of each attempt. All
+ * delivery state is kept in the status of the objects that the alerts are about. A burst of alerts is batched
+ * into one message, and messages are at least a minute apart. Failed deliveries are retried with exponential
+ * backoff. Pure functions.
  */
 import type { Notification } from '../../../api/kinds/alerts/notify.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
@@ -15,9 +15,8 @@ const firstRetryMs = 10_000;
 const maxRetryMs = 600_000;
 const giveUpMs = 24 * 3_600_000;
 /**
- * The maximum number of delivery attempts. This many attempts take about a day. Retries normally stop after
- * 24 hours, but that timeout may never expire if the clock is wrong. This limit stops the retries in that
- * case too.
+ * The maximum number of attempts to deliver a notification. Retries normally stop after 24 hours, but a wrong
+ * clock can keep that timeout from expiring. This limit is the fallback. Reaching it also takes about a day.
  */
 const maxAttempts = 150;
 
@@ -52,7 +51,10 @@ export function decideDelivery(all: readonly ObjectNotification[], nowMs: number
 
 export interface DeliveryResult {
   isSent: boolean;
-  /** Why sending failed or, after a partial success, which recipients were rejected. */
+  /**
+   * If sending failed, the reason. If the notification reached only some recipients, the recipients that were
+   * rejected.
+   */
   error?: string | undefined;
 }
 

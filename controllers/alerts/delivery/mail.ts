@@ -48,7 +48,7 @@ export async function sendMail(
     connectionTimeout: timeoutMs,
     greetingTimeout: timeoutMs,
     socketTimeout: timeoutMs,
-    // The content comes from users, so it must not be able to attach local files or URLs.
+    // The email's content comes from users, so do not let it attach local files or fetch URLs.
     disableFileAccess: true,
     disableUrlAccess: true,
   });

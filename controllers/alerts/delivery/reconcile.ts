@@ -87,9 +87,10 @@ interface DeliveryDependencies {
   allowed: DeliveryOptions['allowed'];
   send: Send;
   /**
-   * The attempts to deliver notifications whose results are not yet recorded in the statuses of the alerting
-   * objects. The key identifies the receiver. An attempt stays here while the API server is unreachable. The
-   * controller then retries only the status write, and does not send the notifications twice.
+   * Delivery attempts whose results still have to be saved, keyed by receiver. A result is saved in the
+   * status of each object that the notifications are about. While the API server is unreachable, the attempt
+   * stays in this map. The controller then retries only the status write, and does not send the notifications
+   * twice.
    */
   unwritten: Map<string, Attempt>;
 }
@@ -115,9 +116,9 @@ async function deliver(
         .flatMap((object) => notificationsFor(object, receiver)),
     );
     const { pending, waitMs } = decideDelivery(all, clock.now());
-    // Each notification belongs to an object, which lists its alert receivers. Skip a notification if its
-    // object no longer lists this receiver, which can happen while the object is being deleted. Otherwise it
-    // would block the notifications of other objects.
+    // Each notification is about an object, and that object lists the receivers of its alerts. Skip the
+    // notification if the object has stopped listing this receiver, which can happen while the object is
+    // being deleted. Such a notification cannot be sent, and would block the notifications of other objects.
     const notifications = pending.filter(({ object }) => receiverIn(object, receiver));
     const known = notifications[0] && receiverIn(notifications[0].object, receiver);
     if (!known) return undefined;
@@ -140,9 +141,8 @@ async function deliver(
   }
   await recordAttempt(unwritten.get(key)!, client);
   unwritten.delete(key);
-  // `before` is set if an earlier reconcile attempted a delivery but did not record its result. In that case,
-  // this reconcile only recorded that result and sent nothing. Requeue, so that any newer notifications are
-  // sent.
+  // If `before` is set, this reconcile sent nothing. It only recorded the result of an earlier delivery
+  // attempt. Requeue, so that any newer notifications are sent.
   return before && { requeueAfterMs: busyMs };
 }
 

@@ -90,8 +90,8 @@ function alertsOf(
   { id, on, kind, namespace, name, reason, message, since, after, command }: AlertPayload,
   nowMs: number,
 ) {
-  // A `Recovered` notification lists the alert types that have cleared. Resolve one Alertmanager alert for
-  // each of those types.
+  // A `Recovered` notification lists the types of alert that have stopped firing. For each type, tell
+  // Alertmanager that the alert is resolved.
   const types = on === 'Recovered' ? (after ?? []) : [on];
   return types.map((type) => ({
     labels: { alertname: `${kind}${type}`, namespace, [kind.toLowerCase()]: name, severity: 'warning' },

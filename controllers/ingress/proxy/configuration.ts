@@ -39,7 +39,7 @@ export function serverOptions(
   const { protocol, verified, weight } = server;
   const verifyOption =
     verified === undefined
-      ? 'none' // Skip verification if the task manages its own certificate, because the proxy does not know that certificate's CA.
+      ? 'none' // The backend task brings its own TLS certificate. The proxy does not know that certificate's CA, so it skips verification.
       : `required ca-file ${serviceAuthority} verifyhost ${verified}`;
   const protocolOptions = {
     http: '',
@@ -95,9 +95,8 @@ export function filesFor(
 }
 
 /**
- * Returns the entries of the HAProxy map that holds the plans. A plan tells the proxy how to match, modify
- * and forward a request (see ../plans.ts). `nameOf` maps a backend to its name in the running HAProxy
- * process.
+ * Converts request plans to the entries of an HAProxy map. A plan tells the proxy how to match, modify and
+ * forward a request (see ../plans.ts). `nameOf` returns a backend's name in the running HAProxy process.
  */
 export function planTexts(plans: Routes['plans'], nameOf?: (backend: string) => string): Map<string, string> {
   return new Map([...plans].map(([name, plan]) => [name, planText(plan, nameOf)]));

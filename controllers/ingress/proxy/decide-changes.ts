@@ -123,9 +123,8 @@ function backendCommands(
   for (const [name, servers] of routes.backends) {
     if (!running.backends.has(name)) {
       const spare = spares.shift();
-      // A new Service can take over a spare backend, which is an empty HAProxy backend that was configured in
-      // advance. This works only for HTTP with the default retry policy, because spare backends support
-      // nothing else.
+      // HAProxy is started with spare, empty backends, so that a new Service can take one over without a
+      // reload. Spare backends support only HTTP with the default retry policy.
       if (spare === undefined || name.endsWith(tcpBackendSuffix) || routes.retries?.has(name))
         return undefined;
       aliases.set(name, spare);
@@ -207,8 +206,9 @@ function mapCommands(
 }
 
 /**
- * Returns the commands that add new certificates and replace changed ones. Returns undefined if a certificate
- * is removed or its hosts change, which requires a reload.
+ * Returns the HAProxy control socket commands that add new TLS certificates and replace changed ones. Returns
+ * undefined if HAProxy must be reloaded instead, for example because a certificate was removed or its hosts
+ * changed.
  */
 function certificateCommands(
   known: ReadonlyMap<string, Certificate>,

@@ -50,8 +50,8 @@ export class DemandReporter {
   }
 
   /**
-   * Tells the API server that clients are trying to reach the job. Does not throw if the job has been
-   * deleted.
+   * Tells the API server that clients are trying to reach the job, so that the job can be scaled up from
+   * zero. Does not throw if the job has been deleted.
    */
   async #report(job: string): Promise<void> {
     try {

@@ -83,7 +83,8 @@ export class Driver {
    * respond.
    */
   async requests(): Promise<Map<string, Requests>> {
-    // In `show stat`, the first -1 selects all HAProxy proxies, and 2 selects only the rows of backends.
+    // The arguments of `show stat` select what HAProxy reports: the first -1 means all proxies, and 2 means
+    // backends only.
     const table = await this.#options.sendCommand(this.#paths.worker, 'show stat -1 2 -1');
     const counted = new Map<string, Requests>();
     for (const row of table.split('\n')) {
@@ -119,7 +120,10 @@ export class Driver {
     await this.#removeOldKeys(routes);
   }
 
-  /** Deletes the draining servers that have finished their requests. */
+  /**
+   * Removes draining backend servers from HAProxy. A server that still has requests in progress stays until a
+   * later call.
+   */
   async removeLeft(): Promise<void> {
     const { leaving } = this.#running ?? {};
     if (!this.#running || !leaving?.size) return;

@@ -16,8 +16,9 @@ import { decideGateway } from '../../gateway/decide-gateway.ts';
 import type { InformerDependencies, RouteSource } from './route-syncer.ts';
 
 /**
- * Returns the route source for one Gateway. `key` is the Gateway's `namespace/name`. The source provides no
- * routes while the Gateway does not exist, or while its GatewayClass belongs to another controller.
+ * Returns an object that supplies the proxy with the routes of one Gateway. `key` is the Gateway's
+ * `namespace/name`. It supplies no routes while the Gateway does not exist, or while the Gateway's
+ * GatewayClass belongs to another controller.
  */
 export function gatewaySource(key: string, dependencies: InformerDependencies): RouteSource {
   const classes = new Informer({ ...dependencies, resource: GatewayClass });

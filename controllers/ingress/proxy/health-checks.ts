@@ -13,10 +13,11 @@ export function healthCheckOptions(server: Server): string {
 }
 
 /**
- * Adds a backup server to each HAProxy backend that has health checks. The backup server is a copy of one of
- * the backend's regular servers. With it, HAProxy keeps trying to connect for a few seconds, even if all
- * regular servers are marked down. This is needed because a task without a readiness probe becomes Ready
- * before it starts listening.
+ * Adds a backup server to each HAProxy backend that has health checks.
+ *
+ * A task without a readiness probe becomes Ready before it starts listening, so HAProxy may mark all regular
+ * servers as down. The backup server is a copy of one of the regular servers. It makes HAProxy keep trying to
+ * connect for a few seconds in that situation.
  */
 export function withStandbys(routes: Routes): Routes {
   const backends = [...routes.backends].map(([backend, servers]) => {

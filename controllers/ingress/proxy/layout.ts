@@ -7,16 +7,18 @@ export interface ProxyLayout {
   directory: string;
   /** The listen addresses in HAProxy syntax, such as `:80`. */
   listen: { http: string; https: string; metrics: string };
-  /** Whether wildcard listen addresses are also bound on IPv6. */
+  /** Whether the proxy also listens on IPv6 when a listen address has no IP, such as `:80`. */
   hasIpv6?: boolean;
   /** The UID and GID of HAProxy's workers when HAProxy is started as root. */
   user?: number;
 }
 
 /**
- * Returns the settings for a proxy that runs as a task. The task's HAProxy and `gantry-ingress` containers
- * both mount the same directory. IPv6 is enabled only if the node is registered with an IPv6 address, because
- * an unregistered address may not be protected by a firewall.
+ * Returns the settings for an ingress proxy that runs as a task. The task has two containers, HAProxy and
+ * `gantry-ingress`, which share one directory.
+ *
+ * The proxy listens on IPv6 only if the node was registered with an IPv6 address. Any other IPv6 address of
+ * the machine might not be protected by a firewall.
  */
 export const taskProxyLayout = (environment: NodeJS.ProcessEnv): ProxyLayout => ({
   directory: '/run/ingress',

@@ -12,11 +12,11 @@ import { binds, type ProxyLayout } from './layout.ts';
 export const rulesTable = 'rules';
 
 /**
- * Returns the HAProxy frontend for the metrics port. `/` is open to every source, because readiness probes
- * come from the node's address, which may be public.
+ * Returns the HAProxy frontend for the metrics port. Any client address may request `/`, because readiness
+ * probes come from the node's address, which may be public.
  *
  * Every task can reach this port. Metrics that name routes, Services or tasks therefore require a bearer
- * token. Without the token, `/metrics` returns only process and frontend totals.
+ * token. Without the token, `/metrics` returns only totals for the HAProxy process and its frontends.
  */
 export const metricsSections = (place: ProxyLayout, tokenDigest?: string): string => `frontend metrics
 ${binds(place, place.listen.metrics)}
@@ -62,8 +62,8 @@ export const routeCounters = [
 ];
 
 /**
- * The label names of the per-route Prometheus counters. The label values are extracted from a routing rule's
- * name, whose parts appear in this same order.
+ * The label names of the per-route Prometheus counters. The name of a routing rule consists of these four
+ * parts, in this order. The proxy splits that name to get the label values.
  */
 export const routeLabels = ['kind', 'route_namespace', 'route', 'rule'];
 

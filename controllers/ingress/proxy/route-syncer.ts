@@ -1,6 +1,6 @@
 /**
- * Watches the routing objects and applies them to HAProxy through the driver. Changes that arrive close
- * together are applied in one batch.
+ * Watches the API objects that define routes, such as Ingresses, and applies the resulting routes to HAProxy.
+ * Changes that arrive close together are applied in one batch.
  */
 import { serviceCaConfigMap } from '../../../api/kinds/certificates/certificate-names.ts';
 import { ConfigMap, EndpointSlice, type Secret, Service } from '../../../api/kinds/resources.ts';
@@ -25,7 +25,7 @@ export interface Backends {
   slices(key: string): readonly EndpointSlice[];
 }
 
-/** The informer methods whose signatures are the same for all object kinds. */
+/** An informer for any kind of object. Only the methods that do not depend on the kind are included. */
 interface AnyInformer {
   onChange(handler: (change: Change<KubeObject>) => void): unknown;
   start(): void;
@@ -133,9 +133,9 @@ export class RouteSyncer {
   }
 
   /**
-   * Returns the certificate of the cluster's service CA. If any backend uses verified TLS, every call fetches
-   * the certificate again. This is necessary because the CA does not exist until it issues its first
-   * certificate, and it may be rotated later.
+   * Returns the certificate of the cluster's service CA, which is needed to verify the TLS certificates of
+   * backends. While any backend needs verification, each call fetches the CA certificate again. One fetch is
+   * not enough, because the CA is created only on first use and may be rotated later.
    */
   async #serviceCaFor({ backends }: Routes): Promise<string | undefined> {
     const isVerified = [...backends.values()].some((servers) =>

@@ -26,8 +26,9 @@ export function matchFailurePolicy({ spec }: Job, task: Task): FailureRuleMatch 
 }
 
 /**
- * Returns whether a task's failure is ignored when counting retries: an Ignore rule matches, or no rule
- * matches and the task was disrupted.
+ * Returns whether a task's failure is exempt from the job's retry count. If a rule in the job's failure
+ * policy matches, the failure is exempt when that rule's action is Ignore. If no rule matches, it is exempt
+ * when the task was disrupted, for example by an eviction.
  */
 export function isIgnoredFailure(job: Job, task: Task): boolean {
   const verdict = matchFailurePolicy(job, task);

@@ -1,7 +1,8 @@
 /**
- * Tracks in-flight provider calls and their latest results. A call can take minutes, so it runs in the
- * background. When the call finishes, its node pool is enqueued for a reconcile. Correctness does not depend
- * on this in-memory state. If the state is lost, the controller repeats the call with the same machine ID.
+ * Tracks the calls that node pools make to machine providers, and their latest results. A call can take
+ * minutes, so it runs in the background. When it finishes, its node pool is enqueued for a reconcile. This
+ * state is only in memory and can safely be lost: the controller then repeats the call with the same machine
+ * ID.
  */
 
 import type { ProviderCall } from '../../../api/kinds/autoscaling/node-pool.ts';
@@ -22,13 +23,16 @@ export interface ProviderOptions {
 }
 
 /**
- * The limit on concurrent provider calls, shared by all node pools. Calls are limited because each may start
- * a process. Even when this limit is reached, every pool may still run one provision call and one release
- * call.
+ * The maximum number of concurrent calls to machine providers, across all node pools. There is a limit
+ * because each call may start a process. Even at the limit, every pool may still run one call to provision a
+ * machine and one to release a machine.
  */
 const sharedCallsAtOnce = 16;
 
-/** How the message of a failed call starts. Conditions and events put "machine <id>" in front of it. */
+/**
+ * The start of the error message for each type of call to the machine provider. In conditions and events, it
+ * follows the machine's ID, as in "machine <id> was not provisioned".
+ */
 const failureOf: Record<Verb, string> = {
   provision: 'was not provisioned',
   release: 'was not deprovisioned',
@@ -38,12 +42,15 @@ export class ProviderCalls {
   readonly #options: ProviderOptions;
   readonly #shared = new InFlightLimit(sharedCallsAtOnce);
   /**
-   * The concurrency limiters of each node pool, keyed by pool name. There is also one limit that all pools
-   * share. Even when the shared limit is reached, a pool's own limiters let it run one provider call to
-   * provision machines and one to release them.
+   * Per-pool limits on concurrent calls to the machine provider, keyed by node pool name. A call can run
+   * under either its pool's limit or the limit that all pools share. Each pool can therefore always run one
+   * call that provisions machines and one that releases them, even when the shared limit is reached.
    */
   readonly #own = new Map<string, Record<Verb, InFlightLimit>>();
-  /** The latest call for each pool and machine. `result` is unset while the call is in flight. */
+  /**
+   * The latest call to the machine provider for each node pool and machine. `result` is unset while the call
+   * is in flight.
+   */
   readonly #calls = new Map<string, { about: string; result?: ProviderResult }>();
   #onEnd: (pool: string) => void = () => {};
 
@@ -105,8 +112,8 @@ export class ProviderCalls {
   }
 
   /**
-   * Returns the result of the provider call that was made for the machine's current phase and attempt. The
-   * results of calls for earlier phases or attempts are ignored.
+   * Returns the result of the latest call to the node pool's provider for this machine. Returns undefined if
+   * that call has not finished, or if it was made for an earlier lifecycle phase or an earlier attempt.
    */
   resultOf(pool: NodePool, machine: Machine): ProviderResult | undefined {
     const call = this.#calls.get(keyOf(pool, machine));

@@ -82,7 +82,10 @@ const states = [
   ['unknown', '--quiet'],
 ] as const;
 
-/** Returns the chart of task counts by state. The chart is empty if the metrics belong to a single task. */
+/**
+ * Returns the chart of task counts by state. When the page shows the metrics of a single task, there are no
+ * such counts and the chart is empty.
+ */
 function taskChart(columnOf: (measure: Measure) => Column | undefined, length: number): ChartData {
   const known = states.flatMap(([state, colour]): Line[] => {
     const column = columnOf(state);
@@ -134,9 +137,9 @@ function isWrong({ isWarning, kind }: TimelineEntry, isOfOne: boolean): boolean 
 }
 
 /**
- * Returns the label of a chart marker, such as `image web:1.8 → web:1.9` or `n2 not ready`. The label
- * normally starts with the name of the affected object. The name is omitted if the chart shows an object of
- * the same kind, such as a job's marker on a job's chart.
+ * Returns the label of a marker on a chart. The label normally starts with the name of the affected object,
+ * as in `n2 not ready`. The name is omitted if the chart is about that kind of object. For example, a job's
+ * chart shows a change to the job as `image web:1.8 → web:1.9`.
  */
 function markText({ kind, name, what, details, user }: TimelineEntry, of: MeasurementScope): string {
   const [, field, change] =

@@ -7,7 +7,7 @@
  */
 const item = 'key';
 
-/** Whether an API server serves these pages, in which case users have to log in. */
+/** Whether the dashboard is served by an API server, at `/ui`. If so, users have to log in. */
 export const hasLogin = location.pathname.startsWith('/ui/');
 
 /** Returns the dashboard key (a bearer token) from local storage, or an empty string if none is stored. */
@@ -16,8 +16,8 @@ export function currentKey(): string {
 }
 
 /**
- * Stores the key (bearer token), or removes the stored key if `key` is empty. Also dispatches a storage event
- * in this tab, because the browser sends that event only to other tabs.
+ * Saves the user's bearer token (`key`) in local storage, or removes the saved token if `key` is empty. The
+ * browser then sends a storage event only to other tabs, so this function dispatches one in this tab.
  */
 export function storeKey(key: string): void {
   if (key === '') localStorage.removeItem(item);
@@ -27,8 +27,8 @@ export function storeKey(key: string): void {
 
 function takeKey(): void {
   const [, key] = /^#key=(.+)$/.exec(location.hash) ?? [];
-  // If the dashboard requires a login, ignore any access key in the URL. Otherwise a crafted link could log
-  // the user in to another account.
+  // If the dashboard requires a login, ignore a bearer token in the URL (`#key=…`). Otherwise an attacker
+  // could send a link that logs the user in to another account.
   if (key === undefined || hasLogin) return;
   storeKey(key);
   history.replaceState(null, '', '#/');

@@ -34,8 +34,8 @@ export async function finishLogin(): Promise<void> {
 }
 
 /**
- * Renews the login after the server has rejected the bearer token `refused`. If the renewal fails, logs the
- * user out. Concurrent calls share one renewal.
+ * Renews the login. `refused` is the bearer token that the server has just rejected. If the renewal fails,
+ * logs the user out. Concurrent calls share one renewal.
  */
 export async function renewLogin(refused: string): Promise<void> {
   if (currentKey() !== refused) return;

@@ -26,8 +26,8 @@ const refNameAnnotation = 'org.opencontainers.image.ref.name';
 const imageNameAnnotation = 'io.containerd.image.name';
 
 /**
- * Lists the images in an archive. `path` must not contain colons. If set, `name` renames the archive's only
- * image.
+ * Lists the images in the archive at `path`, which must not contain colons. If `name` is set, the archive
+ * must contain a single image, and that image gets this name.
  */
 export async function archiveContents(path: string, name?: string): Promise<ArchivedImage[]> {
   const isDirectory = (await stat(path).catch(() => undefined))?.isDirectory() ?? false;

@@ -23,8 +23,9 @@ export interface LoadOptions {
 }
 
 /**
- * Loads every image in an archive (docker-archive, oci-archive) or OCI layout directory. Images keep their
- * names, unless `name` renames the only image. Throws ApiError BadRequest if the archive is invalid.
+ * Loads every image in an archive (docker-archive, oci-archive) or OCI layout directory. Each image keeps its
+ * name. If there is only one image, `name` can give it a different name. Throws ApiError BadRequest if the
+ * archive is invalid.
  */
 export function loadImage(
   directory: string,

@@ -26,8 +26,8 @@ export interface Exchange {
   body?: string;
   signal: AbortSignal;
   /**
-   * The URL of the registry that directed the client to this host. Set when the request goes to another host,
-   * such as the registry's token service or blob storage.
+   * Set if a registry directed the client to another host, such as its token service or blob storage. The
+   * value is the URL of that registry.
    */
   namedBy?: string;
 }

@@ -3,7 +3,7 @@
  * `*.example.com` and `registry?.example.com:5000`. Pure functions.
  */
 
-/** The maximum length of a host name, and therefore of a useful pattern. */
+/** The maximum length of a host name or host pattern. A longer one never matches. */
 const maxLength = 256;
 
 /**

@@ -13,7 +13,10 @@ import { type Credential, credentialOf } from './credentials.ts';
 import { type DockerConfig, parseDockerConfig } from './docker-config.ts';
 
 const helperTimeoutMs = 30_000;
-/** The username that a credential helper returns when the secret is an identity token. */
+/**
+ * A Docker credential helper returns this special username when the secret is an identity token rather than a
+ * password.
+ */
 const tokenUser = '<token>';
 
 /**

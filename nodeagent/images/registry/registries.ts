@@ -128,7 +128,7 @@ export function settingsFor({ hosts }: Registries, host: string): HostSettings |
 }
 
 /**
- * Converts an address or URL to a normalized host name, which is the key for looking up the host's settings.
+ * Converts a registry's address or URL to a normalized host name. Registry settings are keyed by that name.
  */
 function hostKey(text: string): string {
   return text === '*' ? text : registryAt(text);
@@ -151,7 +151,10 @@ function endpointList(value: unknown, where: string): string[] {
   throw invalidField(`${where}.endpoint`, 'a list of addresses such as https://127.0.0.1:5000');
 }
 
-/** Converts an address to an endpoint URL. The path defaults to `/v2`. */
+/**
+ * Converts a registry address, such as `example.com:5000`, to the base URL of the registry's API. The path
+ * defaults to `/v2`.
+ */
 function endpointUrl(address: string): string {
   const { protocol, host, pathname } = new URL(withScheme(address));
   const path = pathname.replace(/\/+$/, '');
@@ -171,7 +174,7 @@ function rewriteList(value: unknown, where: string): [RegExp, string][] {
       if (typeof replacement === 'string')
         return [new RegExp(pattern), replacement.replace(/\$\{(\d+)\}/g, '$$$1')];
     } catch {
-      // Ignore the exception here. The code below throws an error for the invalid regular expression.
+      // The regular expression is invalid. Fall through to the error below, which names the field.
     }
     throw invalidField(
       `${where}.rewrite[${pattern}]`,

@@ -139,9 +139,8 @@ export class RegistryClient {
         throw error;
       },
     );
-    // Do not retry if the new Authorization header is the one that the registry just rejected. To detect
-    // this, compare the new header with the header that this request sent. Do not compare it with the
-    // client's cached header, because a concurrent request may have updated the cache.
+    // Do not retry with the Authorization header that the registry just rejected. Compare against the header
+    // that this request sent, not the cached one, because a concurrent request may have updated the cache.
     if (header === undefined || header === known) return response;
     response.resume();
     this.#headers.set(key, header);

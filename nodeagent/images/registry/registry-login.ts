@@ -15,7 +15,7 @@ export interface RegistryAuthRequest {
   /** The URL of the registry that sent the challenge. */
   registry: string;
   repository: string;
-  /** If unset, an anonymous token is requested. */
+  /** The credentials for the registry. If unset, the agent requests an anonymous token. */
   login?: Credential;
   signal: AbortSignal;
 }

@@ -10,7 +10,10 @@ import { type LogQuery, printLog } from '../log-reader.ts';
 import type { LogArchive } from './archive.ts';
 import type { LogChunk } from './log-chunks.ts';
 
-/** Identifies the container that a log belongs to. The names were validated when the task was created. */
+/**
+ * Identifies the container that a log belongs to. The namespace, task and container names were validated when
+ * the task was created.
+ */
 export interface LogOwner {
   namespace: string;
   task: string;
@@ -60,8 +63,8 @@ export interface CopyQuery extends LogQuery {
    */
   offsetBytes?: number | undefined;
   /**
-   * A log that started before this time is reported as not found. This option has no effect on tasks that run
-   * as host processes, because their logs are plain text without timestamps.
+   * If the log starts before this time, it is reported as not found. The option is ignored for tasks that run
+   * as host processes, because their logs have no timestamps.
    */
   notBeforeMs?: number | undefined;
 }

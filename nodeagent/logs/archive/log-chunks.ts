@@ -1,6 +1,6 @@
 /**
- * Reads the part of a container's log that has not been shipped yet. The output comes in chunks of whole
- * lines, and reading continues across log rotations.
+ * Reads the part of a container's log that has not been copied to the log archive yet. The output comes in
+ * chunks of whole lines, and reading continues across log rotations.
  *
  * Invariant: a saved read position still identifies the same byte after the log files are renamed. To achieve
  * this, each file is recognized by its first bytes. Names change during rotation and inodes are reused, so
@@ -11,11 +11,11 @@ import type { LogPaths } from '../log-files.ts';
 import { type LogFormat, parseEntry } from '../log-lines.ts';
 
 export interface LogCheckpoint {
-  /** The number of chunks copied so far. */
+  /** The number of chunks of the log that have been copied to the log archive. */
   pieces: number;
   /**
-   * The number of bytes already read from the log file. That file is identified by `head`, which holds its
-   * first bytes in base64.
+   * `offset` is the number of bytes already read from the log file. `head` identifies that file by its first
+   * bytes, in base64.
    */
   offset: number;
   head: string;
@@ -91,9 +91,9 @@ async function areStill(files: readonly FileHandle[], names: readonly string[]):
 }
 
 /**
- * A checkpoint records how far a log has been copied. Returns the index of the file in `files` that the
- * checkpoint refers to, or -1 if there is none. The match is the newest file that starts with the bytes in
- * `head` and is at least `offset` bytes long.
+ * Finds the log file that a checkpoint refers to. A checkpoint records how far a log has been copied
+ * (`offset`), and the first bytes of the file (`head`). The matching file is the newest one that starts with
+ * those bytes and is at least `offset` bytes long. Returns its index in `files`, or -1 if no file matches.
  */
 async function findFile(files: readonly FileHandle[], { head, offset }: LogCheckpoint): Promise<number> {
   for (let index = files.length - 1; index >= 0; index--) {

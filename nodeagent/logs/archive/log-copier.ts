@@ -27,8 +27,8 @@ export interface CopiedLog {
 
 export interface LogDestination {
   /**
-   * A checkpoint file records how much of a log has been sent to this destination. This is the extension of
-   * that file's name.
+   * The file name extension of this destination's checkpoint files. A checkpoint file records how much of one
+   * log has been sent to the destination.
    */
   mark: string;
   maxPieceBytes: number;

@@ -47,7 +47,7 @@ export function otlpUrl(text: string): URL | undefined {
 export class OtlpExport implements LogDestination {
   readonly mark = 'exported';
   /**
-   * The maximum size of a chunk of a log. Each chunk is sent as one request. The limit also keeps every line
+   * Logs are exported in chunks, one per request. This is the maximum chunk size. It also keeps every line
    * within Loki's line length limit.
    */
   readonly maxPieceBytes = 250_000;
@@ -95,9 +95,9 @@ export class OtlpExport implements LogDestination {
       'k8s.container.restart_count': start,
     });
     const nowNs = BigInt(Math.round(clock.now())) * 1_000_000n;
-    // Compute a fallback timestamp for log lines that have none. It is the current time plus the chunk's byte
-    // offset in the file, counted as nanoseconds. Adding the offset gives different timestamps to chunks that
-    // are sent at the same time.
+    // Compute a fallback timestamp for log lines that have none: the current time, plus one nanosecond for
+    // each byte that precedes this chunk in the log file. Chunks that are sent at the same time thus get
+    // different timestamps.
     const placeNs = nowNs + BigInt(next.offset - bytes.length);
     let lastNs = 0n;
     const logRecords = wholeLines(bytes, format).map(({ time, stream, text }) => {

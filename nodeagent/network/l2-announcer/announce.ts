@@ -1,6 +1,6 @@
 /**
- * Announces a load balancer IP on the local network and detects address conflicts, using ARP or NDP. The
- * kernel handles ordinary replies.
+ * Announces a load balancer IP on the local network and detects address conflicts, using ARP or NDP. This
+ * module does not answer ARP or NDP requests for the IP, because the kernel does that.
  */
 import { isIpAddress } from '../../../lib/ip-address.ts';
 import { tryCommand } from '../../command.ts';

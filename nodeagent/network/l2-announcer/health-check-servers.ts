@@ -12,7 +12,10 @@ import { familySyntax, ofFamily } from '../ip-family.ts';
 
 export interface HealthCheckServersOptions {
   node: string;
-  /** The node address to listen on. A dual-stack node has one instance per address. */
+  /**
+   * The node address to listen on. A dual-stack node has a separate `HealthCheckServers` object for each of
+   * its addresses.
+   */
   nodeAddress: string;
   logger: Logger;
 }

@@ -1,13 +1,13 @@
 /**
  * Announces load balancer IPs on the local network. A controller (controllers/load-balancer) assigns each IP
- * to a node. That node's agent adds the IP to an interface. The IP expires after a few seconds, so the agent
- * keeps renewing it. The kernel responds to ARP and NDP requests for the IP, and the node's nftables rules
- * for Services forward the packets.
+ * to a node. That node's agent adds the IP to a network interface with a lifetime of a few seconds, and keeps
+ * renewing it. The kernel responds to ARP and NDP requests for the IP, and the node's nftables rules for
+ * Services forward the packets.
  *
- * Invariant: if the agent exits or freezes, the IP expires before it is assigned to another node.
+ * Invariant: if the agent exits or freezes, the IP's lifetime ends before the IP is assigned to another node.
  *
- * A node that cannot reach the API server keeps announcing its IPs, because the other nodes may be
- * disconnected too. It gives up an IP if another machine responds for that IP.
+ * A node that cannot reach the API server keeps announcing its IPs. The other nodes may be disconnected too,
+ * and then none of them would take over. The node gives up an IP if another machine responds for that IP.
  */
 import type { Service } from '../../../api/kinds/resources.ts';
 import {

@@ -90,9 +90,11 @@ export function emptyTable(syntax: FamilySyntax): PolicyTable {
 const setName = ({ id }: PeerGroup): string => `peers_${id}`;
 
 /**
- * Returns the rules of an nftables chain. Allowed packets get the `return` verdict, and all others are
- * dropped. A client resends dropped packets. A newly started pod therefore connects as soon as its address
- * has been added to the set of allowed addresses.
+ * Returns the rules of the nftables chain that enforces network policies in one direction. Allowed packets
+ * get the `return` verdict. All other packets are dropped.
+ *
+ * A new pod may try to connect before its address has been added to the allowed set. Clients resend dropped
+ * packets, so the connection succeeds once the address is added.
  */
 function rulesOf({ allowances }: Isolation, direction: Direction, words: FamilySyntax): string[] {
   const other = `${words.nft} ${direction === 'Ingress' ? 'saddr' : 'daddr'}`;

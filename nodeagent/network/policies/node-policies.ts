@@ -131,8 +131,8 @@ export class NodePolicies {
   }
 
   /**
-   * Returns whether network policies allow `client` to connect to `target`. `target` is an address and port,
-   * such as `10.64.0.5 . 8080`.
+   * Returns whether network policies allow `client` to connect to `target`. `target` is an address and port
+   * in nftables syntax, such as `10.64.0.5 . 8080`.
    *
    * The agent calls this for the connections that it proxies. Those connections appear to come from the node,
    * so nftables cannot check them.
@@ -223,8 +223,8 @@ export class NodePolicies {
   async #put(table: PolicyTable): Promise<void> {
     const { syntax } = table;
     const before = this.#tables.get(syntax);
-    // Drop the cached copy of the nftables table until the update succeeds. If the update fails, the contents
-    // of the table in the kernel are unknown.
+    // Drop the cached copy of the nftables table before updating the kernel, and cache the new table only on
+    // success. After a failed update, the contents of the kernel's table are unknown.
     this.#tables.delete(syntax);
     const changes = before && tableChanges(before, table);
     const isPut =

@@ -1,7 +1,7 @@
 /**
- * The node's cache of NetworkPolicies. The cache is also stored on disk. If the agent starts while the API
- * server is unreachable, it can therefore enforce the last known policies. Policy rules select pods, and the
- * agent receives the addresses of those pods as EndpointSlices (service-data.ts).
+ * The node's cache of NetworkPolicies. The cache is also stored on disk, so that an agent that starts during
+ * an API server outage can enforce the last known policies. The addresses of the pods that the policies
+ * select are not cached here. They arrive as EndpointSlices (service-data.ts).
  */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';

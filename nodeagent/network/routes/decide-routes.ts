@@ -1,7 +1,7 @@
 /**
  * Decides how to route to tasks on other nodes. A node on a local subnet is reached directly. Any other node
- * is reached through the VXLAN tunnel, because routers do not know task addresses. Pure functions that take
- * the kernel's state and return commands.
+ * is reached through a VXLAN tunnel, because the routers in between have no routes to task addresses. The
+ * functions are pure: they take the kernel's current state and return the commands to run.
  *
  * Invariant: Gantry marks its routes with its own protocol number, and changes only those routes. If another
  * program has added a route to a node's CIDR, that route is left in place.
@@ -54,8 +54,8 @@ export const tunnelOf = (address: string): string => tunnelDevices[familySyntax(
 export const ownProtocol = '77';
 
 /**
- * Decides for each other node whether to route directly or through the tunnel. `others` and `routes` must be
- * of the same IP family. Nodes to which this machine has no route are omitted.
+ * Decides how this node reaches the tasks on each other node: directly, or through a tunnel. `others` and
+ * `routes` must be of the same IP family. Nodes to which this machine has no route are omitted.
  */
 export function decideNodeRoutes(
   others: readonly NodeRange[],
@@ -98,8 +98,8 @@ export function routeChanges(ways: readonly NodeRoute[], routes: readonly Kernel
 }
 
 /**
- * Returns the `ip -batch` and `bridge -batch` commands that update the tunnel's neighbor and forwarding
- * entries for the other nodes.
+ * Returns the `ip -batch` and `bridge -batch` commands that update the tunnel device, which carries task
+ * traffic to other nodes. The commands maintain its neighbor and forwarding entries for those nodes.
  */
 export function tunnelChanges(
   ways: readonly NodeRoute[],

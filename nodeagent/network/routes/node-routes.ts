@@ -89,8 +89,8 @@ export class NodeRoutes {
   }
 
   /**
-   * Calls `listener` when this node's task CIDR (`range`) changes, or when the reason for missing routes
-   * (`problem`) changes.
+   * Calls `listener` when either of two properties changes: `range` (this node's task CIDR) or `problem` (the
+   * reason why routes to some other nodes are missing).
    */
   onChange(listener: () => void): void {
     this.#listeners.push(listener);
@@ -179,9 +179,9 @@ export class NodeRoutes {
     const wanted = {
       mtu: ((await linkMtu(address)) ?? usualMtu) - tunnelHeaderBytes[family],
       mac: tunnelMac(address),
-      // Give the tunnel the same address as the bridge that connects this node's tasks. That address is in
-      // the node's task CIDR. So when the node itself sends traffic through the tunnel, the replies return
-      // through the tunnel too.
+      // Give the tunnel the same IP address as the bridge for this node's tasks. Traffic that the node itself
+      // sends through the tunnel then has a source address in the node's task CIDR. Other nodes route that
+      // CIDR through the tunnel, so the replies return the same way.
       end: addressText(parseRange(own).base + 1n),
     };
     const [tunnel] = await readTunnel(family);

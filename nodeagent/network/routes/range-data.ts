@@ -28,7 +28,7 @@ export interface RangeDataOptions {
    * The node's CIDRs from `--task-cidr`, at most one per IP family. Unset if the controllers allocate them.
    */
   given?: readonly string[] | undefined;
-  /** The directory that holds the on-disk copy of the CIDRs. */
+  /** The directory in which the agent caches each node's task CIDRs. */
   directory: string;
   logger: Logger;
   clock: Clock;

@@ -20,13 +20,16 @@ import {
  * clients, so the agent uses these labels to find its own.
  */
 export const labels = {
-  /** The label that identifies the agent. Its value is the agent's root directory. */
+  /**
+   * The label that identifies the agent that created the container or sandbox. Its value is that agent's root
+   * directory.
+   */
   agent: 'gantry.dev/agent',
   /** The label that holds the UID of the task. */
   task: 'gantry.dev/task',
   /**
-   * The ID that the agent assigned to the container. It differs from the ID that the container engine
-   * assigns. On a pod sandbox, this label holds the ID of the sandbox's first container.
+   * The label that holds the agent's own ID for a container. The container engine assigns a different ID. On
+   * a pod sandbox, the label holds the ID of the sandbox's first container.
    */
   cid: 'gantry.dev/cid',
   /** The path of the container's cgroup. */
@@ -77,8 +80,8 @@ function processMode({ sharedProcesses }: ContainerSpec): NamespaceMode {
 }
 
 /**
- * Returns the container's cgroup path. The engine creates a child cgroup below it, with a name of its own
- * choosing.
+ * Returns the container's cgroup path. The container engine creates a child cgroup under this path, and
+ * chooses the child's name.
  */
 export function containerGroup({ cgroupPath, cid }: Pick<ContainerSpec, 'cgroupPath' | 'cid'>): string {
   return join(cgroupPath, cid);
@@ -178,7 +181,10 @@ function securityOf(
   };
 }
 
-/** Returns the container's mounts. The task's mounts take precedence over the host's default mounts. */
+/**
+ * Returns the container's mounts. They include host paths that the node mounts by default, except where one
+ * of the task's own mounts covers such a path.
+ */
 function mountsOf(spec: ContainerSpec, host: HostFacts): ContainerConfig['mounts'] {
   const edits = (spec.deviceEdits ?? []).flatMap(({ mounts = [] }) => mounts);
   const own = spec.mounts.map(({ source, destination, readOnly }) => ({

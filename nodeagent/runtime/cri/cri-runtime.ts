@@ -261,8 +261,8 @@ export class CriRuntime implements Runtime {
     if (state === containerState.created) return { status: 'created' };
     if (state === containerState.running) return { status: 'running', pid: pidIn(info) };
     if (state !== containerState.exited) return { status: 'absent' };
-    // The container engine reports OOMKilled if the OOM killer killed any process in the container. The main
-    // process was the one killed only if the exit code is also 137.
+    // The container engine reports OOMKilled if the OOM killer killed any process in the container. Also
+    // require exit code 137 (SIGKILL), which shows that the main process was killed.
     const oomKilled = reason === 'OOMKilled' && exitCode === 137;
     return { status: 'exited', exitCode, oomKilled, finishedAtMs: Math.floor(finishedAt / 1e6) };
   }

@@ -37,7 +37,10 @@ export class EngineCommand implements Command {
   readonly #ids = new Map<StreamName, number>();
   #status: Buffer = Buffer.alloc(0);
 
-  /** Connects to a streaming URL from the engine. The URL is single-use and expires quickly. */
+  /**
+   * Connects to a streaming URL that the container engine returned. The URL can be used only once, and
+   * expires quickly.
+   */
   static async open(url: string, streamOptions: AttachStreamOptions): Promise<EngineCommand> {
     return new EngineCommand(await upgraded(url), streamOptions);
   }

@@ -20,9 +20,9 @@ export async function writeEngineNetwork(
   const configurations = join(home, 'cni');
   const plugins = join(configurations, 'plugins');
   await mkdir(plugins, { recursive: true, mode: 0o711 });
-  // Install Gantry's generated CNI script under the name `loopback` too, in place of the standard loopback
-  // plugin. A pod sandbox may be removed while its task still exists. The standard plugin would then bring
-  // down the task's loopback interface.
+  // Also install Gantry's generated CNI script under the name `loopback`, to replace the standard loopback
+  // plugin. The standard plugin brings down the loopback interface when a pod sandbox is removed. That
+  // interface belongs to the task, which may outlive the sandbox.
   for (const name of ['gantry', 'loopback'])
     await writeFile(join(plugins, name), plugin(networkDirectory(runDirectory)), { mode: 0o755 });
   const network = { cniVersion: '1.0.0', name: 'gantry', plugins: [{ type: 'gantry' }] };

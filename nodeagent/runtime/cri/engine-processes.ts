@@ -1,4 +1,7 @@
-/** Looks up a container's process from the engine's status and from /proc. */
+/**
+ * Looks up a container's process, using the status that the CRI container engine reports and the files in
+ * /proc.
+ */
 import { readFile } from 'node:fs/promises';
 
 /** Returns the PID from the verbose status info of containerd or CRI-O, or 0 if the process has exited. */

@@ -1,8 +1,9 @@
 /**
- * One agent's view of a CRI container engine. Containers and sandboxes are filtered by the agent's label,
- * because the engine may have other clients. Without an endpoint, the agent runs its own containerd.
+ * Gives one agent access to a CRI container engine. The engine may have other clients, so the agent sees only
+ * the containers and sandboxes that carry its own label. If no engine endpoint is configured, the agent runs
+ * its own containerd.
  *
- * Invariant: every call first restarts the agent's own containerd if it has died.
+ * Invariant: if the agent's own containerd has died, it is restarted before the next call to the engine.
  */
 import { ApiError } from '../../../api/meta/api-error.ts';
 import type { Clock } from '../../../lib/clock.ts';

@@ -31,8 +31,8 @@ export interface ExpectedExec {
   /** The PIDs that were in the container before the command was started. */
   known: readonly number[];
   /**
-   * The command line of the exec command. Its arguments distinguish the command's process from that of
-   * another command started at the same time.
+   * The command line to look for in the container. If several exec commands start at the same time, their
+   * arguments tell their processes apart.
    */
   command: readonly string[];
   /** A signal that is aborted when the command has exited or has failed to start. */
@@ -70,7 +70,7 @@ export async function findExecProcess({
   return undefined;
 }
 
-/** Kills a command and the other processes in its session. */
+/** Kills the process of an exec command, and all other processes in the same Unix session. */
 export async function endSession(leader: ProcessId | undefined): Promise<void> {
   if (leader) await killSession(leader);
 }

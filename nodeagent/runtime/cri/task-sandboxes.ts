@@ -1,8 +1,8 @@
 /**
- * Manages one CRI pod sandbox per task. It is created with the task's first container and removed with its
- * last.
+ * Manages one CRI pod sandbox per task. The sandbox is created with the task's first container, and removed
+ * with the task's last container.
  *
- * Invariant: a container is never added to a sandbox while that sandbox is being checked for removal.
+ * Invariant: no container is added to a sandbox while the agent is deciding whether to remove that sandbox.
  */
 import type { ContainerSpec } from '../runtime.ts';
 import { containerGroup, labels, sandboxConfig, taskOf } from './cri-config.ts';
@@ -27,9 +27,9 @@ export class TaskSandboxes {
   }
 
   /**
-   * Removes pod sandboxes that have no containers left. Only two kinds of sandbox are checked: the one that
-   * was created for container `cid`, and those that held any of `containers`. `containers` lists the
-   * containers that were just deleted.
+   * Removes the pod sandboxes that a container deletion has left empty. `containers` lists the containers
+   * that were just deleted. Only their sandboxes are checked, along with the sandbox that was created for
+   * container `cid`.
    */
   async removeEmpty(cid: string, containers: readonly ListedContainer[]): Promise<void> {
     for (const { id, labels: its } of await this.#engine.sandboxes()) {

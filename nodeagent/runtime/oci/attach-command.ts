@@ -1,6 +1,6 @@
 /**
- * Attaches to a container through the process that supervises the container. A helper command forwards stdin
- * to the container. The container's output is read from its log.
+ * Attaches to a container through its monitor process. A helper command forwards stdin to the container. The
+ * container's output is read from its log.
  */
 import { toolEnvironment } from '../../command.ts';
 import type { Attachment } from '../command.ts';
@@ -29,9 +29,9 @@ function startInput(
   const child = execa(command, args, {
     env: toolEnvironment,
     extendEnv: false,
-    // Discard the output of this helper command. The process that supervises the container sends it the
-    // container's output, which is already in the container's log. Discarding the output ensures that the
-    // supervising process never blocks.
+    // Discard the attach command's output. It is only a copy of the container's output, which is already in
+    // the container's log. If it went to a pipe that nothing reads, the container's monitor process would
+    // block while sending it.
     stdio: ['pipe', 'ignore', 'ignore'],
     buffer: false,
     reject: false,

@@ -204,8 +204,8 @@ export function maskedPathsOf(spec: ContainerSpec, { privatePaths = [] }: HostFa
 }
 
 /**
- * Filters `paths` down to the host paths that the container can see. A path is omitted if one of the
- * container's own mounts covers it.
+ * Returns those host paths in `paths` that are visible inside the container. A host path is hidden if the
+ * container has its own mount at or above that path.
  */
 function uncovered({ root, mounts }: ContainerSpec, paths: readonly string[]): string[] {
   if (root.from !== 'host') return [];

@@ -71,7 +71,7 @@ function killConmon({ runDirectory }: SupervisorOptions): void {
     const pid = Number(readFileSync(`${runDirectory}/conmon.pid`, 'utf8'));
     if (pid > 0) process.kill(pid, 'SIGKILL');
   } catch {
-    // conmon has not written its PID file yet, or has already exited.
+    // Ignore the error. Either conmon has not written its PID file yet, or it has already exited.
   }
 }
 

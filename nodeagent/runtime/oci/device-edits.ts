@@ -19,7 +19,10 @@ export interface DeviceParts {
   mounts: Mount[];
   /** The entries for `linux.devices` in config.json. */
   devices: object[];
-  /** The allow rules for `linux.resources.devices`, which follow the deny-all rule. */
+  /**
+   * The entries for `linux.resources.devices` in config.json that allow access to the devices. They go after
+   * the entry that denies all devices.
+   */
   rules: object[];
   hooks: Record<string, object[]>;
 }

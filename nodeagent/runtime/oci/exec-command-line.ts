@@ -27,15 +27,18 @@ export interface ExecCommandLine {
   errorFile: string;
   terminal?: ExecTerminal;
   /**
-   * The environment of the process that is started on the host for an exec request. If that process runs the
-   * requested command inside a container, the command gets the container's environment instead.
+   * Environment variables for the host process that serves the exec request, such as `runc exec`. They do not
+   * reach a command that runs inside a container. That command gets the container's environment.
    */
   env?: Record<string, string>;
   cwd?: string;
 }
 
 export interface ExecTerminal {
-  /** The file that receives the path of the terminal device on the host, shortly after the command starts. */
+  /**
+   * A file that holds the host path of the exec command's terminal device. The file is written shortly after
+   * the command starts.
+   */
   file: string;
   /**
    * Sets the initial terminal size. Must be called before the exec command starts.
@@ -51,8 +54,8 @@ export type PrepareExec = (cid: string, order: ExecParams) => Promise<ExecComman
 
 /**
  * Builds `runc exec` command lines. The user, privileges, environment and working directory come from the
- * container's config.json in `<bundles>/<cid>`. `enter` is an optional prefix for the command line. It
- * switches to the namespaces in which the container was created.
+ * container's config.json in `<bundles>/<cid>`. If `enter` is given, it is put in front of the runc command.
+ * It is a wrapper command that enters the Linux namespaces in which the container was created.
  */
 export function runcExec(
   bundles: string,

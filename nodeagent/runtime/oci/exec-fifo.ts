@@ -23,8 +23,8 @@ const script = 'read -r go < "$0"; [ "$go" ] && exec rm "$0"';
 const timeoutMs = 10_000;
 
 /**
- * Starts the container. Returns false if it did not start; the caller then runs `runc start` to get the
- * error.
+ * Starts a container that runc has created, by reading the container's exec FIFO. Returns false if the
+ * container did not start. The caller then runs `runc start` to get an error message.
  */
 export function readExecFifo(runcRoot: string, cid: string): Promise<boolean> {
   const fifo = join(runcRoot, cid, 'exec.fifo');

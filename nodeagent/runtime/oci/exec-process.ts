@@ -108,8 +108,8 @@ export class ExecProcess implements Command {
   }
 
   /**
-   * Kills all processes in the command's Unix session, after which runc exits. Killing only runc would leave
-   * the command running.
+   * Kills the exec command and all other processes in its Unix session. The `runc exec` process then exits by
+   * itself. Killing only runc would leave the command running.
    */
   async kill(): Promise<void> {
     this.#firstSize?.destroy();
@@ -136,8 +136,8 @@ export class ExecProcess implements Command {
   }
 
   /**
-   * Starts a command that has been waiting for the terminal size. Returns false if the command was not
-   * waiting.
+   * A command with a terminal waits for the initial terminal size before it starts. This method sends the
+   * size, if it is known, and lets the command start. Returns false if the command was not waiting.
    */
   #begin(size?: TerminalSize): boolean {
     const awaited = this.#firstSize;

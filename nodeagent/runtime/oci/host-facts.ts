@@ -15,11 +15,15 @@ export interface HostFacts {
   /** The lowest oom_score_adj that the agent is allowed to set. */
   minOomScoreAdj: number;
   /**
-   * The host paths to mount read-only into containers: those in `hostMounts` (node-files.ts) that exist on
-   * this host. The cri driver also adds the mounts nested under these paths.
+   * The host paths to mount read-only into containers. These are the entries of `hostMounts` (node-files.ts)
+   * that exist on this host. With the CRI runtime, file systems that are mounted below these paths are
+   * included too.
    */
   hostPaths: string[];
-  /** The files and directories under `hostPaths` that are masked in containers. */
+  /**
+   * The files and directories to hide from containers. They lie under the host directories that are mounted
+   * into containers (`hostPaths`).
+   */
   privatePaths?: string[];
   /** Whether swap can be limited. Some kernels have swap accounting disabled. */
   limitsSwap: boolean;

@@ -24,14 +24,17 @@ export const hostMounts = [
 
 export interface SearchRoot {
   path: string;
-  /** The number of directory levels below `path` to search for private files. */
+  /**
+   * How many directory levels below `path` to search for files that an ordinary user of the node cannot read.
+   */
   depth: number;
 }
 
 /**
- * The directories that are searched at each container start for private files, which are files that an
- * ordinary user of the node cannot read. Administrators usually put keys and configuration in these
- * directories. Searching the rest of /usr takes seconds, so private-file-scan.ts does that in the background.
+ * The directories to search for private files each time a container starts. A file is private if an ordinary
+ * user of the node cannot read it. These directories are where administrators usually put keys and
+ * configuration. The rest of /usr takes seconds to search, so private-file-scan.ts searches it in the
+ * background.
  */
 const searchRoots: readonly SearchRoot[] = [
   { path: '/usr', depth: 1 },

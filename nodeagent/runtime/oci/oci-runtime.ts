@@ -277,7 +277,8 @@ export class OciRuntime implements Runtime {
   }
 
   async #control(cid: string, order: string): Promise<void> {
-    // Open the FIFO non-blocking, because conmon, its reader, may have exited.
+    // Open the control FIFO in non-blocking mode. Its reader, conmon, may have exited, and a blocking open
+    // would then wait forever.
     const flags = constants.O_WRONLY | constants.O_NONBLOCK;
     const control = await open(join(this.#bundle(cid), 'ctl'), flags);
     await control.write(order).finally(() => control.close());
@@ -292,9 +293,9 @@ export class OciRuntime implements Runtime {
   }
 
   /**
-   * Gets a container's state by running `runc state`. This is slower than reading `process.json`, the file in
-   * which the agent records the container's process. It is used before that file is written and after the
-   * process exits.
+   * Gets a container's state by running `runc state`. It is faster to read `process.json`, in which the agent
+   * records the container's process. This method is therefore used only if that file has not been written
+   * yet, or if the process has exited.
    */
   async #stateFromRunc(cid: string, isWatched: boolean): Promise<ContainerState> {
     const { exitCode, stdout } = await this.#runc.call(['state', cid]);

@@ -1,8 +1,10 @@
 /**
- * Searches all of /usr for files that an ordinary user cannot read. The search takes a second or more, so it
- * runs in the background. When a container starts, the agent only rechecks the paths that the last search
- * found. The result is saved in /run, so that it survives an agent restart and other agents on the machine
- * can use it.
+ * Searches all of /usr for files that an ordinary user cannot read. These files must be hidden from
+ * containers that have no image, because such containers see the host's /usr.
+ *
+ * The search takes a second or more, so it runs in the background. When a container starts, the agent only
+ * rechecks the paths that the last search found. The result is saved in /run, so that it survives an agent
+ * restart and other agents on the machine can use it.
  */
 import { randomUUID } from 'node:crypto';
 import { readFile, rename, writeFile } from 'node:fs/promises';
@@ -67,9 +69,9 @@ export class PrivateFileScan {
   }
 
   /**
-   * Returns the paths of the host's private files, which must be hidden from containers. The paths come from
-   * the latest scan, so the call waits only if no scan has finished yet. Throws if the first scan fails, so
-   * that no container starts with private files visible.
+   * Returns the paths of host files that ordinary users cannot read. These files must be hidden from
+   * containers. The paths come from the latest background scan, so the call waits only if no scan has
+   * finished yet. Throws if the first scan fails, so that no container starts with these files visible.
    */
   async paths(): Promise<string[]> {
     return (this.#result ?? (await this.#refresh())).paths;

@@ -62,7 +62,8 @@ export class ProcessHolders {
   }
 
   /**
-   * Deletes a task's pause container (its "holder") if no other container uses its PID namespace any more.
+   * Deletes a task's pause container (`holder`), which owns the task's shared PID namespace. Does nothing if
+   * a container still uses that namespace.
    */
   async release(holder: string | undefined): Promise<void> {
     if (holder === undefined) return;

@@ -42,8 +42,8 @@ export interface ContainerFiles {
 }
 
 /**
- * Prepares a container's root file system and mounts. All idmapped mounts are created in a single batch,
- * because every batch, whatever its size, spawns three processes.
+ * Prepares a container's root file system and mounts. All idmapped mounts are created in one call, because
+ * each call spawns three processes, however many mounts it creates.
  */
 export async function prepareContainerFiles(
   { root, mounts }: { root: ContainerRoot; mounts: readonly BindMount[] },
@@ -80,8 +80,8 @@ async function makeRoot(root: ContainerRoot, places: RootfsOptions): Promise<str
 }
 
 /**
- * Creates a mount point under `place` for each mount. A mount point is an empty file or directory. Returns a
- * copy of each mount, with `source` set to its new mount point.
+ * Creates one mount point (an empty file or directory) in the directory `place` for each bind mount. Returns
+ * copies of the mounts, each with `source` set to its new mount point.
  */
 async function mountPoints(mounts: readonly BindMount[], place: string): Promise<BindMount[]> {
   const points = mounts.map((mount, index) => ({ ...mount, source: join(place, `${index}`) }));

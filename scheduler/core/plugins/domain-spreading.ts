@@ -16,12 +16,12 @@ import { rackLabel, type Topology } from '../snapshot/topology.ts';
 
 interface Level {
   topology: Topology;
-  /** The number of the job's tasks in each domain. */
+  /** The number of the job's tasks in each topology domain, such as each rack. */
   holders: Tally;
   /**
-   * The precomputed score of each topology domain, so that scoring a node is a single lookup. The domain with
-   * the most tasks of the job scores 0, and a domain with none scores 1. The array index is the domain number
-   * plus 1.
+   * The precomputed score of each topology domain, so that scoring a node is a single lookup. The domain that
+   * has the most of the job's tasks scores 0, and a domain that has none scores 1. The score of domain number
+   * n is at index n + 1.
    */
   domainScores: Float64Array;
 }

@@ -41,13 +41,13 @@ export const firstFit = {
 } satisfies Plugin<never, ScoredResource[]>;
 
 /**
- * When a node is scored, each job that runs on it has a weight. The weight doubles each time the job has run
- * for this much longer. Older jobs weigh more because long-running jobs tend to keep running.
+ * A node's score depends on the jobs that run on it, weighted by age. A job's weight doubles once per this
+ * interval. Older jobs weigh more because long-running jobs tend to keep running.
  */
 const doublingMs = 30 * 60_000;
 /**
- * When a machine is scored, each service task on it counts as this many extra jobs. The reason is that
- * services never finish, so they keep the machine in use.
+ * An autoscaled node's score depends on the jobs that run on it. Each service task on the node counts as this
+ * many extra jobs, because a service never finishes and so keeps the node in use.
  */
 const jobsPerService = 4;
 
@@ -58,8 +58,10 @@ const jobsPerService = 4;
 const remembered = new WeakMap<Snapshot, { asOf: number; score: number }[]>();
 
 /**
- * Returns the node's score. A permanent node scores 99 or more. An autoscaled node scores below 98 if it is
- * in use, and below 49 if it is empty.
+ * Returns the node's score, which falls into one of three ranges:
+ * - 99 or more: a permanent node, which the autoscaler never removes.
+ * - Below 98: an autoscaled node that is in use.
+ * - Below 49: an empty autoscaled node.
  */
 function scoreAt(packed: ScoredResource[], snapshot: Snapshot, slot: number): number {
   const joinedMs = snapshot.machines.joinedMs(slot);
@@ -77,17 +79,17 @@ function machineScore(snapshot: Snapshot, slot: number, joinedMs: number): numbe
   const firstMs = Math.min(...starts);
   let jobs = jobsPerService * snapshot.longLived[slot]!;
   for (const startMs of starts) jobs += 2 ** ((firstMs - startMs) / doublingMs);
-  // Each job on the machine has a weight, which doubles at a fixed interval as the job ages. Add up the
-  // weights, and compute when a single job would have had to start to have that total weight. The earlier
-  // that start time, the higher the machine's score. The resulting order of machines does not depend on the
-  // current time.
+  // Machines with older jobs, and with more jobs, score higher. A job's weight doubles with every
+  // `doublingMs` of age. The sum of the weights is converted back to a start time. For example, two jobs that
+  // started at time T count as one job that started at T - `doublingMs`. An earlier time scores higher.
+  // Because only start times are used, the ranking does not depend on the current time.
   return 98 - lateness(firstMs - doublingMs * Math.log2(jobs));
 }
 
 /**
- * Converts a timestamp into a score penalty, so that later times score lower. Each minute since 1970 adds one
- * millionth, the smallest score difference that breaks a tie. Ties within the same minute are broken by node
- * name.
+ * Converts a timestamp into a score penalty, so that later times score lower. The penalty is one millionth
+ * per minute since 1970. One millionth is the smallest score difference that the scheduler distinguishes.
+ * Times within the same minute get the same penalty, and the node name then breaks the tie.
  */
 function lateness(ms: number): number {
   return Math.min(49, Math.floor(ms / 60_000) / 1e6);
@@ -103,7 +105,7 @@ function jobStarts({ residents }: Snapshot, slot: number, joinedMs: number): num
     if (isReservation || startedMs === notStarted) continue;
     starts.set(job, Math.min(starts.get(job) ?? startedMs, startedMs));
   }
-  // Clamp each job's start time to the time at which the machine joined the cluster. A start time can be
-  // earlier than that, because the creation time is used for a task that has not started yet.
+  // Treat no job as having started before the machine joined the cluster. A task that has not started yet
+  // uses its creation time as its start time, and the task may be older than the machine.
   return Array.from(starts.values(), (startMs) => Math.max(startMs, joinedMs));
 }

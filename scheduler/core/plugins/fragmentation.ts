@@ -1,15 +1,19 @@
 /**
- * Prefers the node where placing the task leaves the least additional GPU capacity unusable. This is
- * fragmentation gradient descent (FGD; Weng et al., USENIX ATC'23). GPU tasks go where the remaining GPU
- * capacity stays usable. Other tasks avoid taking CPU that would be needed to use idle GPUs. Future demand is
- * forecast from the cluster's current GPU tasks (gpu-demand.ts).
+ * Prefers the node where the task adds the least GPU fragmentation. Fragmentation is free GPU capacity that
+ * future tasks are unlikely to be able to use. The cluster's current GPU tasks serve as the forecast of
+ * future tasks (gpu-demand.ts). The method is fragmentation gradient descent (FGD; Weng et al., USENIX
+ * ATC'23).
  *
- * The integer part of the score reflects the change in expected fragmentation, which can also decrease. A
- * node scores 50 if fragmentation is unchanged, and about 26 if a whole GPU becomes unusable.
+ * GPU tasks go where the remaining GPU capacity stays usable. Tasks without GPUs avoid taking the CPU that is
+ * needed to use idle GPUs.
  *
- * The fractional part breaks ties. It is 0 for GPU tasks, so the first node by name fills up and the others
- * stay empty. For other tasks, it favors nodes with fewer idle GPUs, and then a tighter fit
- * (docs/design/0005).
+ * The integer part of the score reflects the change in expected fragmentation. A node scores 50 for no
+ * change, more for a decrease, and about 26 if a whole GPU becomes unusable.
+ *
+ * The fractional part breaks ties (docs/design/0005):
+ * - For GPU tasks it is 0. Ties then go to the first node by name, which fills up while the others stay
+ *   empty.
+ * - For other tasks it favors nodes with fewer idle GPUs, and then a tighter fit.
  */
 import { chooseDevices, gpuMilli, wholeDevice } from '../../../api/kinds/tasks/devices.ts';
 import type { Plugin } from '../plugin.ts';
@@ -31,11 +35,12 @@ interface ScoreState {
   fit: ScoredResource[];
   typicals: readonly Typical[];
   /**
-   * Two caches of ExpectedFragmentation objects, which compute a node's expected GPU fragmentation.
-   * - `kinds` is keyed by the set of common GPU task types that a node can run. Nodes that can run the same
-   *   types share an entry.
-   * - `bySlot` has one entry for each row of the node table. `asOf` records the node's generation at the time
-   *   of caching. The entry is stale once that generation changes.
+   * Caches for the objects that compute a node's expected GPU fragmentation. That computation depends on
+   * which of the cluster's common GPU task types the node can run.
+   * - `kinds` has one object for each set of task types. Nodes that can run the same types share it.
+   * - `bySlot` has the object for each node.
+   * - `asOf` has each node's change counter at the time of caching. A `bySlot` entry is stale once that
+   *   counter changes.
    */
   kinds: Map<string, ExpectedFragmentation>;
   bySlot: (ExpectedFragmentation | undefined)[];
@@ -108,7 +113,10 @@ interface Placing {
   left: readonly number[];
 }
 
-/** Returns the increase in the node's expected fragmentation, in thousandths of a GPU. */
+/**
+ * Returns how much placing the task would increase the node's expected fragmentation, in thousandths of a
+ * GPU. Expected fragmentation is the free GPU capacity that a typical task could not use.
+ */
 function grownAt(state: ScoreState, snapshot: Snapshot, { slot, free, left }: Placing): number {
   if (free.length === 0) return 0;
   const expected = expectedAt(state, snapshot, slot);

@@ -148,9 +148,9 @@ function dimension(topologyKey: string, amountOf: Dimension['amountOf']): Dimens
 }
 
 /**
- * Returns one counter for each topology key in `terms`. A counter has one value per topology domain, which
- * depends on the tasks that are already placed in that domain. For each affinity term of those tasks that
- * also appears in `terms`, the value grows by `amount(term)`.
+ * Returns counters for the affinity terms of tasks that are already placed, one counter per topology key in
+ * `terms`. A counter has one value per topology domain, such as a zone. Each placed task adds `amount(term)`
+ * to its domain's value, once for each of its terms that is in `terms`.
  */
 function heldDimensions(
   terms: readonly PlacedTaskTerm[],

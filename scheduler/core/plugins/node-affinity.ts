@@ -23,8 +23,8 @@ type Preferences = NonNullable<
 interface ScoreState {
   preferences: Preferences;
   /**
-   * The sum of the weights of the task's preferred node affinity terms. A node that matches every term scores
-   * 100.
+   * The total weight of the task's preferred node affinity terms. A node's score is the weight of the terms
+   * that it matches, as a percentage of this total.
    */
   sum: number;
   verdicts: Uint8Array;

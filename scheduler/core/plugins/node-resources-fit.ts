@@ -14,7 +14,10 @@ export interface Need {
    * zero fits on every node, so it is not checked.
    */
   amount: number;
-  /** The resource's columns in the node table, or undefined if no node has the resource. */
+  /**
+   * The amounts of this resource on all nodes, as arrays with one entry per node. Undefined if no node has
+   * the resource.
+   */
   columns: ResourceColumns | undefined;
 }
 
@@ -50,7 +53,10 @@ export const nodeResourcesFit = {
     isFree(needsOf(task.requests, snapshot), event.slot),
 } satisfies Plugin<Need[]>;
 
-/** Reports whether the node has enough of every resource free, not counting reservations. */
+/**
+ * Reports whether the node has enough free capacity for every requested resource. Capacity that a Reservation
+ * holds does not count as free.
+ */
 export function isFree(needs: readonly Need[], slot: number): boolean {
   for (let at = 0; at < needs.length; at++) {
     const { amount, columns } = needs[at]!;

@@ -13,8 +13,8 @@ interface Reserved {
   reservation: string;
   requests: SchedulingTask['requests'];
   /**
-   * The resources that must be free on the node outside the Reservation. They are needed only if the task
-   * does not fit in its Reservation's capacity.
+   * The task's resource requests. If the task does not fit in the capacity that its Reservation holds on a
+   * node, the node must have this much unreserved capacity free.
    */
   needs: readonly Need[];
   /**

@@ -1,9 +1,13 @@
 /**
- * Minimizes stranded resources. Free capacity is stranded if it cannot be used because another resource on
- * the node has run out.
- * For each resource, the plugin computes the percentage that would be free, and subtracts that of the
- * scarcest resource. The score is 100 minus the mean of these differences. Together with BestFit, this gives
- * Borg's hybrid score, which has the same aim (EuroSys'15 section 3.2).
+ * A scoring plugin that minimizes stranded resources. Free capacity is stranded if it cannot be used because
+ * another resource on the node has run out.
+ *
+ * Suppose that placing the task would leave 50% of a node's CPU and 10% of its memory free. Whatever exceeds
+ * the lowest of these percentages counts as stranded: 40 for CPU and 0 for memory. The score is 100 minus the
+ * mean, here 80.
+ *
+ * Together with the BestFit plugin, this gives Borg's hybrid score, which has the same aim (EuroSys'15
+ * section 3.2).
  */
 import type { Plugin } from '../plugin.ts';
 import { bestFit, describeUtilization, type ScoredResource } from './best-fit.ts';

@@ -10,7 +10,10 @@ import { feasible, type Plugin } from '../plugin.ts';
 import type { SchedulingTask } from '../snapshot/scheduling-task.ts';
 import type { Snapshot } from '../snapshot/snapshot.ts';
 
-/** The prefix of taints that reflect a node's condition, as opposed to dedicating it to certain workloads. */
+/**
+ * The key prefix of taints that report a node's condition, such as `node.kubernetes.io/not-ready`. Other
+ * taints dedicate a node to certain workloads.
+ */
 export const stateTaintPrefix = 'node.kubernetes.io/';
 
 /**
@@ -104,8 +107,8 @@ export function admitsByTaints(
 }
 
 /**
- * Counts the taints that the task does not tolerate in each entry of `taintSets`. Each entry is a distinct
- * combination of node taints. Returns undefined in the common case that the task tolerates every taint.
+ * For each entry of `taintSets`, counts the taints that the task does not tolerate. Each entry is a distinct
+ * combination of node taints. Returns undefined if the task tolerates every taint, which is the common case.
  */
 function countIntolerable(
   taintSets: readonly (readonly Taint[])[],

@@ -14,8 +14,8 @@ interface FilterState {
   /** The reason why one of the task's PersistentVolumeClaims currently cannot be used on any node. */
   problem: string | undefined;
   /**
-   * For each of the task's volumes that already exists, the node that holds the volume and the name of the
-   * volume's PersistentVolumeClaim.
+   * One entry for each of the task's existing volumes: the node that holds the volume, and the name of its
+   * PersistentVolumeClaim.
    */
   places: readonly { node: string; claim: string }[];
   /** Whether any volume must be provisioned. `bytes` is the disk space that the new volumes need. */
@@ -29,7 +29,10 @@ interface FilterState {
   disk: ResourceColumns | undefined;
 }
 
-/** The resource that local volumes are charged to. They share a disk with the tasks' ephemeral storage. */
+/**
+ * The resource that the size of a local volume counts against. Local volumes are on the same disk as the
+ * tasks' ephemeral storage.
+ */
 export const diskResource = 'ephemeral-storage';
 
 export const volumeBinding = {

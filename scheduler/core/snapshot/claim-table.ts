@@ -1,10 +1,10 @@
 /**
- * Tracks the PersistentVolumeClaims that tasks mount, and the nodes that hold their volumes. Part of the node
- * table.
+ * Tracks the PersistentVolumeClaims that tasks mount, and the nodes that hold their volumes. This data is
+ * part of the scheduler's in-memory table of nodes.
  *
- * Invariant: when the first task that uses an unbound claim is placed, the claim is tied to that task's node.
- * The API server provisions the volume on that node when it binds the task. The volume's disk space counts as
- * allocated even before the scheduler sees the volume.
+ * Invariant: an unbound claim is tied to a node as soon as the scheduler places a task that uses the claim on
+ * that node. The API server provisions the volume there when it binds the task. The scheduler counts the
+ * volume's disk space as allocated even before it sees the new volume.
  */
 import type { PersistentVolume, PersistentVolumeClaim, StorageClass } from '../../../api/kinds/resources.ts';
 import {
@@ -17,7 +17,8 @@ import { keyOf } from '../../../api/meta/object-meta.ts';
 import { resourceAmounts } from '../../../api/meta/quantity.ts';
 
 /**
- * The constraints that a PersistentVolumeClaim puts on scheduling. Equal states serialize to the same JSON.
+ * The constraints that a PersistentVolumeClaim puts on scheduling. Two values with the same constraints must
+ * serialize to the same JSON, because the JSON is part of a cache key.
  */
 export interface ClaimState {
   /** The node on which the claim's volume exists or will be provisioned. */

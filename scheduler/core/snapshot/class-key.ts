@@ -1,9 +1,9 @@
 /**
- * Returns the key of the task's equivalence class. Tasks in one class get the same scheduling decision. They
- * have three things in common:
- * - Their own scheduling requirements (`signature`).
- * - The affinity terms of placed tasks that select them.
- * - The state of their PersistentVolumeClaims.
+ * Returns the key of the task's equivalence class. Tasks in one class get the same scheduling decision. Two
+ * tasks are in the same class if all of these hold:
+ * - They have the same scheduling requirements (`signature`).
+ * - Tasks that are already on nodes select both with the same affinity terms.
+ * - Their PersistentVolumeClaims are in the same state.
  *
  * The key is valid only for the current snapshot.
  */

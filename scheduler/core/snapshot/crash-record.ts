@@ -5,10 +5,7 @@
 import type { Task } from '../../../api/kinds/tasks/task.ts';
 import { controllerOf } from '../../../api/meta/object-meta.ts';
 
-/**
- * The maximum number of entries in the failure history. There is one entry for each pair of job and task
- * index.
- */
+/** The maximum number of task indexes, across all jobs, for which the scheduler remembers failures. */
 const maxWorks = 10_000;
 
 export class CrashRecord {

@@ -2,10 +2,13 @@
  * Computes expected fragmentation (Weng et al., USENIX ATC'23). This is the amount of a node's free GPU
  * capacity that a random task from the workload could not use. Amounts are in thousandths of a GPU.
  *
- * The workload is modeled as a list of typical tasks, which represent its most common resource requests. If a
- * typical task does not fit on the node, all free GPU capacity is unusable for it. If it fits, only the free
- * capacity of GPUs that are too full for it is unusable. The result is the mean over the typical tasks,
- * weighted by their frequency.
+ * The workload is modeled as a list of typical tasks, which represent its most common resource requests. The
+ * unusable capacity is computed for each typical task:
+ * - If the task does not fit on the node, all free GPU capacity is unusable.
+ * - If the task fits, the unusable part is the free capacity of each GPU that has less free than the task
+ *   needs.
+ *
+ * The result is the mean over the typical tasks, weighted by their frequency.
  */
 
 export interface TypicalTask {
@@ -17,9 +20,9 @@ export interface TypicalTask {
   gpus: number;
   gpuMilli: number;
   /**
-   * The fraction of the workload's tasks that have these resource requests. When the scheduler evaluates a
-   * node, it leaves out the tasks that cannot use the node's GPUs. The fractions of the remaining tasks can
-   * therefore sum to less than 1.
+   * The fraction of the workload's tasks that have this combination of resource requests. For a given node,
+   * the fractions can sum to less than 1, because the scheduler leaves out tasks that cannot use the node's
+   * GPUs.
    */
   share: number;
 }
@@ -49,16 +52,15 @@ export function typicalShares<T extends { count: number }>(shapes: Iterable<T>):
 }
 
 /**
- * Computes how much of a node's free GPU capacity is unusable for the workload's most common tasks
- * (`typicals`). Several nodes can share one instance of this class if the same subset of those tasks may run
- * on each of them.
+ * Computes how much of a node's free GPU capacity the most common kinds of task (`typicals`) cannot use.
+ * Nodes can share one instance of this class if they allow the same kinds of task to run.
  */
 export class ExpectedFragmentation {
   readonly #typicals: readonly (TypicalTask & { size: number })[];
   readonly #useless: number;
   /**
-   * The distinct sizes of the GPU requests of the workload's most common tasks. A size is the amount that a
-   * task requests from a single GPU, in thousandths of a GPU.
+   * The distinct GPU request sizes among the workload's most common tasks. A size is the share of a single
+   * GPU that a task requests, in thousandths.
    */
   readonly #sizes: readonly number[];
   /**
@@ -77,7 +79,9 @@ export class ExpectedFragmentation {
   }
 
   /**
-   * Returns a node's expected fragmentation, given its free millicores and the free thousandths of each GPU.
+   * Returns how much of a node's free GPU capacity a typical task could not use, in thousandths of a GPU.
+   * `cpuFree` is the node's free CPU in millicores. `free` holds the free capacity of each GPU, also in
+   * thousandths.
    */
   of(cpuFree: number, free: ArrayLike<number>): number {
     const all = this.#countDevices(free);
@@ -91,9 +95,10 @@ export class ExpectedFragmentation {
   }
 
   /**
-   * Computes two values for each size of GPU request. `#devices` gets the number of GPUs that have enough
-   * free capacity for the request. `#scraps` gets the total free capacity of the other GPUs. Returns the
-   * total free capacity of all GPUs.
+   * Returns the total free capacity of a node's GPUs. Also fills two arrays, each with one entry per GPU
+   * request size:
+   * - `#devices`: the number of GPUs that have enough free capacity for a request of that size.
+   * - `#scraps`: the total free capacity of the GPUs that do not.
    */
   #countDevices(free: ArrayLike<number>): number {
     let all = 0;

@@ -1,16 +1,17 @@
 /**
- * Tracks the requests of the cluster's GPU tasks as a forecast of future GPU demand. Part of the node table.
+ * Forecasts GPU demand from the requests of the cluster's GPU tasks. Part of the scheduler's node table.
  *
- * Invariant: the forecast (`typicals`) remains the same object until `change` returns true. A forecast that
- * was computed from N tasks is recomputed only after N/2 tasks have been added or removed. This keeps a busy
- * cluster from rescoring all nodes for every task.
+ * Each new forecast makes the scheduler rescore all nodes, which is too costly to do for every task. A
+ * forecast that was computed from N tasks is therefore kept until N/2 tasks have been added or removed.
+ *
+ * Invariant: the forecast (`typicals`) remains the same object until the `change` method returns true.
  */
 import type { Affinity } from '../../../api/kinds/tasks/task-spec.ts';
 import { typicalShares } from './expected-fragmentation.ts';
 
 /**
- * The shape of a GPU task: its CPU and GPU requests and its node constraints. Tasks with the same key are
- * equivalent for GPU scoring.
+ * The CPU request, GPU request and node constraints of a GPU task. GPU scoring treats tasks with the same
+ * `key` as equivalent.
  */
 export interface GpuDemand {
   readonly key: string;
@@ -34,8 +35,11 @@ export class GpuDemandMix {
   #changesLeft = 1;
 
   /**
-   * Adds a task to the GPU demand if `count` is 1, or removes one if `count` is -1. `demand` describes the
-   * task's requests and constraints. Returns whether the demand forecast (`typicals`) was recomputed.
+   * Adds a task to the statistics on GPU requests (`count` is 1), or removes a task from them (`count` is
+   * -1). `demand` holds the task's requests and node constraints.
+   *
+   * The forecast of GPU demand (`typicals`) is recomputed from these statistics only occasionally. Returns
+   * true if this call recomputed it.
    */
   change(demand: GpuDemand, count: 1 | -1): boolean {
     const known = this.#counts.get(demand.key) ?? { demand, count: 0 };

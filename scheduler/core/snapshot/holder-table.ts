@@ -8,8 +8,8 @@ export class HolderTable {
   readonly #holders = new Map<string, RunningTally>();
 
   /**
-   * Returns how many tasks on each node have this key, such as a host port or a job name. The result is
-   * indexed by the node's row in the node table.
+   * Returns the number of tasks on each node that are recorded under `key`. A key is, for example, a host
+   * port or a job name. The result is indexed by the node's row in the node table.
    */
   holders(key: string): Tally {
     return this.#holders.get(key) ?? emptyTally;

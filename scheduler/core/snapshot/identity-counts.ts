@@ -1,16 +1,20 @@
 /**
- * Counts the tasks on each node by identity (namespace, labels and affinity terms), and how many of those
- * tasks are terminating. Part of the node table.
+ * Counts the tasks on each node, grouped by identity. Tasks have the same identity if they have the same
+ * namespace, labels and affinity terms. Also counts how many tasks in each group are terminating. The counts
+ * are part of the scheduler's in-memory table of nodes.
  */
 import type { TaskIdentity } from './task-identity.ts';
 
 export interface Presence {
   count: number;
-  /** The number of tasks included in `count` that are terminating. */
+  /** How many of the `count` tasks are terminating. */
   ending: number;
 }
 
-/** A change in the number of tasks on a node that have the same namespace, labels and affinity terms. */
+/**
+ * A change in a node's count of similar tasks. Tasks are similar if they have the same namespace, labels and
+ * affinity terms.
+ */
 export interface TaskChange {
   identity: TaskIdentity;
   count: number;
@@ -42,9 +46,9 @@ export class PresenceTable {
   }
 
   /**
-   * Applies `change` to the number of tasks on the node that have a given identity. An identity is a task's
-   * namespace, labels and affinity terms. All tasks with equal identities share one canonical identity
-   * object. The function returns `change` with its identity replaced by that canonical object.
+   * Updates a node's count of the tasks that have the identity `change.identity`. An identity consists of a
+   * task's namespace, labels and affinity terms. Identities are interned, so equal ones share one object.
+   * Returns `change` with the interned identity.
    */
   change(slot: number, change: TaskChange): TaskChange {
     const { count, ending } = change;

@@ -11,8 +11,8 @@ import type { Topology } from './topology.ts';
 
 interface Counted {
   /**
-   * The value of the node table's topology change counter (`topologyChanges`) when the job's task counts per
-   * topology domain were computed. If the counter has changed since then, those counts are stale.
+   * Used to detect stale per-domain task counts. It holds the value that the node table's `topologyChanges`
+   * counter had when the counts were computed. If the counter has changed since then, the counts are stale.
    */
   asOf: number;
   byDomain: RunningTally;
@@ -20,8 +20,9 @@ interface Counted {
 
 export class JobTable {
   /**
-   * The jobs whose preemption cost has changed. The node table must mark every node that runs a task of such
-   * a job as changed. A job stays in this set until its nodes have been marked.
+   * The jobs whose tasks have become cheaper or more expensive to preempt. For each of these jobs, the
+   * scheduler's node table must record a change on every node that runs one of the job's tasks. The job is
+   * then removed from this set.
    */
   readonly changed = new Set<string>();
   readonly #holders = new HolderTable();

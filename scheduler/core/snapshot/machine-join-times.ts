@@ -11,7 +11,10 @@ export class MachineTimes {
   readonly #joinedMs = new Map<number, number>();
   readonly #onKind: () => void;
 
-  /** `onKind` is called when the first autoscaled machine is added and when the last is removed. */
+  /**
+   * The `onKind` callback runs when the cluster gains its first autoscaled node, and when it loses its last
+   * one.
+   */
   constructor(onKind: () => void) {
     this.#onKind = onKind;
   }

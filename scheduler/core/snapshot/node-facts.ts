@@ -30,8 +30,8 @@ export interface NodeFacts {
   /** Whether the node can provision local volumes for PersistentVolumeClaims. */
   provisionsVolumes: boolean;
   /**
-   * The time at which the node joined, in milliseconds since the epoch. Set only if the node belongs to a
-   * node pool, whose machines are removed when they are idle.
+   * The time at which the node joined the cluster, in milliseconds since the epoch. Set only for nodes in a
+   * node pool. Unlike other nodes, the autoscaler may remove these when they are idle.
    */
   joinedMs?: number;
 }

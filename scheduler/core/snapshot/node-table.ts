@@ -70,8 +70,8 @@ export class NodeTable implements Snapshot {
   changes = 0;
   layout = 0;
   /**
-   * A ring buffer of the table rows that changed most recently. Change n is at index n modulo the length,
-   * which is a power of two.
+   * A ring buffer that logs recent changes to the node table. Each entry is the number of the row that
+   * changed. The nth change is at index `n % length`, and the length is a power of two.
    */
   #log = new Int32Array(changesKept(firstCapacity));
   #logTasks: (TaskChange | undefined)[] = [];
@@ -219,7 +219,8 @@ export class NodeTable implements Snapshot {
     this.#setDomains(slot, facts.labels);
     this.#devices.setNames(slot, facts.devices);
     this.imageBytes[slot] = facts.images;
-    // A node that reports no `pods` limit accepts any number of tasks, as in the API server's check.
+    // If a node reports no `pods` limit, allow any number of tasks on it. The API server applies the same
+    // rule.
     this.#setAllocatable(slot, { pods: Number.POSITIVE_INFINITY, ...facts.allocatable });
     this.#touch(slot);
     this.factsGeneration[slot] = this.changes;
@@ -242,7 +243,7 @@ export class NodeTable implements Snapshot {
     this.#releaseSlot(slot);
   }
 
-  /** Charges a task's resources, ports, GPUs and claims to the node. */
+  /** Records that a task uses resources, ports, GPUs and PersistentVolumeClaims on the node. */
   charge(name: string, footprint: Footprint): void {
     const { requests, ports, job, devices, claims, gpuDemand, identity, unitUse } = footprint;
     const slot = this.#slotFor(name);
@@ -284,11 +285,12 @@ export class NodeTable implements Snapshot {
   }
 
   /**
-   * Marks a task on the node as terminating, or clears the mark. The change is added to the table's change
-   * log, because topology spreading ignores terminating tasks.
+   * Marks a task on the node as terminating, or clears the mark. Topology spreading ignores terminating
+   * tasks, so the node's cached scheduling results may become stale. The node is added to the change log to
+   * have them recomputed.
    *
-   * A terminating task still holds its resources. This method therefore does not increment `capacityGeneration`, the
-   * counter of changes that free capacity.
+   * `capacityGeneration`, which counts the changes that free capacity, is not incremented. A terminating task
+   * still holds its resources.
    */
   markEnding(name: string, { identity }: Footprint, ending: boolean): void {
     this.#touch(this.#slotFor(name), { identity, count: 0, ending: ending ? 1 : -1 });
@@ -308,8 +310,8 @@ export class NodeTable implements Snapshot {
   }
 
   /**
-   * Adds the node to the table's change log, so that the node's cached scheduling results are recomputed.
-   * Call this method when the node's tasks change in a way that does not modify any column of the table.
+   * Marks the node as changed, so that its cached scheduling results are recomputed. Call this method when
+   * the node's tasks change but its row in the node table stays the same.
    */
   noteChange(name: string): void {
     const slot = this.#slots.get(name);
@@ -322,9 +324,8 @@ export class NodeTable implements Snapshot {
   }
 
   /**
-   * Processes the jobs whose preemption cost has changed (see `noteJob`). Marks every node that runs one of
-   * these jobs as changed, which invalidates the node's cached scheduling results. A job is processed only
-   * once, even if its cost changed several times.
+   * Invalidates the cached scheduling results of every node that runs a job whose preemption cost has
+   * changed. `noteJob` collects these jobs. Each job is handled once, even if its cost changed several times.
    */
   settleJobs(): void {
     for (const job of this.#jobs.changed)
@@ -333,8 +334,9 @@ export class NodeTable implements Snapshot {
   }
 
   /**
-   * Allocates a volume's disk space on the node, or releases the space if `bytes` is negative. The volume is
-   * counted like a task, so the node's row in the table is not freed while the volume exists.
+   * Allocates disk space on the node for a volume, or releases the space if `bytes` is negative. The volume
+   * also increases the node's task count. This keeps the node's row in the node table from being freed while
+   * the volume exists.
    */
   #chargeDisk(name: string, bytes: number): void {
     const slot = this.#slotFor(name);

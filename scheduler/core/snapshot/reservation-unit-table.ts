@@ -17,9 +17,9 @@ import {
 import { addAmounts, type ResourceAmounts } from '../../../api/meta/quantity.ts';
 
 /**
- * A reference to a placeholder task, which runs nothing and only holds capacity for a Reservation. Each task
- * that uses the placeholder's capacity has this reference. The placeholder also has one, which points to
- * itself.
+ * Identifies the reserved capacity that a task belongs to. A Reservation holds capacity through placeholder
+ * tasks, which run nothing. For a task that uses such capacity, this names the placeholder. For a
+ * placeholder, it names the placeholder itself.
  */
 export interface UnitUse {
   /** The `namespace/name` of the placeholder task that holds capacity for the Reservation. */
@@ -33,9 +33,9 @@ export interface UnitUse {
 
 interface Unit extends UnitCapacity {
   /**
-   * A placeholder task holds capacity for a Reservation, and this field identifies that Reservation. The
-   * field is undefined if the placeholder task does not exist. In that case, this table entry exists only
-   * because other tasks refer to the missing placeholder.
+   * The Reservation that this entry belongs to. Each entry describes one placeholder task, which holds
+   * capacity for a Reservation. Undefined if other tasks refer to the placeholder task, but the placeholder
+   * itself does not exist.
    */
   reservation: string | undefined;
 }
@@ -72,8 +72,9 @@ export class UnitTable {
   }
 
   /**
-   * Chooses the reserved capacity that a task with these requests would use on this node. Returns the key of
-   * the placeholder task that holds this capacity for the Reservation. The API server makes the same choice.
+   * A Reservation holds capacity on nodes through placeholder tasks. Chooses the placeholder on this node
+   * whose capacity a task with these requests would use, and returns its key. The API server makes the same
+   * choice.
    */
   choose(slot: number, reservation: string, requests: ResourceAmounts): string | undefined {
     const units = this.#bySlot.get(slot);

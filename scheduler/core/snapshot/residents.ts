@@ -7,8 +7,8 @@ import type { Gang } from '../../../api/kinds/tasks/gang.ts';
 import type { Footprint } from './scheduling-task.ts';
 
 /**
- * The value used as the start time of a task that is not bound yet. With this value, the task sorts as the
- * most recently started one.
+ * The start time of a task that is not bound to a node yet. It is later than any real time, so the task sorts
+ * as the most recently started.
  */
 export const notStarted = Number.MAX_SAFE_INTEGER;
 
@@ -30,8 +30,8 @@ export interface Resident {
    */
   readonly isReservation: boolean;
   /**
-   * `job` is the `namespace/name` of the task's job. `gang` is set if the task cannot run without the job's
-   * other tasks.
+   * `job` is the `namespace/name` of the task's job. `gang` is set if that job is a gang, whose tasks can
+   * only run together.
    */
   readonly job: string | undefined;
   readonly gang: Gang | undefined;

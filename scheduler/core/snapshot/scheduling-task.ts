@@ -51,7 +51,10 @@ export interface Footprint {
    * placeholder, the field identifies the task itself.
    */
   unitUse?: UnitUse;
-  /** The GPU task's requests and node constraints, which are used to forecast GPU demand. */
+  /**
+   * Set if the task requests GPUs. Holds the task's resource requests and node constraints, from which the
+   * scheduler forecasts GPU demand.
+   */
   gpuDemand?: GpuDemand;
   /**
    * Whether the task is a service, which restarts whenever it exits, as opposed to a batch task, which runs
@@ -92,8 +95,8 @@ export interface SchedulingTask extends Footprint {
   /** The names of the task's scheduling gates. */
   gates?: readonly string[];
   /**
-   * A key that identifies the task's owner and index, and so is the same for every attempt to run that index.
-   * The scheduler uses the key to look up earlier failures (crash-record.ts).
+   * A key made of the task's owner and index. A task and its retries all have the same key, so the scheduler
+   * uses it to look up earlier failures (crash-record.ts).
    */
   work?: string;
   /**
@@ -129,9 +132,8 @@ const commonParts = new JsonMemo<CommonPart>(1000);
 function commonPart(task: Task): CommonPart {
   const { metadata, spec } = task;
   if (!isAdmitted(task)) return commonPartOf(task);
-  // Include the labels in the cache key only if the task has affinity or spread rules. They are left out
-  // otherwise, because each task of a job has a unique label. With labels in the key, the job's tasks cannot
-  // share a cache entry.
+  // Include the task's labels in the cache key only if the task has affinity or spread rules. Each task of a
+  // job has a unique label, so a key with labels prevents the job's tasks from sharing a cache entry.
   const labels = hasInterTaskRules(spec) ? metadata.labels : undefined;
   const key = [metadata.namespace, labels, commonSpec(spec), reservationFor(task)];
   return commonParts.get(key, () => commonPartOf(task));
@@ -176,8 +178,8 @@ function commonPartOf(task: Task): CommonPart {
 }
 
 /**
- * Reports whether the task has inter-task affinity or topology spread rules. The meaning of these rules
- * depends on the task's namespace.
+ * Returns whether the task has inter-task affinity or topology spread rules. The same rule can select
+ * different tasks depending on the task's namespace.
  */
 function isRelated({ near, far, preferred, spread }: TaskRelations): boolean {
   return near.length + far.length + preferred.length + spread.length > 0;

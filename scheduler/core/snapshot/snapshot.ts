@@ -43,7 +43,7 @@ export interface Snapshot {
   readonly nodeCount: number;
   readonly names: readonly string[];
   readonly labels: readonly Labels[];
-  /** For each row of the node table, 1 if the row holds a node and 0 if it is unused. */
+  /** For each index of the per-node arrays, 1 if a node has that index and 0 if the index is unused. */
   readonly present: Uint8Array;
   readonly ready: Uint8Array;
   /** For each row of the node table, 1 if the node is cordoned and 0 otherwise. */
@@ -87,13 +87,15 @@ export interface Snapshot {
    */
   readonly capacityGeneration: number;
   /**
-   * Takes the sequence number of a change to the node table, and returns the row that changed. The change
-   * must still be in the change log: `forgottenChanges` < number ≤ `changes`.
+   * Changes to the node table are numbered in sequence. Returns the table row that change `number` affected.
+   * Only recent changes are remembered, so `number` must be greater than `forgottenChanges` and at most
+   * `changes`.
    */
   changedSlot(number: number): number;
   /**
-   * Takes the sequence number of a change to the node table, and returns how that change affected the node's
-   * task counts. Returns undefined if no count changed, for example because only the Node object was updated.
+   * Returns how one change to the scheduler's node table affected the task counts of the changed node.
+   * `number` is the change's sequence number. Returns undefined if no count changed, for example because only
+   * the Node object was updated.
    */
   taskChange(number: number): TaskChange | undefined;
   /**
@@ -108,9 +110,9 @@ export interface Snapshot {
   resource(name: string): ResourceColumns | undefined;
   readonly units: Pick<UnitTable, 'choose'>;
   /**
-   * The machines that the cluster autoscaler added, and the times at which they joined the cluster. The
-   * snapshot's `layout` version number increases when the first of these machines is added or the last one is
-   * removed. A new version number invalidates the state that plugins have cached.
+   * The machines that the cluster autoscaler added, and the times at which they joined the cluster. When this
+   * set becomes empty or stops being empty, the snapshot increments its `layout` version. That invalidates
+   * the state that plugins have cached.
    */
   readonly machines: Pick<MachineTimes, 'count' | 'joinedMs'>;
   /** The tasks on each node, with their start times. */
@@ -118,8 +120,9 @@ export interface Snapshot {
   /** The container images on each node, with their sizes in bytes. */
   readonly imageBytes: readonly ReadonlyMap<string, number>[];
   /**
-   * Returns the number of failed attempts of a task (see `SchedulingTask.work`) on each node, by node table
-   * row. Omits nodes without failures.
+   * Returns how often earlier attempts to run a task failed on each node. `work` is a key that is the same
+   * for all of those attempts (see `SchedulingTask.work`). The result is keyed by the node's row in the node
+   * table, and omits nodes without failures.
    */
   crashesOf(work: string): ReadonlyMap<number, number>;
   /**
@@ -130,8 +133,9 @@ export interface Snapshot {
   /** Returns the state of the PersistentVolumeClaim with this `namespace/name`. */
   claim(key: string): ClaimState;
   /**
-   * The expected mix of GPU task requests. Empty if the cluster runs no GPU tasks. When the mix changes, the
-   * snapshot's `layout` counter is incremented, which invalidates cached plugin state.
+   * The typical resource requests of GPU tasks, each with the fraction of GPU tasks that have those requests.
+   * Empty if the cluster runs no GPU tasks. A change to this list increments the snapshot's `layout` counter,
+   * which invalidates the state that plugins have cached.
    */
   readonly gpuDemand: readonly TypicalDemand[];
   /**
@@ -150,8 +154,8 @@ export interface Snapshot {
   /** Returns all placed tasks, grouped by identity (namespace, labels and affinity terms). */
   tasksByIdentity(): Iterable<TasksWithIdentity>;
   /**
-   * Finds the affinity terms that select the given task, among the terms of all tasks that are already on
-   * nodes. Returns each distinct term once, in a stable order.
+   * Returns the inter-task affinity terms that select the given task. The terms come from the tasks that are
+   * already on nodes. Each distinct term is returned once, in a stable order.
    */
   termsSelecting(task: TaskIdentity): readonly PlacedTaskTerm[];
   topology(key: string): Topology;

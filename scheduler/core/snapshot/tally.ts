@@ -1,6 +1,6 @@
 /**
- * Counts tasks per node or per topology domain. It also tracks the highest count incrementally, because the
- * spreading plugins need that maximum for every decision. Part of the node table.
+ * Counts tasks per node or per topology domain. The highest count is updated on every change, because the
+ * plugins that spread tasks need it for every scheduling decision.
  */
 
 export interface Tally {

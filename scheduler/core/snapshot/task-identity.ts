@@ -45,8 +45,8 @@ export interface WeightedTerm extends AffinityTerm {
 export interface PlacedTaskTerm extends WeightedTerm {
   readonly key: string;
   /**
-   * Whether this term is required anti-affinity. If so, tasks that match the term cannot be scheduled in the
-   * topology domain of the task that has the term.
+   * Whether this is a required anti-affinity term. Such a term keeps matching tasks out of the topology
+   * domain in which the term's own task runs.
    */
   refuses: boolean;
 }
@@ -54,8 +54,8 @@ export interface PlacedTaskTerm extends WeightedTerm {
 /** A task's inter-task affinity, anti-affinity and topology spread rules. */
 export interface TaskRelations {
   /**
-   * The required affinity terms. For each term's topology key, a candidate node belongs to one topology
-   * domain. The node qualifies if each of those domains contains a task that matches all of the terms.
+   * The task's required affinity terms. For each term, the node's topology domain (its zone, for example)
+   * must contain a task that matches all of the terms.
    */
   near: readonly AffinityTerm[];
   /**

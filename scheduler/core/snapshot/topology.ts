@@ -1,6 +1,6 @@
 /**
- * Groups nodes into domains for one topology key: nodes with the same label value form a domain. Part of the
- * node table.
+ * Groups nodes into topology domains by one label, such as the zone label. Nodes with the same value for the
+ * label form a domain. The grouping is part of the scheduler's in-memory table of nodes.
  */
 import type { Labels } from '../../../api/meta/label-selector.ts';
 
@@ -14,7 +14,7 @@ export class Topology {
    * scheduler's node table. An entry is -1 if the row is unused or the node lacks the topology label.
    */
   domainOf: Int32Array;
-  /** The nodes in each topology domain, as row numbers in the node table. */
+  /** For each topology domain, the indexes of its nodes in the scheduler's node table. */
   readonly members: number[][] = [];
   readonly #numbers = new Map<string, number>();
 

@@ -7,8 +7,8 @@ import { addAmounts, isWithin, type ResourceAmounts } from '../../../api/meta/qu
 import type { MachineKind } from '../../cluster-autoscaler/machine-cover.ts';
 
 /**
- * The maximum number of branch-and-bound iterations that the integer program solver runs. Only large problems
- * need more iterations. For a large problem, a solution with fractional machine counts is close enough.
+ * The maximum number of branch-and-bound iterations for the integer program solver. Only large problems reach
+ * this limit. For those, a solution with fractional machine counts is close enough.
  */
 const maxIterations = 2000;
 /** The tolerance for floating-point error in sums of resource amounts. */

@@ -26,7 +26,8 @@ interface Machine {
 }
 
 /**
- * The duration of a task that never finishes. It is finite because end times are subtracted from each other.
+ * The duration to assume for a task that never finishes. This is a large number instead of Infinity, because
+ * the simulation subtracts end times from each other, and Infinity minus Infinity is NaN.
  */
 const forEver = 1e12;
 
@@ -82,8 +83,8 @@ function endRuns({ runs, free }: Machine, at: number): void {
 }
 
 /**
- * Returns the existing machine that would need the least extra uptime to run the task. Returns undefined if a
- * new machine would be at least as cheap.
+ * Returns the existing machine that can run the task with the least extra uptime, that is, whose shutdown
+ * would be delayed the least. Returns undefined if a new machine would be at least as cheap.
  */
 function bestFor({ endsAt, requests }: Run, at: number, machines: readonly Machine[]): Machine | undefined {
   let best: Machine | undefined;

@@ -30,7 +30,10 @@ export const loads: Readonly<Record<Load, (options: LoadOptions) => SimTask[]>> 
     ]),
 };
 
-/** The task sizes, as CPU cores, GiB of memory and percentage of all tasks. */
+/**
+ * The simulated task sizes. Each entry is `[CPU cores, GiB of memory, percentage of tasks that have this
+ * size]`.
+ */
 const sizes = [
   [0.5, 1, 30],
   [1, 4, 30],
@@ -43,7 +46,10 @@ const meanCores = sizes.reduce((sum, [cores, , share]) => sum + (cores * share) 
 const day = 86_400;
 const stepSeconds = 300;
 
-/** Returns the load factor for the time of day, from one third to 1. Time 0 is the peak at noon. */
+/**
+ * Returns the simulated load at a time of day, as a fraction of the peak load. The result ranges from 1 at
+ * noon (`seconds` = 0) to 1/3 at midnight.
+ */
 function ofDay(seconds: number): number {
   return 0.667 + 0.333 * Math.cos((2 * Math.PI * seconds) / day);
 }

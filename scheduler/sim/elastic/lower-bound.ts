@@ -1,9 +1,10 @@
 /**
  * Computes a lower bound on total machine uptime. No autoscaling policy can do better, even one that knows
  * the future.
- * At every instant, it counts the cheapest set of whole machines that covers the total resource requests.
- * This assumes that tasks can be split and moved at no cost, and that machines are provisioned and removed
- * instantly.
+ *
+ * For each point in time, the calculation finds the cheapest set of whole machines that covers the total
+ * resource requests. It assumes that tasks can be split and moved at no cost, and that machines are
+ * provisioned and removed instantly.
  */
 import { taskRequests } from '../../../api/kinds/tasks/task-request.ts';
 import { addAmounts, isWithin, type ResourceAmounts } from '../../../api/meta/quantity.ts';
@@ -49,14 +50,14 @@ export function leastMachineSeconds(
   return sum;
 }
 
-/** Tracks the lowest possible cost of machines that could run all currently running tasks. */
+/** Tracks a lower bound on the cost of the machines that are needed for the currently running tasks. */
 class RunningCosts {
   readonly #kinds: readonly MachineKind[];
   readonly #capacity: CheapestCapacity;
   readonly #used: ResourceAmounts = {};
   /**
-   * The number of running tasks for each machine cost. A task is counted under the cost of the cheapest
-   * machine type that could run the task.
+   * Counts the running tasks by the cost of the cheapest machine type that could run them. The key is that
+   * cost, and the value is the number of tasks.
    */
   readonly #singles = new Map<number, number>();
 
@@ -76,8 +77,8 @@ class RunningCosts {
   }
 
   /**
-   * Returns the minimum cost of machines for the running tasks. The result is never less than the cost of one
-   * machine that fits the largest task.
+   * Returns a lower bound on the cost of the machines that the running tasks need. The machines must cover
+   * the tasks' total requests, and the largest task must fit on a single machine.
    */
   least(): number {
     const singles = [...this.#singles.keys()].filter(Number.isFinite);

@@ -55,7 +55,10 @@ export interface LoadStudy {
 export interface StudyOptions
   extends Pick<ElasticOptions, 'pools' | 'arrivalSeconds' | 'lostArrivals' | 'lifeSeconds' | 'seed'> {
   load: string;
-  /** The trace time at which the study stops. Defaults to the arrival of the last task. */
+  /**
+   * The simulated time, in seconds, at which the simulation stops. Defaults to the time at which the last
+   * task of the trace arrives.
+   */
   untilSeconds?: number;
   /** The scheduling profile. If unset, the default profile is used. */
   profile?: Profile;
@@ -122,8 +125,9 @@ export function studyPolicies(all: readonly SimTask[], options: StudyOptions): L
 }
 
 /**
- * Returns a batch task without its `spec.job`, which turns off job spreading for it. This models the
- * schedulers used with other autoscalers, which do not spread the tasks of a batch job.
+ * Removes `spec.job` from a batch task, so that the simulated scheduler does not spread the job's tasks
+ * across nodes. This models other cluster autoscalers, whose schedulers do not spread batch jobs. Service
+ * tasks are returned unchanged.
  */
 function withoutBatchJob({ task, ...one }: SimTask): SimTask {
   if (isService(task)) return { ...one, task };

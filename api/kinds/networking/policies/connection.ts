@@ -21,8 +21,8 @@ export interface ConnectionEndpoint {
 export type SideVerdict = { direction: Direction } & (
   | { allowed: true; why: 'Rule'; by: Allowance }
   /**
-   * The reason `SharedNetwork` means that the task has no IP address of its own. Network policies therefore
-   * cannot distinguish the task from its node.
+   * The connection is allowed without matching a network policy rule. `SharedNetwork` means that the task has
+   * no IP address of its own, so policies cannot distinguish the task from its node.
    */
   | { allowed: true; why: 'NotSelected' | 'SharedNetwork' | 'OwnNode' | 'Itself' | 'Outside' }
   /**

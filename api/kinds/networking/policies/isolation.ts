@@ -27,8 +27,8 @@ export interface Allowance {
   /** The allowed peers. If unset, all peers are allowed. */
   peers?: Peer[];
   /**
-   * The allowed ports. If unset, all ports of all protocols are allowed. The exception is an entry of `peers`
-   * that has a named port: for that peer, only the named port is allowed.
+   * The allowed ports. If unset, all ports of all protocols are allowed, with one exception: a peer that has
+   * its own named port is limited to that port.
    */
   ports?: PortRange[];
 }

@@ -28,13 +28,16 @@ export const peersLabel = 'gantry.dev/network-peers';
 
 export interface PeerGroup {
   id: string;
-  /** Limits the group to this namespace. If unset, `namespaceSelector` selects the namespaces. */
+  /**
+   * The only namespace in which pods are selected. If unset, pods are selected in the namespaces that match
+   * `namespaceSelector`.
+   */
   namespace?: string;
   namespaceSelector?: LabelSelector;
   podSelector: LabelSelector;
   /**
-   * If set, the group includes only pods that declare this named port. Only traffic to that port matches the
-   * group.
+   * If set, this group of NetworkPolicy peers includes only pods that declare this named port. Only traffic
+   * to that port matches the group.
    */
   port?: NamedPort;
 }

@@ -22,8 +22,8 @@ export interface ConnectionAttempt {
    */
   port: number;
   /**
-   * Reports whether `element` belongs to a peer group, which is a set of pods that a policy rule selects
-   * (peer-groups.ts). `element` is an address, or an address with a port.
+   * Reports whether `element` belongs to a peer group. A peer group is the set of pods that a network policy
+   * rule selects (see peer-groups.ts). `element` is an IP address, optionally with a port.
    */
   isIn: (group: PeerGroup, element: string) => boolean;
 }

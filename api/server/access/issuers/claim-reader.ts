@@ -13,7 +13,8 @@ import type { ClaimRule, ClaimSource, IssuerConfig } from './issuer-config.ts';
 export type Claims = Readonly<Record<string, unknown>>;
 
 /**
- * Returns the user for the claims. Throws ApiError Unauthorized with the reason if the claims are rejected.
+ * Maps the claims of an OpenID Connect token to a user. If the claims are not acceptable, throws ApiError
+ * Unauthorized with the reason.
  */
 export type ClaimReader = (claims: Claims) => User;
 
@@ -28,8 +29,8 @@ const nameShape = /^[^\p{C}]{1,253}$/u;
 type Read = (claims: Claims) => unknown;
 
 /**
- * Compiles the issuer's claim mappings and validation rules. If an expression does not compile, throws the
- * error that `fail` returns.
+ * Compiles the CEL expressions in a JWT issuer's claim mappings and validation rules. If any do not compile,
+ * calls `fail` with the problems and throws the error that it returns.
  */
 export function claimReader(
   { claimMappings, claimValidationRules = [], userValidationRules = [] }: IssuerConfig,

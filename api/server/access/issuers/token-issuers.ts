@@ -48,8 +48,8 @@ interface IssuersOptions {
   clock: Clock;
   logger: Logger;
   /**
-   * The path of the file that configures the issuers, for error messages. Unset if they are configured by
-   * flags.
+   * The path of the configuration file that lists the token issuers. It is used in error messages. Unset if
+   * the issuers are configured by flags.
    */
   file?: string;
 }
@@ -127,9 +127,9 @@ export class TokenIssuers {
 }
 
 /**
- * Verifies the token in `authorization`, the value of the Authorization header, against the configured OIDC
- * issuers. If the token is valid, returns a wrapper that accepts this token and passes all other credentials
- * to `authenticator`. If the token is not valid, returns `authenticator` unchanged.
+ * Verifies the token in `authorization` (the Authorization header) against the configured OIDC issuers. If
+ * the token is valid, returns an authenticator that accepts it and delegates all other credentials to
+ * `authenticator`. Otherwise returns `authenticator` unchanged.
  */
 export async function withIssuerToken(
   authenticator: Authenticator,

@@ -1,8 +1,9 @@
 /**
  * Evaluates the CEL expressions of one admission policy for one request.
  *
- * Invariant: the total estimated cost of the expressions is at most `maxCost`, and the size of each policy
- * variable is bounded, even if it is built from other variables.
+ * Invariants:
+ * - The total estimated cost of the expressions is at most `maxCost`.
+ * - Each policy variable has a bounded size, even if it is built from other variables.
  */
 import type { CelProgram } from '../../../kinds/custom/cel-program.ts';
 import { sizeOf } from '../../../kinds/custom/validation-rules.ts';

@@ -158,8 +158,8 @@ function titleOf({ policy, binding }: BoundPolicy): string {
 const auditKey = 'validation.policy.admission.k8s.io/validation_failure';
 
 /**
- * Applies the binding's Warn and Audit actions to a failed validation. Returns whether the binding also
- * denies the request.
+ * Handles a request that failed a ValidatingAdmissionPolicy. The policy's binding lists the actions to take.
+ * This function carries out Warn and Audit, and returns true if the actions include Deny.
  */
 function applyValidationActions(bound: BoundPolicy, { call }: Subject, { message, index }: Failure): boolean {
   const { validationActions = [] } = bound.binding.spec;

@@ -54,8 +54,9 @@ function formFor({ rules = [], excludeResourceRules = [], matchPolicy }: Matcher
   if (excludeResourceRules.some((rule) => subject.forms.some((form) => covers(form)(rule)))) return undefined;
   if (rules.some(covers(own))) return own;
   return subject.forms.find((form) => {
-    // `matchPolicy: Exact` only prevents matching another API version of the same resource. A different
-    // resource that exposes the same objects, such as pods for Gantry tasks, matches under either policy.
+    // With `matchPolicy: Exact`, a rule does not match other API versions of the same resource. It does still
+    // match a different resource that exposes the same objects. For example, a rule for pods matches Gantry
+    // tasks under both match policies.
     const isVersion =
       form.resource.group === own.resource.group && form.resource.resource === own.resource.resource;
     return (matchPolicy === 'Equivalent' || !isVersion) && rules.some(covers(form));
@@ -125,8 +126,9 @@ export interface Condition extends MatchCondition {
 }
 
 /**
- * Compiles an expression that was valid when it was stored. If it no longer compiles, returns a program that
- * throws the compile error when it is run.
+ * Compiles a stored CEL expression. The expression was validated when it was stored. If it nevertheless fails
+ * to compile, this function does not throw. Instead, the returned program throws the compile error when it
+ * runs.
  */
 export function compiled(expression: string, terms: CelCompileOptions): CelProgram {
   try {

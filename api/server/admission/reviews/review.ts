@@ -56,8 +56,8 @@ export class Review {
 interface Details {
   name?: string | undefined;
   /**
-   * The kind of the request body, for a subresource whose body is not stored as part of the object. An
-   * example is Eviction.
+   * The kind of the request body, such as Eviction. Set only for a subresource whose request body is not
+   * stored in the object.
    */
   part?: GroupVersionKind;
   /** Whether admission can only reject the request and not mutate it. */

@@ -1,10 +1,9 @@
 /**
- * Defines the input to admission webhooks and policies. The input consists of a request and the
- * representations (`Form`) in which its object can be sent.
+ * Defines the input to admission webhooks and policies: a request, and the forms in which the request's
+ * object can be sent to them.
  *
- * Each API version of the object's kind is one representation. So is any other kind that exposes the same
- * objects. For example, the API serves each Gantry Task as a Pod too, so a webhook for pods is called for
- * every task.
+ * A form (`Form`) is one kind and API version under which the API serves the object. For example, each Gantry
+ * Task is also served as a Pod, so a webhook for pods is called for every task.
  */
 
 import type { Operation } from '../../../kinds/admission/request-rules.ts';
@@ -39,9 +38,8 @@ export interface Form {
   kind: GroupVersionKind;
   resource: GroupVersionResource;
   /**
-   * Calls the CRD's conversion webhook to convert the request's objects to the API version of this
-   * representation (`Form`). Callers must run this conversion before they pass an object to the `show`
-   * method.
+   * Converts the old and new object of an admission request to the API version in `kind`, by calling the
+   * CRD's conversion webhook. Call this before passing either object to `show`.
    */
   convert?(objects: Objects): Promise<Objects>;
   show(object: AnyObject): AnyObject;
@@ -56,8 +54,8 @@ export interface Subject {
   call: Call;
   operation: Operation;
   /**
-   * The object's representations in each kind and API version in which it is served. The representation that
-   * the request uses comes first.
+   * The kinds and API versions under which the API serves the object, such as Task and Pod. The one that the
+   * request uses comes first.
    */
   forms: readonly [Form, ...Form[]];
   name: string;
@@ -91,9 +89,10 @@ export function formsOf(call: Call, part: GroupVersionKind | undefined): Subject
 const identityForm: Pick<Form, 'show' | 'take'> = { show: (object) => object, take: (changed) => changed };
 
 /**
- * Translates the kind of a subresource's request body for a webhook that is registered for the kind `other`.
- * For example, a webhook for pods receives `PodExecOptions` instead of `TaskExecOptions`. Some body kinds,
- * such as Eviction, are the same for pods and tasks and are returned unchanged.
+ * Returns the kind that an admission webhook sees for the request body of a subresource. `other` is the
+ * object kind that the webhook is registered for. For example, a webhook for Pods sees `PodExecOptions`
+ * instead of `TaskExecOptions`. A body kind that is the same for Pods and Tasks, such as Eviction, is
+ * returned unchanged.
  */
 function partKind(part: GroupVersionKind, own: AnyKind, other: AnyKind): GroupVersionKind {
   if (part.group !== own.group || !part.kind.startsWith(own.kind)) return part;

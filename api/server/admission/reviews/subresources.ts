@@ -14,9 +14,9 @@ import type { GroupVersionKind } from './subject.ts';
 type ReadOptions = (query: URLSearchParams, path: Call['path']) => object;
 
 /**
- * The subresources that open a connection, such as exec. Each has an options object, such as
- * `PodExecOptions`. `suffix` is the last part of that object's kind, such as `ExecOptions`. `read` extracts
- * the options from the request.
+ * The subresources that open a connection, such as exec. Admission receives the request's parameters as an
+ * options object, with a kind such as `PodExecOptions`. `suffix` is the end of that kind's name
+ * (`ExecOptions`). `read` extracts the options from the request.
  */
 const connections: Readonly<Record<string, { suffix: string; read: ReadOptions }>> = {
   exec: { suffix: 'ExecOptions', read: (query) => ({ ...execRequestOf(query), ...containerIn(query) }) },
