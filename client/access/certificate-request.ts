@@ -9,7 +9,13 @@ import { gantrySigners, kubernetesSigners, nodeUserPrefix } from '../../api/kind
 import type { SigningRequest } from '../../api/kinds/certificates/signing-request.ts';
 import { CertificateSigningRequest } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
-import { generateKeys, loadX509, privateKeyPem, signingAlgorithm } from '../../api/meta/certificates/x509.ts';
+import {
+  generateKeys,
+  literalName,
+  loadX509,
+  privateKeyPem,
+  signingAlgorithm,
+} from '../../api/meta/certificates/x509.ts';
 import { conditionOf, isConditionTrue } from '../../api/meta/conditions.ts';
 import { type Clock, sleep, systemClock } from '../../lib/clock.ts';
 import type { Client } from '../client.ts';
@@ -127,9 +133,10 @@ export async function createRequest(
   const x509 = await loadX509();
   const keys = await generateKeys();
   const names = hosts.map((host) => ({ type: isIP(host) ? ('ip' as const) : ('dns' as const), value: host }));
+  const subject = [...organizations.map((organization) => ({ O: [organization] })), { CN: [commonName] }];
   const request = await x509.Pkcs10CertificateRequestGenerator.create(
     {
-      name: [...organizations.map((organization) => ({ O: [organization] })), { CN: [commonName] }],
+      name: literalName(x509, subject),
       keys,
       signingAlgorithm,
       extensions: names.length > 0 ? [new x509.SubjectAlternativeNameExtension(names)] : [],

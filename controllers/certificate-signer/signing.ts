@@ -19,7 +19,7 @@ import {
   readCertificate,
   validityOf,
 } from '../../api/meta/certificates/certificate.ts';
-import { loadX509, serialNumber, type X509 } from '../../api/meta/certificates/x509.ts';
+import { literalName, loadX509, serialNumber, type X509 } from '../../api/meta/certificates/x509.ts';
 
 /** The paths of a CA's certificate and key, both PEM files. */
 export interface CaFiles {
@@ -115,11 +115,12 @@ export async function sign(
   const lifeMs = seconds * 1000;
   const endMs = nowMs + lifeMs - (lifeMs <= shortMs ? 0 : backdateMs);
   const lastMs = authority.notAfter.getTime();
+  const subject = commonName === undefined ? request.subjectName.toJSON() : [{ CN: [commonName] }];
   const certificate = await x509.X509CertificateGenerator.create(
     {
       serialNumber: serialNumber(),
-      subject: commonName === undefined ? request.subjectName.toJSON() : [{ CN: [commonName] }],
-      issuer: authority.subjectName.toJSON(),
+      subject: literalName(x509, subject),
+      issuer: authority.subjectName,
       notBefore: new Date(nowMs - backdateMs),
       // An intermediate CA certificate expires together with its issuer. An earlier expiry would invalidate
       // every certificate that the intermediate CA has signed.

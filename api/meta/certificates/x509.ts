@@ -3,6 +3,7 @@
  * processes never create a certificate. Keys are ECDSA P-256, encoded as PKCS#8 PEM.
  */
 import { randomBytes, webcrypto } from 'node:crypto';
+import type { JsonAttributeAndValue, JsonName, Name } from '@peculiar/x509';
 
 export type X509 = typeof import('@peculiar/x509');
 export type Keys = webcrypto.CryptoKeyPair;
@@ -22,6 +23,19 @@ export function generateKeys(): Promise<Keys> {
 
 export async function privateKeyPem(x509: X509, keys: Keys): Promise<string> {
   return x509.PemConverter.encode(await webcrypto.subtle.exportKey('pkcs8', keys.privateKey), 'PRIVATE KEY');
+}
+
+/**
+ * Builds a subject or issuer name whose values are taken literally. Given plain strings, the library removes
+ * quotes and backslashes, and decodes a value that starts with `#` as hexadecimal. A certificate could then
+ * name another user or group than the one that was checked.
+ */
+export function literalName(x509: X509, name: JsonName): Name {
+  const attribute = ([type, values]: [string, string[]]): JsonAttributeAndValue =>
+    values.some((value) => /^#|["\\]/.test(value))
+      ? { [type]: values.map((utf8String) => ({ utf8String })) }
+      : { [type]: values };
+  return new x509.Name(name.map((part) => Object.assign({}, ...Object.entries(part).map(attribute))));
 }
 
 /** Returns a random 16-byte serial number that is positive and has no leading zero, as RFC 5280 requires. */

@@ -11,6 +11,7 @@ import { backdateMs, certificatesIn, chainOf } from '../../meta/certificates/cer
 import {
   generateKeys,
   keyAlgorithm,
+  literalName,
   loadX509,
   privateKeyPem,
   serialNumber,
@@ -45,7 +46,7 @@ export async function createCertificateAuthority(commonName = 'gantry-ca'): Prom
     {
       ...validity(authorityYears * 365),
       serialNumber: serialNumber(),
-      name: [{ CN: [commonName] }],
+      name: literalName(x509, [{ CN: [commonName] }]),
       keys,
       signingAlgorithm,
       extensions: [
@@ -80,8 +81,8 @@ export async function issueCertificate(authority: KeyPair, request: CertificateR
     {
       ...validity(request.days),
       serialNumber: serialNumber(),
-      subject: subjectOf(request),
-      issuer: issuer.subjectName.toJSON(),
+      subject: literalName(x509, subjectOf(request)),
+      issuer: issuer.subjectName,
       publicKey: keys.publicKey,
       signingKey: await importSigningKey(x509, authority.keyPem),
       signingAlgorithm,

@@ -48,9 +48,8 @@ function hostsOf({ user, request, backend }: Call): string[] {
 
 /**
  * Rejects a client certificate request for a superuser group, like the Kubernetes
- * CertificateSubjectRestriction plugin. The function searches the raw DER bytes for the group name instead of
- * parsing the request. This is reliable because a certificate can encode the name in only two ways: as ASCII,
- * or with two bytes per character.
+ * CertificateSubjectRestriction plugin. Instead of parsing the request, the function searches its DER bytes
+ * for the group name in the two usual encodings. The signer parses the request and checks the groups again.
  */
 function rejectSuperuserGroups({ signerName, request }: Record<string, unknown>): void {
   if (signerName !== kubernetesSigners.client) return;

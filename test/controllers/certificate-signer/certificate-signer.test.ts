@@ -117,6 +117,18 @@ describe('the built-in Kubernetes signers', () => {
   );
 
   it.each([
+    [client, 'system\\:masters', 'eve'],
+    [client, `#0c0e${Buffer.from('system:masters').toString('hex')}`, 'eve'],
+    [client, 'devs', 'CORP\\jane'],
+    [nodeClient, 'system:nodes', 'system:node:"gantry-admin"'],
+  ])('copy the subject literally through %s: O=%s, CN=%s', async (signerName, O, CN) => {
+    // OpenSSL treats a backslash in -subj as an escape character.
+    const subject = `/O=${O}/CN=${CN}`.replaceAll('\\', '\\\\');
+    const issued = await approve(await createRequest(subject, { signerName, usages: forClients }, '', 'ec'));
+    expect({ ...certificateIn(issued).toLegacyObject().subject }).toEqual({ O, CN });
+  });
+
+  it.each([
     [client, '/CN=jane', ['client auth'], '', 'sslclient'],
     [client, '/CN=jane', [...forClients, 'key encipherment'], '', 'sslclient'],
     [nodeServer, '/O=system:nodes/CN=system:node:n1', forServers, 'DNS:n1', 'sslserver'],
