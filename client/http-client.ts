@@ -60,7 +60,10 @@ interface Call {
   isRepeatable?: boolean;
 }
 
-/** Creates a client for a cluster's configuration, or for the current context of a @kubernetes/client-node `KubeConfig`. */
+/**
+ * Creates a client for a cluster's configuration, or for the current context of a @kubernetes/client-node
+ * `KubeConfig`.
+ */
 export function connect(
   source: ClusterConfig | ClientNodeConfig,
   options: Omit<HttpsTransportOptions, 'config'> & Omit<HttpClientOptions, 'transport'> = {},

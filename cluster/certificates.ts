@@ -1,6 +1,6 @@
 /**
- * Creates the CA, the API server's certificates and the service account signing key of a cluster. Existing files are kept
- * unless they are about to expire or were issued for other addresses.
+ * Creates the CA, the API server's certificates and the service account signing key of a cluster. Existing
+ * files are kept unless they are about to expire or were issued for other addresses.
  */
 
 import { createPrivateKey } from 'node:crypto';

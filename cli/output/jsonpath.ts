@@ -1,4 +1,6 @@
-/** Evaluates kubectl's JSONPath dialect: `-o jsonpath`, `--sort-by`, `wait --for=jsonpath`, custom columns. */
+/**
+ * Evaluates kubectl's JSONPath dialect: `-o jsonpath`, `--sort-by`, `wait --for=jsonpath`, custom columns.
+ */
 import {
   type Operand,
   type Operator,

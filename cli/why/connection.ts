@@ -1,4 +1,7 @@
-/** `gantry why connection CLIENT SERVER [PORT]`: whether network policies allow a connection, and which rule decides. */
+/**
+ * `gantry why connection CLIENT SERVER [PORT]`: whether network policies allow a connection, and which rule
+ * decides.
+ */
 import type { ConnectionEndpoint, SideVerdict } from '../../api/kinds/networking/policies/connection.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import { type ConnectionExplanation, explainConnection } from '../../operations/why/connection-why.ts';

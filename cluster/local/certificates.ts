@@ -1,4 +1,6 @@
-/** The certificates and kubeconfigs of a local cluster: for the administrator, each component and each node. */
+/**
+ * The certificates and kubeconfigs of a local cluster: for the administrator, each component and each node.
+ */
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { KeyPair } from '../../api/server/access/pki.ts';

@@ -4,7 +4,8 @@
  * together, because they share the pool. While any such Service exists, the controller checks node heartbeats
  * once a second.
  *
- *  The API server's write transaction guarantees that no two Services have the same address (see api/server/writes/claims.ts).
+ * The API server's write transaction guarantees that no two Services have the same address (see
+ * api/server/writes/claims.ts).
  */
 import { isDeepStrictEqual } from 'node:util';
 import { nodeLeaseNamespace } from '../../api/kinds/names.ts';

@@ -1,4 +1,7 @@
-/** The actions behind the dashboard's buttons: the permission that each needs, and the operation that it calls. */
+/**
+ * The actions behind the dashboard's buttons: the permission that each needs, and the operation that it
+ * calls.
+ */
 import { type KindNames, names } from '../../api/kinds/names.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import type { Client } from '../../client/client.ts';

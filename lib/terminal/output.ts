@@ -2,7 +2,8 @@
  * The output streams of a command: stdout for results, and stderr for everything else. Commands write only
  * through this interface, so tests see exactly what a user sees.
  *
- *  Invariant: control characters in text from an API object never reach a terminal unescaped. The `out` and `err` methods escape all control characters. Only `styled` passes escape sequences through.
+ * Invariant: control characters in text from an API object never reach a terminal unescaped. The `out` and
+ * `err` methods escape all control characters. Only `styled` passes escape sequences through.
  */
 
 export interface Output {

@@ -1,6 +1,6 @@
 /**
- * The Mesos master's HTTP server. Fastify accepts connections and reads bodies; the master routes requests and negotiates
- * media types itself, because frameworks depend on Mesos' status codes and plain-text errors.
+ * The Mesos master's HTTP server. Fastify accepts connections and reads bodies; the master routes requests
+ * and negotiates media types itself, because frameworks depend on Mesos' status codes and plain-text errors.
  */
 import { type IncomingMessage, METHODS, type ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';

@@ -42,8 +42,9 @@ const readings: Readonly<Record<string, Reading | undefined>> = {
 };
 
 /**
- * Applies a resource operation, such as RESERVE, to the available resources in `remaining`. Returns the resulting
- * change in reserved resources. If the operation fails, throws OperationError and leaves `remaining` unchanged.
+ * Applies a resource operation, such as RESERVE, to the available resources in `remaining`. Returns the
+ * resulting change in reserved resources. If the operation fails, throws OperationError and leaves
+ * `remaining` unchanged.
  */
 export function convert(
   operation: Operation,

@@ -1,6 +1,7 @@
 /**
- * Container Device Interface: JSON or YAML files in which vendors say which devices a node has and what a container
- * needs to use one (https://github.com/cncf-tags/container-device-interface). Names are `vendor.com/class=device`.
+ * Container Device Interface: JSON or YAML files in which vendors say which devices a node has and what a
+ * container needs to use one (https://github.com/cncf-tags/container-device-interface). Names are
+ * `vendor.com/class=device`.
  */
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -1,4 +1,7 @@
-/** Lists the revisions of a Deployment (its ReplicaSets), StatefulSet or DaemonSet (ControllerRevisions), and rolls back to one. */
+/**
+ * Lists the revisions of a Deployment (its ReplicaSets), StatefulSet or DaemonSet (ControllerRevisions), and
+ * rolls back to one.
+ */
 import {
   ControllerRevision,
   Deployment,

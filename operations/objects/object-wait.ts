@@ -80,7 +80,10 @@ export function waitError(waitingFor: string, signal: AbortSignal): ApiError {
   );
 }
 
-/** Yields the current object, then each change until the watch ends. Yields `undefined` if the object does not exist. */
+/**
+ * Yields the current object, then each change until the watch ends. Yields `undefined` if the object does not
+ * exist.
+ */
 export async function* listAndWatchObject<T extends KubeObject>(
   client: Client,
   { resource, key }: WaitTarget<T>,

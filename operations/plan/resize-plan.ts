@@ -1,4 +1,6 @@
-/** Finds the jobs that request more or less than they need, and the capacity that resizing them would free. */
+/**
+ * Finds the jobs that request more or less than they need, and the capacity that resizing them would free.
+ */
 import { Job, Node } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { addAmounts, type ResourceAmounts, resourceAmounts } from '../../api/meta/quantity.ts';

@@ -3,7 +3,8 @@
  * each at its arrival time. The cluster's real API server, scheduler, controllers and node pools handle the
  * tasks.
  *
- *  Invariant: the command runs only if all nodes are simulated. It deletes everything that it created, even if it is interrupted.
+ * Invariant: the command runs only if all nodes are simulated. It deletes everything that it created, even if
+ * it is interrupted.
  */
 
 import { hostnameLabel } from '../../api/kinds/names.ts';

@@ -1,4 +1,6 @@
-/** The stream behind `gantry logs --follow` for a job or a label selector: the logs of all its tasks, merged. */
+/**
+ * The stream behind `gantry logs --follow` for a job or a label selector: the logs of all its tasks, merged.
+ */
 import {
   catchError,
   concat,

@@ -28,7 +28,10 @@ export function objectStates<T extends KubeObject>(
   );
 }
 
-/** Emits the first state that satisfies `predicate`. Fails with ApiError Timeout on timeout or when the signal aborts. */
+/**
+ * Emits the first state that satisfies `predicate`. Fails with ApiError Timeout on timeout or when the signal
+ * aborts.
+ */
 export function firstMatch<T extends KubeObject>(
   context: WatchContext,
   target: WaitTarget<T>,

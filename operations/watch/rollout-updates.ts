@@ -1,6 +1,6 @@
 /**
- * The stream behind `gantry rollout status` and `gantry apply --wait`. It polls rather than watches: progress also depends on
- * the current time, and polling limits a large rollout to two updates per second.
+ * The stream behind `gantry rollout status` and `gantry apply --wait`. It polls rather than watches: progress
+ * also depends on the current time, and polling limits a large rollout to two updates per second.
  */
 import {
   concatMap,

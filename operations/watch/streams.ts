@@ -1,6 +1,6 @@
 /**
- * Connects RxJS to the injected clock and to AbortSignals. Use `after` instead of the time operators of RxJS (`timer`,
- * `delay`, `timeout`): those run on the system clock, which tests cannot advance.
+ * Connects RxJS to the injected clock and to AbortSignals. Use `after` instead of the time operators of RxJS
+ * (`timer`, `delay`, `timeout`): those run on the system clock, which tests cannot advance.
  */
 import {
   catchError,

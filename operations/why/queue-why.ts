@@ -1,4 +1,7 @@
-/** Explains why a queue has not admitted all tasks of a job, by running the queue controller's code on the current state. */
+/**
+ * Explains why a queue has not admitted all tasks of a job, by running the queue controller's code on the
+ * current state.
+ */
 import type { Job } from '../../api/kinds/resources.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';

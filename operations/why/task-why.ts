@@ -1,4 +1,6 @@
-/** Explains the state and the placement of a task, by running the scheduler's code on a copy of the cluster. */
+/**
+ * Explains the state and the placement of a task, by running the scheduler's code on a copy of the cluster.
+ */
 import { isLeaseHeld } from '../../api/kinds/control-plane/lease-state.ts';
 import { queueLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { queueGate } from '../../api/kinds/jobs/queued-task.ts';

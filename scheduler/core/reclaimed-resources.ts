@@ -15,7 +15,7 @@ import type { Snapshot } from './snapshot/snapshot.ts';
  * Returns a copy of the task that requests reclaimed CPU and memory instead of regular CPU and memory.
  * Reclaimed resources are capacity that other tasks request but do not use.
  *
- *  Returns undefined in these cases:
+ * Returns undefined in these cases:
  *  - The task may not use reclaimed resources. Gang members and tasks with a reservation never may.
  *  - The task requests neither CPU nor memory.
  *  - No node offers reclaimed resources.

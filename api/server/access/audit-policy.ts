@@ -1,6 +1,6 @@
 /**
- * The audit policy: a Kubernetes `Policy` (audit.k8s.io/v1) that says which requests the audit log records, and in how
- * much detail. The first rule that matches a request decides.
+ * The audit policy: a Kubernetes `Policy` (audit.k8s.io/v1) that says which requests the audit log records,
+ * and in how much detail. The first rule that matches a request decides.
  */
 import { Type } from 'typebox';
 import { messageOf } from '../../../lib/errors.ts';

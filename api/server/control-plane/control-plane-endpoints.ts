@@ -1,6 +1,7 @@
 /**
  * `GET /control-plane` reports the health of every API server and etcd member; it works without a quorum.
- * `DELETE /control-plane/servers/NAME` removes the etcd member of a dead server. Both are for administrators only.
+ * `DELETE /control-plane/servers/NAME` removes the etcd member of a dead server. Both are for administrators
+ * only.
  */
 
 import { hostAndPort } from '../../../lib/ip-address.ts';

@@ -93,7 +93,9 @@ export class CachedObject {
     return kind.storageVersion === undefined || this.#fits === kind ? this : this.#definedBy(kind);
   }
 
-  /** Returns a new copy, which the caller may modify. `T` is the type of the stored kind; it is not checked. */
+  /**
+   * Returns a new copy, which the caller may modify. `T` is the type of the stored kind; it is not checked.
+   */
   parse<T extends KubeObject = AnyObject>(): NoInfer<T> {
     return JSON.parse(this.bytes.toString()) as T;
   }

@@ -1,9 +1,11 @@
 /**
  * The server side of a SPDY/3.1 connection. It accepts streams opened by the client and transfers their data.
  *
- *  kubectl's SPDY library ignores flow control windows and sends as fast as it can. The server therefore applies backpressure by not reading from the socket. The server also tracks its own send windows, but obeys them only if the client uses flow control.
+ * kubectl's SPDY library ignores flow control windows and sends as fast as it can. The server therefore
+ * applies backpressure by not reading from the socket. The server also tracks its own send windows, but obeys
+ * them only if the client uses flow control.
  *
- *  Invariant: memory use is bounded, and no client input causes an uncaught exception.
+ * Invariant: memory use is bounded, and no client input causes an uncaught exception.
  */
 import type { Duplex } from 'node:stream';
 import type { Clock, Timer } from '../../../lib/clock.ts';

@@ -94,13 +94,21 @@ const selectSiteDirectives = (
 /**
  * Returns the HAProxy directives that route an HTTP request.
  *
- *  The path is normalized first, and backends receive the normalized path. `%2F` is forwarded unchanged, because some applications need it. Other applications decode it, so the proxy treats it as a slash when it matches rules. A request is rejected if its normalized path could still escape the matched prefix.
+ * The path is normalized first, and backends receive the normalized path. `%2F` is forwarded unchanged,
+ * because some applications need it. Other applications decode it, so the proxy treats it as a slash when it
+ * matches rules. A request is rejected if its normalized path could still escape the matched prefix.
  *
- *  The proxy then selects the most specific host that has rules. Among that host's rules, an exact path beats a prefix, and a longer prefix beats a shorter one.
+ * The proxy then selects the most specific host that has rules. Among that host's rules, an exact path beats
+ * a prefix, and a longer prefix beats a shorter one.
  *
- *  The proxy responds to ACME HTTP-01 challenges (RFC 8555, section 8.3) itself, even if a prefix rule matches. However, a rule for the exact challenge path takes precedence. That rule comes from another ACME client, which responds to its own challenges.
+ * The proxy responds to ACME HTTP-01 challenges (RFC 8555, section 8.3) itself, even if a prefix rule
+ * matches. However, a rule for the exact challenge path takes precedence. That rule comes from another ACME
+ * client, which responds to its own challenges.
  *
- *  Most requests need no normalization, and their rule simply forwards to one backend. These requests take a fast path, in which the `allow` action ends processing early. All other requests are normalized and looked up again. Evaluating one regular expression costs more than the whole fast path. Each regular expression therefore runs only if a plain comparison shows that it is needed.
+ * Most requests need no normalization, and their rule simply forwards to one backend. These requests take a
+ * fast path, in which the `allow` action ends processing early. All other requests are normalized and looked
+ * up again. Evaluating one regular expression costs more than the whole fast path. Each regular expression
+ * therefore runs only if a plain comparison shows that it is needed.
  */
 const routeRequestDirectives = (
   site: string,
