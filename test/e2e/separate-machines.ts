@@ -24,7 +24,7 @@ const ipv6Prefix = '2001:db8:7::';
 
 export class SeparateMachine {
   readonly name: string;
-  readonly address: string;
+  address: string;
   /** The machine's IPv6 address, on the same interface as `address`. */
   readonly ipv6Address: string;
   readonly directory: string;
@@ -110,6 +110,13 @@ export class SeparateMachine {
   /** Disconnects the machine from the link, or reconnects it. */
   async plug(state: 'down' | 'up'): Promise<void> {
     await execa('ip', ['-n', this.#namespace, 'link', 'set', 'eth0', state]);
+  }
+
+  /** Replaces the machine's IPv4 address with the one that ends in `lastOctet`. */
+  async changeAddress(lastOctet: number): Promise<void> {
+    await execa('ip', ['-n', this.#namespace, 'addr', 'del', `${this.address}/24`, 'dev', 'eth0']);
+    this.address = `${subnet}.${lastOctet}`;
+    await execa('ip', ['-n', this.#namespace, 'addr', 'add', `${this.address}/24`, 'dev', 'eth0']);
   }
 
   /** Kills the supervisor and all components at once, as a power loss would. */

@@ -124,6 +124,15 @@ it('a machine cannot join with the name of a running node', async () => {
   ]);
 });
 
+it("join refuses another cluster's token, and leave refuses to destroy the only server", async () => {
+  const foreign = token.replace(/[^.]+$/, 'A'.repeat(43));
+  await expect(second.run('join', first.address, '--token', foreign)).rejects.toThrow(
+    'the token is for a different cluster',
+  );
+  await expect(first.run('leave')).rejects.toThrow('is the only server');
+  expect((await first.gantry('get', 'nodes', '-o', 'name')).stdout).toBe('node/n1\nnode/n2');
+});
+
 it('a removed node can rejoin only with a token', async () => {
   await first.gantry('remove', 'node/n2');
   await expect(second.run('join')).rejects.toThrow('join again with a new token');
@@ -189,6 +198,14 @@ it('a revoked admin.kubeconfig is rejected by the API server and by agents, and 
   await vi.waitFor(async () => expect(await askAgent()).toContain('was revoked'), patience);
   await first.gantry('certificate', 'renew-admin', '--config-dir', `${first.directory}/config`);
   await first.gantry('get', 'nodes');
+});
+
+it('running join again applies a new address and new agent flags', async () => {
+  await second.changeAddress(44);
+  await second.run('join', '--address', second.address, '--agent-flag', 'labels=rack=b');
+  const { metadata, status } = JSON.parse((await first.gantry('get', 'node', 'n2', '-o', 'json')).stdout);
+  expect(metadata.labels).toMatchObject({ rack: 'b' });
+  expect(status.addresses).toContainEqual({ type: 'InternalIP', address: second.address });
 });
 
 it('a machine that leaves deletes its node and all of its state', async () => {

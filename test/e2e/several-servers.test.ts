@@ -1,9 +1,10 @@
 /**
- * Tests a cluster of three servers: it survives the loss of one, recovers from the loss of two, and lets the
- * first leave.
+ * Tests a cluster of three servers: it survives the loss of one, recovers from the loss of two, follows a
+ * change of address, lets the first leave, and is restored onto new machines.
  */
 import { existsSync, rmSync } from 'node:fs';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, vi } from 'vitest';
+import { patience } from '../kit/eventually.ts';
 import { type SeparateMachine, separateMachines } from './separate-machines.ts';
 
 let first: SeparateMachine;
@@ -40,6 +41,8 @@ const write = (machine: SeparateMachine, name: string): Promise<void> =>
   machine.apply({ apiVersion: 'v1', kind: 'ConfigMap', metadata: { name } });
 const read = async (machine: SeparateMachine, name: string): Promise<string> =>
   (await machine.gantry('get', 'configmap', name, '-o', 'name')).stdout;
+const status = async (machine: SeparateMachine): Promise<string> =>
+  (await machine.tryGantry('status')).stdout;
 
 it('a write through one server is readable through the others, even while one is down', async () => {
   await write(first, 'one');
@@ -55,6 +58,10 @@ it('a write through one server is readable through the others, even while one is
   await write(second, 'two');
   // The local server is down, so the client falls back to the other servers in its kubeconfig.
   expect(await read(first, 'two')).toBe('configmap/two');
+  await vi.waitFor(
+    async () => expect(await status(second)).toMatch(/^API server s1 +NOT WORKING/m),
+    patience,
+  );
   await first.run('server');
 });
 
@@ -72,9 +79,7 @@ it('the survivor of three recovers the quorum with every write, and the cluster 
   expect(await read(first, 'last')).toBe('configmap/last');
   await Promise.all([second.kill(), third.lose()]);
   // The first row of the status shows the error that every request returns.
-  expect((await first.tryGantry('status')).stdout).toMatch(
-    /^API server +NOT WORKING .* 'gantry server --recover-quorum'/m,
-  );
+  expect(await status(first)).toMatch(/^API server +NOT WORKING .* 'gantry server --recover-quorum'/m);
 
   const [, copy = ''] = /before the recovery is in (\S+);/.exec((await recover()).stdout) ?? [];
   expect(existsSync(`${copy}/member/snap/db`)).toBe(true);
@@ -87,14 +92,41 @@ it('the survivor of three recovers the quorum with every write, and the cluster 
   await join(second);
   await join(third);
   expect(await read(third, 'last')).toBe('configmap/last');
-  expect((await second.tryGantry('status')).stdout).toContain(
-    '3 of 3 voting members healthy; tolerates 1 failure',
-  );
+  expect(await status(second)).toContain('3 of 3 voting members healthy; tolerates 1 failure');
 }, 300_000);
+
+it('a server with a new address updates its etcd peer URL', async () => {
+  await third.changeAddress(33);
+  await third.run('server', '--address', third.address);
+  await vi.waitFor(async () => {
+    const rows = await status(second);
+    expect(rows).toMatch(new RegExp(`^etcd s3 +ok +https://${third.address}:2380`, 'm'));
+    expect(rows).toContain('3 of 3 voting members healthy');
+  }, patience);
+});
 
 it('the first server can leave, and the others keep working', async () => {
   await first.run('leave');
   expect(first.traces()).toEqual([]);
   await write(second, 'three');
   expect(await read(third, 'three')).toBe('configmap/three');
+});
+
+it('a server can join a new cluster that was restored from a backup', async () => {
+  const [backup, keys] = [`${second.directory}/today.backup`, `${second.directory}/cluster.keys`];
+  await second.gantry('backup', backup);
+  await second.gantry('key', 'save', keys);
+  await Promise.all([second.kill(), third.lose()]);
+
+  await first.run('server', '--node-name', 's1', '--no-agent');
+  await first.gantry('key', 'add', keys);
+  await first.gantry('restore', backup, '--yes');
+  await join(third);
+  expect(await read(third, 'three')).toBe('configmap/three');
+});
+
+it('removing a lost server removes its etcd member', async () => {
+  await third.lose();
+  expect((await first.gantry('remove', 'node/s3')).stdout).toContain('etcd member s3 removed');
+  expect(await status(first)).toContain('1 of 1 voting members healthy');
 });

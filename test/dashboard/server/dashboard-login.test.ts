@@ -125,6 +125,25 @@ test('a response cached for one viewer is not served to a viewer without permiss
   expect((await ask(actions, tokens.stranger)).body).toBe('[]');
 });
 
+test("a user of one namespace cannot read another namespace's objects or logs", async () => {
+  const other = '/apis/gantry.dev/v1/namespaces/default';
+  const collections = ['jobs', 'tasks', 'workflows', 'cronjobs', 'frameworks'];
+  const paths = [
+    ...collections.flatMap((kind) => [`${other}/${kind}`, `/apis/gantry.dev/v1/${kind}`]),
+    ...['jobs/web', 'frameworks/web', 'tasks/web-0-0', 'tasks/web-0-0/log'].map((path) => `${other}/${path}`),
+    '/api/v1/namespaces/default/events',
+    '/why/default/web-0-0',
+    '/why/default/job/web',
+  ];
+  for (const path of paths) expect((await ask(path, tokens.editor)).status, path).toBe(403);
+
+  const ownLog = '/apis/gantry.dev/v1/namespaces/team-a/tasks/gone/log?uid=x&node=n1';
+  expect(await ask(`${ownLog}&container=../../default/web-0-0/main`, tokens.editor)).toMatchObject({
+    status: 400,
+    body: expect.stringContaining('invalid container'),
+  });
+});
+
 test('history responses are not shared, because viewers may be allowed to see different parts', async () => {
   const token = await tokenOf('historian');
   await bind('historian', 'view');

@@ -26,6 +26,16 @@ test('only kubectl gets a warning, and only if the user may list existing Gantry
     expect(String(await warningOf(path))).toContain('jobs.gantry.dev that also exist, run: kubectl get gj');
   expect(await warningOf('/namespaces/kube-public/jobs')).toBeUndefined();
   expect(await warningOf('/namespaces/default/cronjobs')).toBeUndefined();
+  const template = { spec: { containers: [{ name: 'main', command: ['ls'] }] } };
+  const report = {
+    metadata: { name: 'report' },
+    spec: { schedule: '@daily', jobTemplate: { spec: { template } } },
+  };
+  const created = await server.raw('POST', '/apis/gantry.dev/v1/namespaces/default/cronjobs', report);
+  expect(created.status).toBe(201);
+  expect(String(await warningOf('/namespaces/default/cronjobs'))).toContain(
+    'cronjobs.gantry.dev that also exist',
+  );
   expect(await warningOf(here, 'some-operator/v1')).toBeUndefined();
 
   const rbac = '/apis/rbac.authorization.k8s.io/v1';
