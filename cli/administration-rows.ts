@@ -17,7 +17,7 @@ const providerFlags = [
 const rotationFlags = [
   {
     flags: '--timeout <duration>',
-    description: 'maximum time to wait for the machines in each step',
+    description: 'maximum time to wait for the machines to complete each rotation step',
     default: '5m',
   },
   {
@@ -58,7 +58,7 @@ export const administrationRows: readonly CommandRow[] = [
   },
   {
     name: 'key list',
-    summary: 'list the Secret encryption keys and their usage',
+    summary: 'list the Secret encryption keys and how many Secrets use each',
     load: async () => (await import('./commands/secret-keys.ts')).listKeys,
   },
   {

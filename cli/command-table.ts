@@ -236,7 +236,7 @@ const writeRows: readonly CommandRow[] = [
       {
         flags: '--cascade <how>',
         description:
-          'deletion policy for dependent objects (default: background, or foreground when waiting for a job)',
+          'deletion policy for dependent objects (default: background, or foreground when waiting for a job to be deleted)',
         choices: ['background', 'foreground', 'orphan'],
       },
       ignoreNotFound,
@@ -367,7 +367,7 @@ const mesosRow: CommandRow = {
     {
       flags: '--operators <principals>',
       description:
-        'Mesos principals (users) that may see all frameworks and make changes to agents (comma-separated)',
+        'Mesos principals (users) that may see all frameworks and make changes to Mesos agents (comma-separated)',
     },
     {
       flags: '--advertise <host>',

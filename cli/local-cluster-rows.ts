@@ -77,7 +77,7 @@ export const localClusterRows: readonly CommandRow[] = [
       {
         flags: '--controllers <names>',
         description:
-          'controllers to run: * for all, or *,-deployment to disable one so that an external controller can manage its kind',
+          'controllers to run: * for all, or *,-deployment for all except deployment, so that an external controller can replace it',
       },
       {
         flags: '--mesos [port]',
@@ -210,7 +210,7 @@ export const machineRows: readonly CommandRow[] = [
     name: 'join',
     arguments: '[address]',
     summary:
-      'join this machine to an existing cluster, as a node or an additional server, by giving the address of one of its servers',
+      'join this machine to an existing cluster as a node or an additional server; the address is that of an existing server',
     flags: [
       {
         flags: '--token <token>',
@@ -223,7 +223,7 @@ export const machineRows: readonly CommandRow[] = [
       },
       {
         flags: '--server',
-        description: "join as a server; requires a token from 'gantry token create --server'",
+        description: "join as a control plane server; requires a token from 'gantry token create --server'",
       },
       agent,
       { flags: '--no-agent', description: 'with --server, do not run tasks on this machine' },
@@ -257,7 +257,7 @@ export const machineRows: readonly CommandRow[] = [
   },
   {
     name: 'leave',
-    summary: 'remove this machine from its cluster, and delete its certificates, store, images and logs',
+    summary: 'remove this machine from its cluster, and delete its certificates, data store, images and logs',
     flags: [
       {
         flags: '--timeout <duration>',
@@ -266,7 +266,8 @@ export const machineRows: readonly CommandRow[] = [
       },
       {
         flags: '--force',
-        description: 'leave even if this is the only server, which deletes the store; volume data is kept',
+        description:
+          "leave even if this is the only server, which deletes the cluster's state; volume data is kept",
       },
       {
         flags: '--keep-volumes',

@@ -31,7 +31,7 @@ export const groups: Record<string, string> = {
   certificate: 'revoke client certificates, rotate the cluster CA, and print the ingress CA',
   token: 'manage the tokens that machines use to join the cluster',
   config: 'list and switch kubeconfig contexts',
-  store: "move a cluster's data to another store",
+  store: "move a cluster's data to another storage backend (embedded or etcd)",
   key: 'manage the encryption keys for Secrets',
 };
 

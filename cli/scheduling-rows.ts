@@ -11,9 +11,9 @@ export const schedulingRows: readonly CommandRow[] = [
     flags: [{ flags: '-o, --output <format>', description: 'output format: json' }, profile],
     examples: `  gantry why task/huge-0-0
   gantry why job/huge                      explain the job's first pending task
-  gantry why hpa/shop                      explain the replica count; also for an autoscaled job, as job/web
-  gantry why reservation/night             show whether its capacity is reserved; nodepool/big explains a pool's size
-  gantry why connection web db 5432        whether network policies let web connect to db, and which rule decides`,
+  gantry why hpa/shop                      explain the replica count; for an autoscaled job, use job/web
+  gantry why reservation/night             show whether its capacity is reserved; use nodepool/big to explain a pool's size
+  gantry why connection web db 5432        show whether network policies let web connect to db, and which rule decides`,
     load: async () => (await import('./why/why.ts')).why,
   },
   {
@@ -32,16 +32,16 @@ export const schedulingRows: readonly CommandRow[] = [
       ...moveFlags,
       profile,
     ],
-    examples: `  gantry plan -f web.yaml                            the tasks of a manifest
+    examples: `  gantry plan -f web.yaml                            where the tasks of a manifest would run
   gantry plan resize                                 which jobs request too much or too little
-  gantry plan drain node/n2                          if a node were drained
-  gantry plan lose topology.kubernetes.io/zone=a     if nodes were lost
-  gantry plan rebalance --for pack                   which moves would help, and how`,
+  gantry plan drain node/n2                          what would happen if a node were drained
+  gantry plan lose topology.kubernetes.io/zone=a     what would happen if these nodes were lost
+  gantry plan rebalance --for pack                   which task moves would free up nodes`,
     load: async () => (await import('./plan/plan.ts')).plan,
   },
   {
     name: 'sim',
-    summary: 'simulate the scheduler on the current cluster, or on a trace',
+    summary: 'simulate the scheduler on the current cluster, or on a trace file of tasks',
     flags: [
       {
         flags: '--nodes <file>',
@@ -73,7 +73,7 @@ export const schedulingRows: readonly CommandRow[] = [
       {
         flags: '--load <name>',
         description:
-          'with --policies or --live, use a synthetic load instead of a trace: services, batch, bursts or mixed',
+          'with --policies or --live, use a synthetic workload instead of a --trace file: services, batch, bursts or mixed',
       },
       {
         flags: '--failures',
@@ -93,7 +93,7 @@ export const schedulingRows: readonly CommandRow[] = [
       {
         flags: '--hours <n>',
         description:
-          'with --policies or --live, the hours of load to simulate: the length of a synthetic load (default 6), or the last hours of a trace',
+          'with --policies or --live, simulate this many hours of synthetic load (default 6), or this many hours from the end of a trace',
       },
       {
         flags: '--cores <n>',

@@ -91,7 +91,7 @@ export class AddressGuard {
   check(host: string): void {
     const address = host.replace(/^\[|\]$/g, '');
     const problem = isIP(address) === 0 ? undefined : this.problemOf(address);
-    if (problem) throw new Error(`may not be called: ${problem}`);
+    if (problem) throw new Error(`destination not allowed: ${problem}`);
   }
 
   /** A `lookup` option for `connect` and `request` that returns only allowed addresses. */
@@ -102,7 +102,8 @@ export class AddressGuard {
         const problems = wanted.map(({ address }) => this.problemOf(address));
         const open = wanted.filter((_, at) => problems[at] === undefined);
         const [first] = open;
-        if (!first) callback(new Error(`may not be called: ${problems[0] ?? `${host} has no address`}`), []);
+        if (!first)
+          callback(new Error(`destination not allowed: ${problems[0] ?? `${host} has no address`}`), []);
         else if (options.all) callback(null, open);
         else callback(null, first.address, first.family);
       },

@@ -15,7 +15,7 @@ export function mesosCommand(): Command {
       '--kubeconfig <file>',
       'kubeconfig file with the API server address and credentials (required)',
     )
-    .option('--listen <ip:port>', 'address to listen on for schedulers', '127.0.0.1:5050')
+    .option('--listen <ip:port>', 'address to listen on for Mesos framework schedulers', '127.0.0.1:5050')
     .option(
       '--advertise <host>',
       'host name or IP address to advertise to schedulers and other masters (default: the --listen address)',

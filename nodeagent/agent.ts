@@ -330,7 +330,7 @@ export class NodeAgent {
     const runner = this.#runners.get(uid);
     this.#runners.delete(uid);
     void runner?.forget().catch((error: unknown) => {
-      this.#options.logger.warn({ uid, err: error }, 'failed to remove the task record');
+      this.#options.logger.warn({ uid, err: error }, "failed to remove the agent's local state for the task");
     });
   }
 

@@ -197,7 +197,7 @@ const rows = {
     '--shared-gpus <kind,…>',
     read.list,
     '',
-    'CDI device kinds that tasks may share by requesting a fraction of a device, such as nvidia.com/gpu',
+    'CDI device kinds, such as nvidia.com/gpu, that tasks may share by requesting a fraction of a device',
   ),
 
   cell: flag(
@@ -284,7 +284,7 @@ const rows = {
     '--lending-half-life-seconds <n>',
     read.wholeNumber,
     '300',
-    'half-life, in seconds, that controls how quickly unused resources become available for overcommit: after this time, half of what a task requests but does not use is available to other tasks',
+    'how quickly unused resources become available for overcommit: after this many seconds, other tasks can use half of what a task requests but does not use',
   ),
   lendingEndsPerDay: flag(
     '--lending-ends-per-day <n>',

@@ -65,7 +65,7 @@ export class AgentServer {
     this.#server.removeAllContentTypeParsers();
     this.#server.addContentTypeParser('*', (_request, _payload, done) => done(null));
     this.#server.setNotFoundHandler(({ url }) => {
-      throw new ApiError('NotFound', `no such path on a node agent: ${url}`);
+      throw new ApiError('NotFound', `the node agent's API has no such path: ${url}`);
     });
     for (const part of [new LogRequests(options), ...parts]) part.serve(this.#server);
     this.#serveMetrics();
@@ -146,7 +146,10 @@ function admit(request: IncomingMessage): void {
   if (isInGroup(socket, adminGroup) || (isInGroup(socket, nodeGroup) && isForNodes(request))) return;
   if (!isApiServer(socket)) throw untrusted();
   if (!apiServerPaths.test(request.url ?? ''))
-    throw new ApiError('Forbidden', "only administrators may access a node's image and release endpoints");
+    throw new ApiError(
+      'Forbidden',
+      "only administrators may access a node's endpoints for container images and Gantry releases",
+    );
 }
 
 function upgrade(streams: StreamServer, request: IncomingMessage, socket: Duplex, head: Buffer): void {

@@ -65,7 +65,10 @@ async function openRecording(file: string, logger: Logger): Promise<WriteStream>
   await rename(file, `${file}.old`).catch(() => {});
   const stream = createWriteStream(file);
   stream.on('error', (error) =>
-    logger.error({ err: error, file }, 'failed to write the recording; recording stopped'),
+    logger.error(
+      { err: error, file },
+      "failed to write the recording of the scheduler's input; recording stopped",
+    ),
   );
   return stream;
 }

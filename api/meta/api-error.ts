@@ -73,7 +73,7 @@ export const reasons = {
   InsufficientStorage: {
     status: 507,
     retryable: true,
-    doc: 'The disk or the quota of the store is full; nothing was written.',
+    doc: "The store's disk is full or its quota is used up; nothing was written.",
   },
 } as const satisfies Record<string, ReasonRow>;
 

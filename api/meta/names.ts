@@ -40,7 +40,7 @@ export function dnsSubdomainError(name: string): string | undefined {
 export function pathSegmentError(segment: string): string | undefined {
   return pathSegment.test(segment) && segment !== '.' && segment !== '..'
     ? undefined
-    : "must be at most 253 letters, digits or any of ._:~@!$&'()*+,=-, and not . or ..";
+    : "must be at most 253 characters, each a letter, a digit or one of ._:~@!$&'()*+,=- (the names '.' and '..' are not allowed)";
 }
 
 /** Validates a key of the form `[prefix/]name`, as used for labels, annotations, resources and conditions. */

@@ -89,7 +89,7 @@ async function makePrivate(directory: string, { logger }: EmbeddedOptions): Prom
   await chmod(directory, 0o700).catch((error: unknown) =>
     logger.warn(
       { err: error, directory },
-      'cannot set mode 0700 on the store; other users may be able to read it',
+      'cannot set mode 0700 on the store directory; other users may be able to read it',
     ),
   );
 }
@@ -100,7 +100,7 @@ async function assertFormat(database: Database, directory: string): Promise<void
   if (format !== undefined) {
     throw new ApiError(
       'ServiceUnavailable',
-      `the store in ${directory} has format ${format}; this version reads format ${currentFormat}`,
+      `the store in ${directory} has format version ${format}, but this build of Gantry supports only version ${currentFormat}`,
     );
   }
   await database.put(formatKey, Buffer.from(currentFormat), { sync: true });

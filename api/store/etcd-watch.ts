@@ -117,7 +117,7 @@ export class EtcdWatch implements Watch {
     });
     if (this.#ended) return;
     endpoints.leave(stream);
-    if (!created) throw new ApiError('ServiceUnavailable', 'etcd did not open the watch', {}, failure);
+    if (!created) throw new ApiError('ServiceUnavailable', 'failed to create a watch in etcd', {}, failure);
   }
 
   #createRequest(): NonNullable<IWatchRequest['create_request']> {
@@ -157,7 +157,13 @@ export class EtcdWatch implements Watch {
       const event = this.#options.keys.event(each);
       if (eventRevision(event) < this.#next) this.#isSameHistory ||= isDeepStrictEqual(event, this.#last);
       else if (this.#isSameHistory) this.#fragments.push(event);
-      else this.fail(new ApiError('Expired', 'etcd was restored to an older state: list again'));
+      else
+        this.fail(
+          new ApiError(
+            'Expired',
+            'etcd was restored to an older state: list the objects again and restart the watch',
+          ),
+        );
     }
     if (this.#ended) return;
     if (!response.fragment && this.#fragments.length > 0) this.#deliver();

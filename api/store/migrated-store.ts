@@ -194,7 +194,7 @@ async function continuedFrom(store: Store): Promise<Revision> {
   if (note && !note.isComplete)
     throw new ApiError(
       'ServiceUnavailable',
-      'the migration of data into this store was interrupted; run it again',
+      'the migration of data into this store was interrupted; run "gantry store move" again',
     );
   return note?.revision ?? 0;
 }

@@ -146,7 +146,12 @@ async function readTlsFile(path: string): Promise<Buffer> {
   try {
     return await readFile(path);
   } catch (error) {
-    throw new ApiError('BadRequest', `the TLS file ${path} of the store cannot be read`, {}, error);
+    throw new ApiError(
+      'BadRequest',
+      `cannot read the TLS file ${path}, which is needed to connect to the etcd store`,
+      {},
+      error,
+    );
   }
 }
 

@@ -41,7 +41,7 @@ export const diff: CommandFunction<DiffOptions> = async (context, args, options)
     );
   if (filename === undefined && from === undefined)
     throw new UsageError(
-      'specify what to compare: manifests (-f FILE), or objects and a past time (jobs --from 5m)',
+      "specify what to compare: manifests (-f FILE), or objects and a past time (such as 'gantry diff jobs --from 5m')",
     );
   try {
     const session = await context.session();
@@ -175,7 +175,10 @@ async function objectsAt(
   const all = [...new Map([...before!, ...after!])];
   const missing = names.find((name) => !all.some(([, { metadata }]) => metadata.name === name));
   if (missing !== undefined)
-    throw new ApiError('NotFound', `${shownName(resource, missing)} did not exist at either time`);
+    throw new ApiError(
+      'NotFound',
+      `${shownName(resource, missing)} did not exist at either of the times being compared`,
+    );
   return all
     .filter(([, { metadata }]) => names.length === 0 || names.includes(metadata.name))
     .map(([key]) => ({ resource, before: before!.get(key), after: after!.get(key) }));

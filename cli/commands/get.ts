@@ -176,7 +176,7 @@ async function printNoResourcesFound({ context, session, targets, options }: Get
     const meant = await batchResourceWithObjects(resource, session, options);
     if (meant)
       context.io.err(
-        `There are Kubernetes objects of the similar type ${meant}; list them with: gantry get ${meant}\n`,
+        `There are objects of the Kubernetes type ${meant}, which has a similar name; list them with: gantry get ${meant}\n`,
       );
   }
 }

@@ -30,7 +30,10 @@ export const patch: CommandFunction<PatchOptions> = async (context, args, option
   const session = await context.session();
   const objects = await namedObjects(args, session);
   const dryRun = parseDryRun(options.dryRun);
-  if (dryRun === 'client') throw new UsageError('patches are applied by the server; use --dry-run=server');
+  if (dryRun === 'client')
+    throw new UsageError(
+      '--dry-run=client is not supported, because patches are applied by the server; use --dry-run=server',
+    );
   return eachReported(context, objects, async ({ resource, key }) => {
     const before = await session.client.get(resource, key);
     const parameters = {

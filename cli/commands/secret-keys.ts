@@ -64,7 +64,7 @@ export const addKeys: CommandFunction = async (context, [file = '']) => {
   const body = await readFile(file).catch(throwKeyFileError);
   const call = { method: 'POST', body, contentType: 'text/plain' };
   const { added } = (await client.raw(`${path}/content`, call)) as { added: string[] };
-  context.io.out(`Secrets encrypted with ${added.join(', ')} can now be read\n`);
+  context.io.out(`Secrets encrypted with the added keys (${added.join(', ')}) can now be read\n`);
   return 0;
 };
 

@@ -41,10 +41,12 @@ export const login: CommandFunction<ProviderOptions & { device?: boolean }> = as
   const user = userEntry(provider);
   for (const file of context.kubeconfigFiles)
     if (contextName !== undefined && existsSync(file) && (await putContextUser(file, contextName, user))) {
-      io.out(`Logged in. Context ${contextName} in ${file} uses this login, with kubectl too.\n`);
+      io.out(
+        `Logged in. Both gantry and kubectl now use this login for context ${contextName} in ${file}.\n`,
+      );
       return 0;
     }
-  throw new ApiError('NotFound', 'no kubeconfig context found to store the login in');
+  throw new ApiError('NotFound', 'cannot save the login: no kubeconfig context found');
 };
 
 /**
@@ -64,7 +66,9 @@ function chosenProvider(
       'NotFound',
       'the cluster has no OpenID Connect provider; start its API server with --oidc-issuer-url',
     );
-  throw new UsageError(`--issuer-url: choose one of ${known.map(({ url }) => url).join(', ')}`);
+  throw new UsageError(
+    `choose an OpenID Connect provider with --issuer-url, one of: ${known.map(({ url }) => url).join(', ')}`,
+  );
 }
 
 function providerOf({

@@ -63,7 +63,7 @@ export const nodeRows: readonly CommandRow[] = [
     name: 'rebalance',
     arguments: '[nothing...]',
     summary:
-      'move the tasks of Service jobs to better nodes one at a time, starting each replacement before stopping the old task',
+      'move the tasks of Service jobs one at a time to improve their placement, starting each replacement before stopping the old task',
     flags: [
       ...moveFlags,
       {

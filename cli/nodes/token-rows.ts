@@ -8,7 +8,7 @@ export const tokenRows: readonly CommandRow[] = [
     flags: [
       {
         flags: '--server',
-        description: "allow machines to join as servers, which can sign the cluster's certificates",
+        description: "allow machines to join as servers; a server can sign the cluster's certificates",
       },
       {
         flags: '--ttl <duration>',

@@ -61,7 +61,7 @@ function parseBlock(reader: Reader, parts: Part[], inRange: boolean): boolean {
       return false;
     }
     if (reader.takeWord('end')) {
-      if (!inRange) throw reader.unexpected('no {end} outside a {range}');
+      if (!inRange) throw reader.unexpected('a {range} before this {end}');
       reader.space();
       reader.expect('}');
       return true;

@@ -6,7 +6,7 @@ import { plannedAsData, planTable, problemCounts } from './planned-tasks.ts';
 export function manifestPlanText(plan: ManifestPlan): string {
   if (plan.placementPlanned) return placementText(plan);
   const { tasks, kept, ended } = plan;
-  return `the manifest is valid; tasks: ${tasks.length} would be created, ${kept} unchanged, ${ended} would be terminated\n`;
+  return `the manifest is valid; ${tasks.length} tasks would be created, ${kept} left unchanged and ${ended} terminated\n`;
 }
 
 export function manifestPlanData(plan: ManifestPlan): object {

@@ -79,6 +79,7 @@ function lossOf([kind = '', ...targets]: readonly string[]): { kind: 'drain' | '
       `cannot plan ${JSON.stringify(kind)}: expected -f FILE, drain NODE, lose NODE|LABEL=VALUE, rebalance or resize`,
     );
   const named = targets.map((target) => target.replace(/^(nodes?|no)\//, ''));
-  if (named.length === 0) throw new UsageError(`specify the nodes: gantry plan ${kind} NODE, or LABEL=VALUE`);
+  if (named.length === 0)
+    throw new UsageError(`specify the nodes by name or label: gantry plan ${kind} NODE|LABEL=VALUE`);
   return { kind, targets: named };
 }

@@ -20,11 +20,11 @@ export function summaryText(summary: SimSummary): string {
     ...used,
     [
       'fragmentation',
-      `typical tasks could not use ${percent(fragmentation.mean)} of the free cpu on average, and ${percent(fragmentation.last)} at the end`,
+      `${percent(fragmentation.mean)} of the free cpu was on nodes where typical tasks would not fit (mean); ${percent(fragmentation.last)} at the end of the simulation`,
     ],
     ['waiting', `p50 ${p50} s, p99 ${p99} s, longest ${max} s`],
     ...(compaction
-      ? [['compaction', `${compaction.needed} of ${nodes} nodes would fit the tasks at peak load`]]
+      ? [['compaction', `the tasks would fit on ${compaction.needed} of the ${nodes} nodes at peak load`]]
       : []),
     ['decision hash', summary.decisionHash],
   ];
@@ -92,7 +92,7 @@ export function studyText({
       ? []
       : [
           [
-            'if task end times were known (no tasks moved)',
+            'if task end times were known in advance (no tasks moved)',
             known.toFixed(1),
             percent(known / least - 1),
             ...rest,

@@ -43,7 +43,7 @@ function reasonOf(side: SideVerdict, from: ConnectionEndpoint, to: ConnectionEnd
   const [own, other] = side.direction === 'Egress' ? [from, to] : [to, from];
   const name = own.task?.metadata.name ?? own.address;
   if (!side.allowed)
-    return `refused: ${name} is selected by ${side.policies.join(', ')}, and none of their rules allows ${nameOf(other)} on this port`;
+    return `refused: ${name} is selected by NetworkPolicy ${side.policies.join(', ')}, and no policy rule allows ${nameOf(other)} on this port`;
   switch (side.why) {
     case 'Rule':
       return `allowed by ${side.by.policy}, ${side.by.rule}`;

@@ -59,7 +59,7 @@ function reservationText(explanation: ReservationExplanation): string {
   const { reservation, reason, message, placed, units, tasks, earliest } = explanation;
   return [
     `reservation ${reservation} is ${reason}${message ? `: ${message}` : ''}\n`,
-    `  placeholder tasks (which hold the reserved capacity) placed: ${placed} of ${units}; tasks using the reservation: ${tasks}\n`,
+    `  ${placed} of ${units} placeholder tasks (which hold the reserved capacity) are placed; tasks using the reservation: ${tasks}\n`,
     earliest === undefined
       ? ''
       : `  the earliest time at which all placeholder tasks could be placed is ${earliest}\n`,
@@ -70,7 +70,7 @@ function queuedJobText({ job, message, ideas }: QueueExplanation): string {
   const head = `job ${job} is waiting: ${message}\n`;
   if (!ideas) return head;
   if (ideas.length === 0)
-    return `${head}\nNone of the single changes that were simulated would admit more tasks.\n`;
+    return `${head}\nNone of the simulated changes would, on its own, let the queue admit more tasks.\n`;
   const rows = ideas.map(({ text, tasks }) => [`  ${text}`, `${tasks} tasks`]);
   return `${head}\nChanges that would let the queue admit more tasks (simulated with the queue controller)\n${formatTable(rows)}`;
 }

@@ -23,7 +23,7 @@ function placementText(task: Task, nodes: readonly RankedNode[]): string {
   const { nodeName } = task.spec;
   const position = nodes.findIndex(({ node }) => node === nodeName);
   if (task.spec.lent)
-    return `task ${keyOf(task)} runs on ${nodeName} on reclaimed resources, which other tasks reserve but do not use; it is evicted when they need them\n`;
+    return `task ${keyOf(task)} runs on ${nodeName} on reclaimed resources, which other tasks request but do not use; it will be evicted when those tasks need the resources\n`;
   const place =
     position < 0
       ? `it would not be placed on ${nodeName}`
@@ -74,7 +74,10 @@ export function pendingTaskText({
     lines.push('', formatTable([['NODES', 'FILTER', 'REASON'], ...rows]).trimEnd());
   }
   if (counterfactuals.length === 0)
-    lines.push('', 'None of the simulated changes, alone or in pairs, would allow the task to be scheduled.');
+    lines.push(
+      '',
+      'The scheduler simulated possible changes, but none of them, alone or in pairs, would allow the task to be scheduled.',
+    );
   else {
     const rows = counterfactuals.map(({ text, node }) => [`  ${text}`, `on ${node}`]);
     lines.push(

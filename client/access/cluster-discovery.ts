@@ -61,7 +61,7 @@ export async function fetchClusterCa(config: ClusterConfig): Promise<string> {
     if (error instanceof ApiError && !hasReason(error, 'NotFound', 'Unauthorized', 'Forbidden')) throw error;
     throw new ApiError(
       'NotFound',
-      `${config.server} does not publish its CA certificate (ConfigMap ${publicNamespace}/${clusterInfo}): it must be a Gantry API server with --advertise-address`,
+      `${config.server} does not publish its CA certificate (ConfigMap ${publicNamespace}/${clusterInfo}): check that it is a Gantry API server that was started with --advertise-address`,
       {},
       error,
     );

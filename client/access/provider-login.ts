@@ -152,7 +152,7 @@ const logInByCode: Flow = async ([library, config], { signal, showInstructions }
   if (!config.serverMetadata().device_authorization_endpoint)
     throw new ApiError(
       'Unauthorized',
-      'the provider does not support the device code flow; log in without --device',
+      'the identity provider does not support the device code flow; log in without --device',
     );
   const asked = await library.initiateDeviceAuthorization(config, { scope: scopeOf(config) });
   showInstructions(`Open ${asked.verification_uri} on any device, and enter the code ${asked.user_code}\n`);
@@ -195,7 +195,7 @@ async function listenForRedirect(signal: AbortSignal): Promise<Loopback> {
 }
 
 function tokensOf({ id_token: idToken, refresh_token: refreshToken }: TokenEndpointResponse): Tokens {
-  if (!idToken) throw new ApiError('Unauthorized', 'the provider returned no ID token');
+  if (!idToken) throw new ApiError('Unauthorized', 'the identity provider returned no ID token');
   return { idToken, ...(refreshToken ? { refreshToken } : {}) };
 }
 

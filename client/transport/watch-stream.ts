@@ -37,7 +37,8 @@ export async function* linesOf(
         `a line of the watch response exceeds the limit of ${limitBytes} bytes`,
       );
   }
-  if (pending.length > 0) throw new ApiError('ServiceUnavailable', 'the watch ended in the middle of a line');
+  if (pending.length > 0)
+    throw new ApiError('ServiceUnavailable', 'the watch response ended in the middle of an event');
 }
 
 /**

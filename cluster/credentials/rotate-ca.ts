@@ -75,7 +75,7 @@ export async function rotateCa(context: RotationContext, { restart = false }): P
   for (const [phase, title] of [
     ['Trust', 'make machines trust both the previous and the new CA'],
     ['ReissueServers', 'issue new certificates to servers'],
-    ['ReissueNodes', 'nodes get new certificates'],
+    ['ReissueNodes', 'issue new certificates to nodes'],
   ] as const)
     await steps.run(title, async () => {
       if (rotation.phase === phase || !hasReached(rotation, phase))
@@ -120,7 +120,7 @@ export async function finishCaRotation(context: RotationContext, ownCertificate?
     await patchTokenSecrets(context, { 'ca.crt': Buffer.from(root).toString('base64') });
     note(`deleted ${await deleteJoinTokens(context)} join tokens that were tied to the previous CA`);
   });
-  await steps.run('machines stop trusting the previous CA', () =>
+  await steps.run('make machines stop trusting the previous CA', () =>
     enter(context, { ...rotation, phase: 'Finish' }),
   );
   const data = await readCredentialsRecord(client);

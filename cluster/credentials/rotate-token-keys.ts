@@ -52,8 +52,8 @@ export async function rotateTokenKeys(context: RotationContext, graceMs: number)
   });
   for (const secret of secrets)
     output.out(`Secret ${secret} has a new token; update any copies of the old token\n`);
-  await steps.run('wait for programs to reload their tokens', () => sleep(clock, graceMs));
-  await steps.run('servers retire the old keys', () => enter('Retire', servers));
+  await steps.run('wait for applications to reload their tokens', () => sleep(clock, graceMs));
+  await steps.run('retire the old signing keys on the servers', () => enter('Retire', servers));
   output.out(
     `service account key rotation finished in ${steps.elapsedSeconds} s; tokens signed with the old keys are now rejected\n`,
   );

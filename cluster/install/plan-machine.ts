@@ -155,7 +155,7 @@ function planMachine(
   if (gone !== undefined)
     throw new ApiError(
       'BadRequest',
-      `this machine no longer has the address ${gone}: give the new one with --address (it has ${addresses.join(', ') || 'none'})`,
+      `this machine no longer has the address ${gone}: specify the new one with --address (current addresses: ${addresses.join(', ') || 'none'})`,
     );
   const [address = '', secondAddress] = addressesOf(wanted, addresses);
   return { place: { name, address, ...(secondAddress === undefined ? {} : { secondAddress }) }, agent };
@@ -183,7 +183,7 @@ function addressesOf(wanted: readonly string[] | undefined, addresses: readonly 
     );
   const foreign = wanted.find((address) => !addresses.includes(address));
   if (foreign !== undefined)
-    refuse('--address', `${foreign} is not an address of this machine, which has ${own}`);
+    refuse('--address', `${foreign} is not an address of this machine; its addresses are: ${own}`);
   return wanted;
 }
 

@@ -53,7 +53,10 @@ export async function examineMachine({
     );
   }
   const problem = hasNodes ? await networkNamespacesProblem() : 'no nodes';
-  if (problem && hasNodes) warnings.push(`nodes share this machine's network: ${problem}`);
+  if (problem && hasNodes)
+    warnings.push(
+      `nodes share this machine's network, because network namespaces cannot be created: ${problem}`,
+    );
   return {
     driver: wantsContainers ? (options.driver ?? 'auto') : 'unconfined',
     namespaces: problem === undefined,

@@ -74,7 +74,10 @@ async function runFrom(home: MachineHome, machine: MachineRecord): Promise<void>
   await writeJson(home.recordFile, machine);
   const { supervisor } = await readComponents(home);
   if (!supervisor || !signal(supervisor, 'SIGHUP'))
-    throw new ApiError('ServiceUnavailable', 'the supervisor of this machine is not running');
+    throw new ApiError(
+      'ServiceUnavailable',
+      "the supervisor process that manages this machine's Gantry components is not running",
+    );
 }
 
 interface Expected {

@@ -190,7 +190,7 @@ function pathOf(written: string): string {
   const path = canonicalPath(written);
   if (path === undefined)
     throw new Unsupported(
-      `has the path ${JSON.stringify(written)}, which can never match because request paths are normalized`,
+      `has the path ${JSON.stringify(written)}, which can never match because request paths are normalized before routing`,
     );
   return path;
 }

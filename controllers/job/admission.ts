@@ -129,7 +129,7 @@ export function admittedCondition(job: Job): NewCondition | undefined {
     return waits(`Queue ${queue} does not exist or has not processed this job yet.`);
   if (tasks < wanted) return waits(`Queue ${queue} admitted ${tasks} of ${wanted} tasks.`);
   if (waitsToSurge(job))
-    return waits(`Queue ${queue} has no capacity for the surge task that the update needs.`);
+    return waits(`Queue ${queue} has no capacity for the extra task (maxSurge) that the update needs.`);
   return { type, status: 'True', reason: 'Admitted', message: `Queue ${queue} admitted all tasks.` };
 }
 

@@ -195,11 +195,11 @@ function evaluate(
   }
   const when =
     earliestMs === undefined
-      ? 'the cluster is not expected to have capacity for the whole reservation at any known time'
+      ? 'there is no known time at which the cluster will have capacity for the whole reservation'
       : `the earliest time at which all requested capacity can be reserved is ${timestamp(earliestMs)}`;
   if (from !== undefined) {
     if (isNew && fitting < count) {
-      const message = `there will be capacity for only ${fitting} of ${count} placeholder tasks at ${from}; ${when}`;
+      const message = `there will be capacity for only ${fitting} of ${count} requested tasks at ${from}; ${when}`;
       return { isAccepted: false, reason: 'NoRoom', message, earliestMs };
     }
     const arrivalMs = Math.max(0, ...pools.map((pool) => durationMs(pool.spec.arrivesWithin) ?? 0));

@@ -53,7 +53,7 @@ export class Executors {
     // by name. Reject the launch if a Task outside this framework already has that name.
     if (this.#isNameTaken(name))
       throw new LaunchError(
-        `the task for ExecutorID ${executor.executor_id.value} would be named ${name}, but that name is in use outside this framework; choose another ID`,
+        `the Task object for ExecutorID ${executor.executor_id.value} would be named ${name}, but that name is in use outside this framework; choose another ID`,
         reason,
       );
     const resources = [executor, ...infos].flatMap(({ resources = [] }) => resources);

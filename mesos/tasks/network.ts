@@ -40,7 +40,9 @@ export function isOffline(container: ContainerInfo | undefined): boolean {
 export function portsFor({ resources = [], container }: TaskInfo, isIsolated: boolean): Port[] {
   const ports = isIsolated ? mappedPorts(container) : nodePorts(resources);
   if (ports.length > maxPorts)
-    throw new LaunchError(`resources: has ${ports.length} ports; a task can have at most ${maxPorts}`);
+    throw new LaunchError(
+      `resources: the task requests ${ports.length} ports; a task can have at most ${maxPorts}`,
+    );
   return ports;
 }
 

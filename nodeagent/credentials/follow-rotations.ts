@@ -62,7 +62,7 @@ export function followCaRotation(follower: NodeFollower, { caFile, certificates 
       if (!isTrustedBy(issued.certPem, root))
         throw new ApiError(
           'Conflict',
-          'the leading controller manager still signs certificates with the previous CA',
+          'the controller manager that is the current leader still signs certificates with the previous CA',
         );
       await replaceIdentity(files, issued);
     }

@@ -203,7 +203,7 @@ function reasonFor(pressure: Pressure, due: readonly Threshold[], view: Eviction
 function shortageMessage({ signal, less }: Threshold, { observations }: EvictionView): string {
   const available = observations[signal]?.available ?? 0;
   const limit = 'units' in less ? inUnits(signal, less.units) : amountText(less);
-  return `the node was low on ${signal}: ${inUnits(signal, available)} is left, less than ${limit}`;
+  return `the node was low on ${signal}: ${inUnits(signal, available)} is left, less than the eviction threshold of ${limit}`;
 }
 
 function usedText(task: Candidate, signal: Signal): string {

@@ -14,7 +14,7 @@ export const fenceHook: StartHook = async ({ node, record, nowMs }) => {
   const { fence, cgroups } = node;
   if (!fence || !cgroups) {
     const message =
-      'runPolicy AtMostOnce requires cgroups to stop the task reliably, and this node does not use them';
+      'runPolicy AtMostOnce requires cgroups to stop the task reliably, and this node does not use cgroups';
     return { reason: 'AtMostOnceUnsupported', message, isFinal: true };
   }
   if (fence.hasPassed()) return notNow('waiting for the node to renew its lease', nowMs());

@@ -15,6 +15,6 @@ export const limitsHook: StartHook = async ({ container, node, record, spec }) =
   const written = container.resources.limits?.['memory'];
   return {
     reason: 'ContainerCannotRun',
-    message: `the memory limit of ${written} is ${memoryBytes} bytes, which is too small to start a container (use M or Mi for megabytes; m means thousandths)`,
+    message: `the memory limit ${written} equals ${memoryBytes} bytes, which is too small to start a container (use M or Mi for megabytes; m means thousandths)`,
   };
 };

@@ -21,7 +21,10 @@ export const processHook: StartHook = async (start) => {
   const rootfs = root.from === 'image' ? root.rootfs : undefined;
   const user = await userOf(security, imageConfig, rootfs);
   if (!user)
-    return { reason: 'ContainerCannotRun', message: `the image has no user ${imageConfig.User ?? ''}` };
+    return {
+      reason: 'ContainerCannotRun',
+      message: `the image's USER ${imageConfig.User ?? ''} was not found in its /etc/passwd or /etc/group`,
+    };
   const isShared = record.task.spec.shareProcessNamespace ?? false;
   if (isShared) spec.sharedProcesses = {};
   const target = isShared ? undefined : targetOf(start);

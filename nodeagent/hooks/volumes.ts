@@ -80,7 +80,8 @@ function subPathProblem(
 ): string | undefined {
   if (subPathExpr === undefined) return undefined;
   const unknown = unknownVariable(subPathExpr, variables);
-  if (unknown !== undefined) return `subPathExpr ${subPathExpr}: the container has no variable ${unknown}`;
+  if (unknown !== undefined)
+    return `subPathExpr ${subPathExpr}: the container has no environment variable ${unknown}`;
   const subPath = withVariables(subPathExpr, variables);
   if (isRelativePath(subPath)) return undefined;
   return `subPathExpr ${subPathExpr} expands to ${subPath}, but must be a relative path without ..`;

@@ -262,6 +262,6 @@ function notReference(image: string): string {
 
 function neverMessage(normal: string, here: ReadyImage | undefined): string {
   return here
-    ? `image ${normal} is on the node, but it is private and the task has no credentials that were accepted for it; check imagePullSecrets`
+    ? `image ${normal} is on the node, but it is private and the task has no credentials that the registry has accepted for this image; check imagePullSecrets`
     : `image ${normal} is not on the node, and may not be pulled (imagePullPolicy: Never): load it with 'gantry image load'`;
 }

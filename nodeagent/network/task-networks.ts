@@ -203,7 +203,7 @@ export class TaskNetworks {
     const { subnets: subnetsOf, masquerades = () => false } = this.#options;
     const subnets = subnetsOf();
     if (subnets.length === 0)
-      throw new ApiError('ServiceUnavailable', 'the node has not been allocated a task CIDR yet');
+      throw new ApiError('ServiceUnavailable', 'the node has not been allocated a pod CIDR yet');
     const config = { ...this.#bridge(subnets), ipMasq: !masquerades() };
     const result = (await runPlugin(callOf('ADD', uid, path), config)) ?? {};
     for (const link of linksOf(result)) await this.#options.onLink?.(link);

@@ -198,7 +198,7 @@ export class Waker {
         demand(listener.jobs).catch((error: unknown) =>
           logger.warn(
             { err: error, jobs: listener.jobs },
-            'failed to report a waiting connection to the API server; the job may not scale up from zero',
+            'failed to tell the API server that a connection is waiting for a job; the job may not scale up from zero',
           ),
         );
       }

@@ -131,6 +131,6 @@ export function evictionForCpu(
   const [first] = ranked(overcommitted, 0);
   if (!first) return undefined;
   const left = formatMilliCpu(Math.max(0, Math.round(now.leftMilli)));
-  const message = `the task ran on CPU that other tasks had reserved but were not using, and they are now using it; almost no spare CPU was available for ${starvingMs / 60_000} minutes (currently ${left})`;
+  const message = `the task ran on CPU that other tasks had reserved but were not using, and those tasks now need it; almost no spare CPU was available for ${starvingMs / 60_000} minutes (currently ${left})`;
   return { uid: first.uid, graceSeconds: 30, message };
 }

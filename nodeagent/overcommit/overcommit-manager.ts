@@ -254,7 +254,10 @@ export class OvercommitManager {
 
   #end({ uid, graceSeconds, message }: ReclaimEviction): void {
     const { evict, evictionsPerDay, logger } = this.#options;
-    logger.info({ uid, message }, 'evicting a task that runs on reclaimed resources');
+    logger.info(
+      { uid, message },
+      'evicting a task that runs on reclaimed resources (requested by other tasks but unused)',
+    );
     this.#state = { ...this.#state, margin: marginAfterEviction(this.#state.margin, evictionsPerDay) };
     evict(uid, { reason: 'RoomReclaimed', message }, graceSeconds);
   }

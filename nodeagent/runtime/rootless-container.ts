@@ -142,5 +142,8 @@ export async function rootlessProblem(directory: string): Promise<string | undef
 }
 
 function refused(why: string): ContainerStartFailure {
-  return { reason: 'ContainerCannotRun', message: `this node runs containers without root: ${why}` };
+  return {
+    reason: 'ContainerCannotRun',
+    message: `cannot start the container on this node, which runs rootless containers: ${why}`,
+  };
 }

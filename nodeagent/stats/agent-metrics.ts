@@ -53,7 +53,7 @@ export function agentMetrics(nodeName: string, records: readonly TaskRecord[]): 
       'kubelet_started_containers',
       'gauge',
       one(starts),
-      'Total number of starts of the containers of the tasks on the node.',
+      'Total number of container starts across all tasks on the node.',
     ),
     metric(
       'process_cpu_seconds_total',

@@ -19,7 +19,7 @@ export function startErrorMessage(rawMessage: string, directories: readonly stri
     .replace(/^(E[A-Z0-9]+: [^,']+), \w+ '.*'$/s, '$1');
   return directories.reduce(
     (text, directory) =>
-      text.replaceAll(new RegExp(`${escaped(directory)}[^\\s"':,]*`, 'g'), 'a file of the node agent'),
+      text.replaceAll(new RegExp(`${escaped(directory)}[^\\s"':,]*`, 'g'), '<internal node agent path>'),
     message,
   );
 }

@@ -79,8 +79,7 @@ export async function undoChange(client: Client, located: Located, toRevision?: 
 export function undoMessage(located: Located, result: UndoResult): string {
   const name = nameOf(located);
   const together = result.settings.length > 0 ? `, with ${result.settings.join(', ')}` : '';
-  if (result.outcome === 'recreated')
-    return `${name} created again as of revision ${result.revision}${together}`;
+  if (result.outcome === 'recreated') return `${name} recreated from revision ${result.revision}${together}`;
   if (result.change === '' && together === '') return `${name} already matches that version`;
   return `${name} reverted: ${result.change}${together}`;
 }

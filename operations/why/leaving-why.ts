@@ -32,7 +32,7 @@ function replacementText(standIn: Task | undefined): string {
   const { name } = standIn.metadata;
   const { nodeName } = standIn.spec;
   const why = whyNotRunning(standIn.status);
-  if (nodeName === undefined) return `its replacement ${name} has no node yet${why ? `: ${why}` : ''}`;
+  if (nodeName === undefined) return `its replacement ${name} is not scheduled yet${why ? `: ${why}` : ''}`;
   const state = standIn.status.phase === 'Running' ? 'runs' : `is ${standIn.status.phase}`;
   return `its replacement ${name} ${state} on ${nodeName}${why ? `: ${why}` : ''}`;
 }

@@ -19,7 +19,7 @@ test('get cronjobs mentions batch/v1 CronJobs if any exist', async () => {
     spec: { schedule: '0 0 * * *', jobTemplate: { spec: { template } } },
   });
   const hint =
-    'There are Kubernetes objects of the similar type cronjobs.batch; list them with: gantry get cronjobs.batch\n';
+    'There are objects of the Kubernetes type cronjobs.batch, which has a similar name; list them with: gantry get cronjobs.batch\n';
   expect((await line.gantry('get cronjobs')).err).toBe(`${nothing}${hint}`);
   expect((await line.gantry('get cronjobs -n other')).err).not.toContain('batch');
 });

@@ -108,7 +108,7 @@ test('undo recreates a deleted object', async () => {
   await reportStatus();
   await line.gantry('delete job/web --cascade=background');
   expect((await changesOf('job/web'))[0]).toBe('deleted');
-  expect((await line.gantry('undo job/web')).out).toMatch(/^job\/web created again as of revision \d+\n$/);
+  expect((await line.gantry('undo job/web')).out).toMatch(/^job\/web recreated from revision \d+\n$/);
   expect(await line.cluster.client.get(Job, key)).toMatchObject({
     metadata: { labels: { tier: 'front' } },
     spec: { replicas: 2 },
@@ -205,7 +205,7 @@ test('history shows a pending deletion, and undo refuses until it finishes', asy
     type: 'merge',
     body: { metadata: { finalizers: null } },
   });
-  expect((await line.gantry('undo cm/held')).out).toContain('created again');
+  expect((await line.gantry('undo cm/held')).out).toContain('recreated from revision');
 });
 
 test('history shows the ConfigMap versions that a job follows, and undo restores them', async () => {

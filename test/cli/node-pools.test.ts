@@ -60,7 +60,7 @@ it('why shows the state of a reservation and when it would fit', async () => {
   await client.updateStatus(Reservation, { ...made, status });
   expect((await line.gantry('why reservation/night')).out.split('\n')).toEqual([
     'reservation default/night is NoRoom: it is taken',
-    '  placeholder tasks (which hold the reserved capacity) placed: 1 of 4; tasks using the reservation: 0',
+    '  1 of 4 placeholder tasks (which hold the reserved capacity) are placed; tasks using the reservation: 0',
     `  the earliest time at which all placeholder tasks could be placed is ${retryTime}`,
     '',
   ]);

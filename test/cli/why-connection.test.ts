@@ -37,7 +37,7 @@ test('names the rule that allows a connection on each port that the server decla
 });
 
 test('names the policies that deny a connection', async () => {
-  const refused = 'refused: db is selected by default/db, and none of their rules allows';
+  const refused = 'refused: db is selected by NetworkPolicy default/db, and no policy rule allows';
   expect((await line.gantry('why connection other db sql')).out).toContain(`${refused} default/other`);
   expect((await line.gantry('why connection web db 80')).out).toContain('port 80/TCP: refused');
   expect((await line.gantry('why connection 198.51.100.7 db.default 5432')).out).toContain(refused);

@@ -48,7 +48,7 @@ describe('an address guard', () => {
 
   it('blocks an address however it is written in a URL', () => {
     for (const url of ['http://2130706433/', 'http://0x7f.1/', 'http://[::1]/', 'http://[::ffff:127.0.0.1]/'])
-      expect(() => guard.check(new URL(url).hostname), url).toThrow('may not be called');
+      expect(() => guard.check(new URL(url).hostname), url).toThrow('destination not allowed');
   });
 
   it('lets an administrator allow specific ranges', () => {
@@ -73,7 +73,7 @@ describe('an address guard', () => {
   };
 
   it('checks addresses after DNS resolution and returns only those that are allowed', async () => {
-    expect(await asked(['169.254.169.254'], {})).toContain('may not be called: 169.254.169.254');
+    expect(await asked(['169.254.169.254'], {})).toContain('destination not allowed: 169.254.169.254');
     expect(await asked(['::1', '127.0.0.1', '10.0.0.8'], {})).toBe('10.0.0.8');
     expect(await asked(['10.0.0.8', '::1', 'fd12::8'], { all: true })).toEqual([
       { address: '10.0.0.8', family: 4 },

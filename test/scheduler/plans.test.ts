@@ -42,7 +42,9 @@ describe('a plan', () => {
     const [first, second, third] = await commit({
       binds: ['a', 'b', 'c'].map((name) => bind(name, name === 'b' ? 'n2' : 'n1')),
     });
-    expect(first?.message).toContain('the plan is all-or-nothing, and 1 of its binds were rejected');
+    expect(first?.message).toContain(
+      'the scheduling plan is all-or-nothing, and 1 of its task bindings were rejected',
+    );
     expect(second?.message).toContain('does not fit on node n1: it needs cpu 2');
     expect(third?.message).toContain('it needs cpu 2, but only 0 of the total 2 is free');
     expect(await cell.boundTasks()).toEqual([]);

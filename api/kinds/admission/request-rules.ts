@@ -55,7 +55,7 @@ export const matchConditionsShape = list(
 export const matchPolicyField = withDefault(
   oneOf(
     ['Equivalent', 'Exact'],
-    'Equivalent also matches requests for the same resource in another API version; Exact does not.',
+    'How the rules match requests. Equivalent also matches requests for the same resource in another API version; Exact does not.',
   ),
   'Equivalent',
 );

@@ -102,7 +102,7 @@ const notificationShape = closedObject({
   reason: text('A machine-readable CamelCase reason for the alert.'),
   message: text('A human-readable description of the alert.'),
   job: optional(text('For a CronJob, the name of the job that the alert is about.')),
-  since: time('The time at which the problem or recovery that this notification reports began.'),
+  since: time('The start time of the problem or recovery that this notification reports.'),
   time: time('The time at which the problem or recovery that this notification reports was detected.'),
   endTime: optional(time('The time at which the alert was resolved.')),
   state: oneOf(

@@ -61,11 +61,11 @@ const containerRecommendation = closedObject({
     'The lower bound of the recommended resource requests. A container that requests less is under-provisioned.',
   ),
   upperBound: quantities(
-    'The highest reasonable requests. Anything above them is likely to be wasted. This upper bound moves closer to the recommended requests as more usage is observed.',
+    'The upper bound of the recommended resource requests. Anything above it is likely to be wasted. It moves closer to the recommended requests as more usage is observed.',
   ),
   uncappedTarget: optional(
     quantities(
-      'The requests that would be recommended without the min and max limits. Set only if a limit changed the target.',
+      'The requests that would be recommended without the configured min and max. Set only if min or max changed the recommended requests (target).',
     ),
   ),
 });

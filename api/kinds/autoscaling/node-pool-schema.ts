@@ -113,7 +113,7 @@ const nodePoolSpecShape = closedObject(
     ),
     balancedBy: optional(
       text(
-        'A node label, such as the zone label, used to keep the machines evenly spread. Scale-down first removes idle machines that have the most common value of the label. If unset, the oldest idle machines are removed first.',
+        'The key of a node label, such as the zone label, across whose values the machines are kept evenly spread. Scale-down first removes idle machines that have the most common value of the label. If unset, the oldest idle machines are removed first.',
       ),
     ),
     arrivesWithin: withDefault(

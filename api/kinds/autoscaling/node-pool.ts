@@ -70,7 +70,7 @@ export const nodePoolKind = defineKind<NodePool>({
     {
       name: 'Status',
       type: 'string',
-      description: 'Ready, or the reason why the pool is not in its desired state.',
+      description: 'The status of the pool: Ready, or the reason why it is not in its desired state.',
       cell: ({ metadata, status }) => (metadata.deletionTimestamp ? 'Terminating' : poolStatusCell(status)),
     },
     ageColumn,
@@ -85,7 +85,7 @@ export const nodePoolKind = defineKind<NodePool>({
       name: 'Reason',
       type: 'string',
       priority: 1,
-      description: 'The reason why the pool needs its desired number of nodes.',
+      description: 'An explanation of the desired number of nodes.',
       cell: ({ status }) => status.reason ?? '',
     },
   ],

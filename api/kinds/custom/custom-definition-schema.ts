@@ -57,7 +57,9 @@ const subresourcesShape = closedObject({
       {
         specReplicasPath: text('The JSON path of the desired replica count, under .spec.'),
         statusReplicasPath: text('The JSON path of the observed replica count, under .status.'),
-        labelSelectorPath: optional(text('The JSON path of the label selector, in string form.')),
+        labelSelectorPath: optional(
+          text('The JSON path of the field that holds the label selector as a string.'),
+        ),
       },
       { description: 'Enables the /scale subresource, which kubectl scale uses.' },
     ),

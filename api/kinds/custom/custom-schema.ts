@@ -162,7 +162,7 @@ function checkRootMetadata(schema: Record<string, unknown>, path: string, report
     if (name !== 'name' && name !== 'generateName')
       report(
         `${path}.properties[metadata].properties[${name}]`,
-        'only name and generateName of metadata can be restricted',
+        'the schema may restrict only the name and generateName fields of metadata',
         'FieldValueForbidden',
       );
   }

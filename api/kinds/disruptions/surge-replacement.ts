@@ -33,7 +33,8 @@ export function whyCannotSurge(job: Job): string | undefined {
   if (type === 'Batch') return 'it is a Batch job, whose tasks restart from the beginning on another node';
   if (type === 'PerNode') return 'it is a PerNode job, whose tasks are tied to their nodes';
   if (suspend || isFinished(job)) return 'the job is suspended or finished';
-  if (runPolicy === 'AtMostOnce') return 'its runPolicy is AtMostOnce';
+  if (runPolicy === 'AtMostOnce')
+    return "the job's runPolicy is AtMostOnce, so a replacement cannot start while the old task is running";
   if (identity)
     return 'the job sets spec.identity, so a replacement task has the same name and cannot start until the old task is deleted';
   if (resolveCount(update.maxSurge, desiredTaskCount(job), 'up') === 0) return 'spec.update.maxSurge is 0';

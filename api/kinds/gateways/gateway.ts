@@ -167,7 +167,7 @@ const statusShape = closedObject(
     ),
     conditions: withDefault(
       gatewayConditions(
-        'Accepted reports whether the configuration is valid, and Programmed whether it is being served.',
+        'The conditions of the Gateway. Accepted reports whether the configuration is valid. Programmed reports whether it is being served.',
       ),
       pendingConditions('Accepted', 'Programmed').conditions,
     ),

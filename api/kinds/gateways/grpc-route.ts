@@ -137,7 +137,7 @@ function methodCauses(wanted: GrpcMatch['method'], field: string): Cause[] {
       isExact &&
         service &&
         !/^\.?[a-z_]\w*(\.[a-z_]\w*)*$/i.test(service) &&
-        'must only contain valid characters',
+        'must only contain valid characters (dot-separated names of letters, digits and underscores, each not starting with a digit)',
     ),
     ...causeIf(
       `${field}.method`,

@@ -104,7 +104,11 @@ const ruleShape = closedObject(
     timeouts: optional(
       closedObject(
         {
-          request: optional(duration('The timeout for responding to the client. 0s disables it.')),
+          request: optional(
+            duration(
+              'The maximum time that the Gateway may take to respond to a client request. 0s disables the timeout.',
+            ),
+          ),
           backendRequest: optional(duration('The timeout for a request to the backend. 0s disables it.')),
         },
         { description: 'The timeouts for matching requests.' },

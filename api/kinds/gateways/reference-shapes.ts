@@ -135,7 +135,9 @@ export const connectionRules = list(
 );
 
 export const sessionPersistence = optional(
-  opaqueObject('Not supported by Gantry; stored for other controllers.'),
+  opaqueObject(
+    'Session persistence (sticky sessions). Not supported by Gantry; stored for other controllers.',
+  ),
 );
 
 export const gatewayConditions = (description: string) =>

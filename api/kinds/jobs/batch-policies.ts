@@ -16,7 +16,7 @@ const exitCodesShape = closedObject(
     ),
     operator: oneOf(
       ['In', 'NotIn'],
-      'In matches if an exit code is one of the values. NotIn matches if it is not.',
+      'With In, the rule matches if an exit code is one of the values. With NotIn, it matches if the exit code is not one of them.',
     ),
     values: list(
       Type.Integer(),

@@ -186,7 +186,7 @@ const jobStatusShape = closedObject(
     pending: optional(count('The number of tasks that are waiting to be scheduled or are starting.')),
     running: optional(count('The number of running tasks.')),
     succeeded: optional(count('The number of indexes that succeeded.')),
-    failed: optional(count('The number of failed attempts.')),
+    failed: optional(count("The number of failed attempts to run the job's tasks.")),
     completedIndexes: optional(text('For a Batch job, the indexes that succeeded, as ranges such as 0-3,7.')),
     failedIndexes: optional(
       text('For a Batch job, the indexes that failed and will not be retried, as ranges such as 0-3,7.'),
@@ -198,7 +198,9 @@ const jobStatusShape = closedObject(
       ),
     ),
     highestAttempt: optional(
-      count("With runPolicy AtMostOnce, the highest attempt number of any of the job's tasks so far."),
+      count(
+        "With runPolicy AtMostOnce, the highest attempt number of any of the job's tasks so far. The attempt number starts at 0 and increases each time a task is replaced.",
+      ),
     ),
     unknown: optional(count('The number of tasks on unreachable nodes.')),
     lastProgressTime: optional(

@@ -105,7 +105,7 @@ export function identityCauses({ metadata, spec }: Identified, old?: Identified)
   if (!['0', '0%'].includes(String(update.maxSurge)))
     add(
       'spec.update.maxSurge',
-      'must be 0 when spec.identity is set, because two tasks cannot have the same name',
+      'must be 0 when spec.identity is set, because a task and its replacement have the same name and cannot exist at the same time',
     );
   return [...causes, ...claimTemplateCauses(identity.volumeClaimTemplates, 'spec.identity')];
 }

@@ -58,7 +58,7 @@ export const ingressKind = messageKind<Ingress>(names.Ingress, {
     ],
     [
       'Certificate',
-      'The earliest expiry of the TLS certificates, or the issuance status of automatic certificates.',
+      'The earliest expiry date of the TLS certificates, or the issuance status of automatically issued certificates.',
       (ingress) =>
         ingress.metadata.annotations?.[certificateStatusAnnotation]?.split(': ')[0] ??
         certificateCell(ingress),

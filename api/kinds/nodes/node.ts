@@ -208,7 +208,7 @@ export const nodeKind = defineKind<Node>({
       name: 'Container-Runtime',
       type: 'string',
       priority: 1,
-      description: 'Runtime driver and version.',
+      description: 'The container runtime of the node, and its version.',
       cell: ({ status }) => status.nodeInfo?.containerRuntimeVersion ?? '<unknown>',
     },
     {

@@ -225,7 +225,7 @@ const spec = closed('The containers to run, and the constraints on where to run 
     'Whether the pod may preempt pods of lower priority. Has no effect; the PriorityClass determines the policy.',
   ),
   runtimeClassName: text(
-    'The RuntimeClass of the pod. Not supported: a scheduling gate keeps a pod that sets it Pending.',
+    'The RuntimeClass of the pod. Not supported: a pod that sets this field gets a scheduling gate and stays Pending.',
   ),
   overhead: open('The resources that the container runtime itself needs for the pod. Has no effect.'),
   os: named('The operating system that the pod requires. Only linux is supported.'),

@@ -40,10 +40,14 @@ export const resourceQuotaKind = defineKind<ResourceQuota>({
     nameColumn,
     usedColumn(
       'Request',
-      'The current usage and the quota of each resource whose name does not start with "limits.".',
+      'The current usage and the quota of each resource other than the limits.* resources.',
       (name) => !name.startsWith('limits.'),
     ),
-    usedColumn('Limit', 'Usage and quota for the limits.* resources.', (name) => name.startsWith('limits.')),
+    usedColumn(
+      'Limit',
+      'The current usage and the quota of each resource whose name starts with "limits.".',
+      (name) => name.startsWith('limits.'),
+    ),
     ageColumn,
   ],
   strategy: {

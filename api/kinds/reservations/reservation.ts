@@ -88,7 +88,7 @@ const reservationStatusShape = closedObject(
     ),
     tasks: withDefault(count('The number of tasks that use the reserved capacity.'), 0),
     from: optional(time('The start of the current or next time window.')),
-    until: optional(time('The end of the current or next time window.')),
+    until: optional(time("The end of the reservation's current or next active period.")),
     earliest: optional(
       time(
         'The earliest time at which the cluster is expected to have enough free capacity for the reservation, if it does not have enough yet.',

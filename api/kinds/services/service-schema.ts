@@ -34,7 +34,8 @@ const servicePortShape = closedObject(
           { type: 'string', maxLength: 15 },
         ],
         'x-kubernetes-int-or-string': true,
-        description: 'The containerPort of the tasks to forward to, by number or name. Defaults to port.',
+        description:
+          'The containerPort of the tasks to forward to, by number or name. Defaults to the value of the `port` field.',
       }),
     ),
     nodePort: optional(

@@ -37,7 +37,7 @@ const storageClassShape = objectShape(
     mountOptions: optional(
       list(
         text('A mount option.'),
-        'Mount options for volumes of this class. Stored for external provisioners.',
+        'Mount options for volumes of this class. Gantry stores this field for external provisioners.',
       ),
     ),
     allowedTopologies: optional(

@@ -64,7 +64,7 @@ export const priorityLevelKind = messageKind<PriorityLevel>(names.PriorityLevelC
     ],
     [
       'NominalConcurrencyShares',
-      "The level's share of the API server's concurrency.",
+      "This priority level's share of the API server's limit on concurrent requests.",
       ({ spec }) => cellOrNone(spec?.limited?.nominalConcurrencyShares),
     ],
     [

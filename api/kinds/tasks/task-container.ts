@@ -42,7 +42,7 @@ const portShape = closedObject(
     ),
     hostIP: optional(
       text(
-        'The node address to bind the host port to. If unset, 0.0.0.0 or ::, the port is bound on all addresses.',
+        'The node address to bind the host port to. If it is unset, "0.0.0.0" or "::", the port is bound on all addresses.',
       ),
     ),
     protocol: protocolField,

@@ -97,7 +97,8 @@ export function validateResourceFieldRef(
   if (inFile && containerName === undefined)
     causes.push({
       field: `${path}.containerName`,
-      message: 'must be specified in a volume, because a volume is not tied to one container',
+      message:
+        'must be specified when resourceFieldRef is used in a volume, because a volume is not tied to one container',
       reason: 'FieldValueRequired',
     });
   return causes;

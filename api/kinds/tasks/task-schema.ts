@@ -213,7 +213,7 @@ const pendingShape = closedObject(
   {
     reason: text('A machine-readable CamelCase reason, such as Unschedulable or NoNodes.'),
     message: text('A human-readable, one-line explanation.'),
-    since: time('The time since which the task has been pending for this reason.'),
+    since: time('The time at which the task became pending for this reason.'),
     nodes: optional(
       closedObject(
         {
@@ -259,7 +259,9 @@ const usageShape = closedObject(
     p50: quantities(
       'The median cpu and memory usage during the measurement window (windowSeconds). Memory is measured as the working set.',
     ),
-    p95: quantities("The 95th percentile of the task's CPU and memory usage over the last windowSeconds."),
+    p95: quantities(
+      "The 95th percentile of the task's CPU and memory usage during the measurement window (windowSeconds).",
+    ),
     p99: quantities("The 99th percentile of the task's CPU and memory usage over the last windowSeconds."),
     peak: quantities(
       "The task's highest cpu and memory usage during the measurement window (windowSeconds).",
@@ -273,10 +275,10 @@ const usageShape = closedObject(
             "The 95th percentile of the container's cpu and memory usage during the measurement window (windowSeconds).",
           ),
           peak: quantities(
-            "The container's highest measured CPU and memory usage over the last windowSeconds.",
+            "The container's highest measured CPU and memory usage during the measurement window (windowSeconds).",
           ),
         }),
-        'The usage of each running container. Set only if the task has more than one.',
+        'The resource usage of each running container. Set only if the task has more than one container.',
         { mapKeys: ['name'] },
       ),
     ),

@@ -52,7 +52,7 @@ export const batchJobSpecShape = closedObject(
     ),
     backoffLimit: optional(count('The number of pod failures allowed before the Job fails. Defaults to 6.')),
     ttlSecondsAfterFinished: optional(
-      count('The number of seconds after the job finishes at which it is deleted.'),
+      count('The number of seconds to keep the Job after it finishes. The Job is then deleted.'),
     ),
     ...policyFields,
     suspend: optional(flag('If true, running pods are terminated and no new ones are started.')),

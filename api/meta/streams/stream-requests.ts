@@ -30,7 +30,7 @@ export function execRequestOf(query: URLSearchParams): ExecRequest {
       `a command may have at most ${maxArguments} arguments, but this one has ${command.length}`,
     );
   if (command.some((word) => word.includes('\0')))
-    throw new ApiError('BadRequest', 'a command may not contain NUL');
+    throw new ApiError('BadRequest', 'a command may not contain NUL characters');
   return { command, ...attachRequestOf(query) };
 }
 

@@ -185,7 +185,7 @@ export async function parseAuditPolicy(content: string, file: string): Promise<A
     throw new ApiError('BadRequest', `${file} is not valid YAML: ${messageOf(error).split('\n')[0]}`);
   }
   if (!isJsonObject(value))
-    throw new ApiError('BadRequest', `${file} must contain a Policy of audit.k8s.io/v1`);
+    throw new ApiError('BadRequest', `${file} must contain a Policy object (apiVersion audit.k8s.io/v1)`);
   const causes: Cause[] = [
     ...schema
       .unknownFields(value as AnyObject)

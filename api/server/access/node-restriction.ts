@@ -84,7 +84,7 @@ export function nodeDenialReason(user: User, kind: AnyKind, change: Change): str
     case 'networking.k8s.io/networkpolicies':
       return ['get', 'list', 'watch'].includes(change.verb)
         ? undefined
-        : `a node may only read ${kind.plural}`;
+        : `a node has read-only access to ${kind.plural}`;
     case 'certificates.k8s.io/certificatesigningrequests':
       return csrDenialReason(node, change);
     case '/events':
@@ -99,7 +99,7 @@ export function nodeDenialReason(user: User, kind: AnyKind, change: Change): str
  * create them, because it increments an Event's `count` when the event recurs.
  */
 function eventDenialReason(node: string, { verb, old }: Change): string | undefined {
-  if (!eventVerbs.includes(verb)) return 'a node may only record events';
+  if (!eventVerbs.includes(verb)) return 'a node may only get, create, update or patch events';
   return !old || (old as Event).source?.host === node
     ? undefined
     : 'a node may only read and change events whose source.host is its own name';
@@ -213,7 +213,7 @@ function specDenialReason(object: AnyObject, old: AnyObject): string | undefined
   const keepsAll = (previous as unknown[]).every((taint) => kept.has(JSON.stringify(taint)));
   return keepsAll && isDeepStrictEqual(spec, oldSpec)
     ? undefined
-    : 'a node may not change its own spec (remove taints, uncordon)';
+    : 'a node may not change its own spec, for example to remove taints or to uncordon itself';
 }
 
 function leaseDenialReason(node: string, { object, old }: Change): string | undefined {

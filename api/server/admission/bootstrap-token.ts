@@ -26,7 +26,7 @@ export function admitBootstrapToken(call: Call, object: AnyObject): void {
   if (lacking === undefined) return;
   throw new ApiError(
     'Forbidden',
-    `secrets ${JSON.stringify(object.metadata.name)} is forbidden: user ${JSON.stringify(call.user.name)} may not approve certificates for signer ${lacking}, which this bootstrap token would grant`,
+    `secrets ${JSON.stringify(object.metadata.name)} is forbidden: user ${JSON.stringify(call.user.name)} may not approve certificates for signer ${lacking}, and this bootstrap token would let its holder obtain such certificates`,
     { kind: 'secrets', name: object.metadata.name },
   );
 }

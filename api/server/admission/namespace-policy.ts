@@ -73,7 +73,7 @@ export function rulesOf(labels: Labels, mode: Mode): Rule[] {
   const rules: Rule[] = [
     {
       name: ofLevel,
-      advice: `The level is set by the namespace label ${levelLabel('enforce')}; privileged allows everything`,
+      advice: `The level is set by the namespace label ${levelLabel('enforce')}; the level "privileged" allows everything`,
       violations: ({ spec, path }) => securityViolations(level, spec, path),
     },
   ];

@@ -113,7 +113,7 @@ function forbiddenError(
   const field = `${path}.priorityClassName`;
   const priorityClass = `PriorityClass ${JSON.stringify(className)}`;
   const message = exists
-    ? `user ${JSON.stringify(user.name)} may not use ${priorityClass} in namespace ${JSON.stringify(namespace)}; choose a lower class, or ask an administrator for the verb "use" on it`
+    ? `user ${JSON.stringify(user.name)} may not use ${priorityClass} in namespace ${JSON.stringify(namespace)}; choose a lower-priority class, or ask an administrator to grant the RBAC verb "use" on this class`
     : `${priorityClass} not found; check the name, or ask an administrator to create the class first`;
   return new ApiError(
     'Forbidden',

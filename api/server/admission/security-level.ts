@@ -66,7 +66,7 @@ export function hostNetworkViolations(spec: Spec, path: string): Cause[] {
         ? [
             violation(
               `${field}.ports[${index}].hostPort`,
-              `must not be ${hostPort}; use a Service, or 0 for any free port`,
+              `must not be ${hostPort}; use a Service, or set hostPort to 0 to get any free port`,
             ),
           ]
         : [],

@@ -313,7 +313,7 @@ function abortedWithPlan({ name }: BindRequest, refused: ReadonlyMap<BindRequest
   return conflict(
     names.Task,
     name,
-    `the plan is all-or-nothing, and ${refused.size} of its binds were rejected: ${first?.message}`,
+    `the scheduling plan is all-or-nothing, and ${refused.size} of its task bindings were rejected: ${first?.message}`,
   );
 }
 
@@ -353,7 +353,7 @@ function taskBindError(
     return conflict(
       names.Task,
       name,
-      'it may not use reclaimed resources (requested by other tasks but unused), because its priority band or spec.lentRoom forbids this, or because it does not belong to a job',
+      'it may not use reclaimed resources (requested by other tasks but unused), because its priority band forbids this, or spec.lentRoom is Never (the default for a task without a job)',
     );
   if (Object.hasOwn(tasks, `${metadata.namespace}/${name}`))
     return conflict(

@@ -45,7 +45,10 @@ export async function handleControlPlane(
   if (!backend.etcd) throw noSuchResource();
   const name = path.slice(serverPath('').length);
   await removeServer(backend, backend.etcd, name);
-  backend.logger.warn({ user: user.name, server: name }, 'removed the etcd member of a server');
+  backend.logger.warn(
+    { user: user.name, server: name },
+    'removed a control plane server from the etcd cluster',
+  );
   return jsonResponse(200, { removed: name });
 }
 
@@ -81,7 +84,8 @@ function recordedServers({ cache }: Backend): { name: string; address: string }[
 async function reportApiServers(backend: Backend): Promise<ApiServerReport[]> {
   const recorded = recordedServers(backend);
   const listed = await backend.store.list(apiServerPrefix).catch(() => undefined);
-  if (!listed) return recorded.map((server) => ({ ...server, problem: 'unknown while etcd is unavailable' }));
+  if (!listed)
+    return recorded.map((server) => ({ ...server, problem: 'health unknown while etcd is unavailable' }));
   const registered = listed.items.map(({ value }) => JSON.parse(value.toString()) as ApiServerAddress);
   const running = registered.map(async ({ address, port }): Promise<ApiServerReport> => {
     const name = recorded.find((server) => server.address === address)?.name;

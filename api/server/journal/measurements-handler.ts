@@ -81,7 +81,8 @@ function parseMeasurementsQuery(query: URLSearchParams): MeasurementsQuery {
   const [namespace, name, job] = ['namespace', 'name', 'job'].map((each) => query.get(each) || undefined);
   if (namespace !== undefined && of !== 'job' && of !== 'task')
     throw badParameter('namespace', namespace, 'applies only when the "of" parameter is job or task');
-  if (job !== undefined && of !== 'task') throw badParameter('job', job, 'applies only to of=task');
+  if (job !== undefined && of !== 'task')
+    throw badParameter('job', job, 'applies only when the "of" parameter is task');
   const one = name ?? job;
   if (one !== undefined && namespace === undefined && (of === 'job' || of === 'task'))
     throw badParameter(name === undefined ? 'job' : 'name', one, 'requires the namespace parameter');

@@ -83,7 +83,10 @@ async function recordEvictionEvent({ backend, user }: Call, task: Task, reason: 
 function evictionOf(call: Call): EvictionBody {
   const body = jsonBody(call);
   if (!isJsonObject(body) || !isJsonObject(body['metadata'] ?? {}))
-    throw new ApiError('BadRequest', 'the body of the request must be an Eviction of policy/v1');
+    throw new ApiError(
+      'BadRequest',
+      'the body of the request must be an Eviction object (apiVersion policy/v1)',
+    );
   const eviction = body as EvictionBody;
   const { name = call.path.name, annotations } = eviction.metadata ?? {};
   if (name !== call.path.name)

@@ -109,7 +109,7 @@ function taskOf({ namespace, name, uid }: Fields): { namespace: string; name: st
   if (typeof namespace !== 'string' || typeof name !== 'string')
     throw new ApiError(
       'BadRequest',
-      'each bind and each eviction must specify the namespace and the name of a task',
+      'each binding and each eviction must specify the namespace and the name of a task',
     );
   return { namespace, name, ...(typeof uid === 'string' && uid !== '' ? { uid } : {}) };
 }

@@ -198,7 +198,7 @@ function shortage(
       return {
         ...pending,
         reason: 'Deferred',
-        message: `${wants}, but only ${formatAmount(name, free)} of its node's ${formatAmount(name, total)} is available to it`,
+        message: `${wants}, but only ${formatAmount(name, free)} of the ${formatAmount(name, total)} on its node is available to it`,
       };
   }
   return undefined;

@@ -77,7 +77,10 @@ function operationsOf(body: unknown): Operation[] {
       'operations: Required value: must be a non-empty list of write operations',
     );
   if (operations.length > maxOperations)
-    throw new ApiError('BadRequest', `operations: Too many: at most ${maxOperations} at once`);
+    throw new ApiError(
+      'BadRequest',
+      `operations: Too many: a transaction may have at most ${maxOperations} operations`,
+    );
   return operations.map((operation, index) => operationOf(operation, `operations[${index}]`));
 }
 

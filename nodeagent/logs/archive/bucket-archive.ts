@@ -82,7 +82,7 @@ export class BucketArchive implements LogArchive {
     if (!accessKeyId || !secretAccessKey)
       throw new ApiError(
         'BadRequest',
-        `${this.#credentialsFile ?? '--log-archive-credentials'} must name a file with aws_access_key_id and aws_secret_access_key`,
+        `${this.#credentialsFile ?? '--log-archive-credentials'} must be a file that contains aws_access_key_id and aws_secret_access_key`,
       );
     const client = new AwsClient({ accessKeyId, secretAccessKey, region, service: 's3', retries: 2 });
     return { client, endpoint: endpoint.replace(/\/+$/, '') };

@@ -39,7 +39,7 @@ export async function checkEngine(endpoint: string): Promise<void> {
 export function settingsProblem({ config = '{}' }: Record<string, string>): string | undefined {
   const { defaultRuntimeName = 'runc', runtimes = {} } = parsed(config).containerd ?? {};
   if (!runtimes[defaultRuntimeName]?.options?.SystemdCgroup) return undefined;
-  return `containerd uses the systemd cgroup driver (SystemdCgroup = true), but the agent manages cgroups directly; set it to false, or omit --cri-endpoint so that the agent runs its own containerd`;
+  return `containerd uses the systemd cgroup driver (SystemdCgroup = true), but the agent manages cgroups directly; set SystemdCgroup to false, or omit --cri-endpoint so that the agent runs its own containerd`;
 }
 
 /** Parses the engine's reported configuration. Engines other than containerd may not report JSON. */

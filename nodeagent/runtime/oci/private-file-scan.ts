@@ -117,7 +117,10 @@ export class PrivateFileScan {
     // Ignore "No such file or directory" errors, because a package upgrade can remove files during the scan.
     const problem = stderr.split('\n').find((line) => line && !line.endsWith('No such file or directory'));
     const isComplete = exitCode === 0 || (exitCode === 1 && problem === undefined);
-    if (!isComplete) throw new Error(`cannot search ${directory} for private files: ${problem ?? stderr}`);
+    if (!isComplete)
+      throw new Error(
+        `cannot search ${directory} for files that are not world-readable: ${problem ?? stderr}`,
+      );
     return { startedAtMs, paths: stdout.split('\0').filter((path) => path !== '') };
   }
 

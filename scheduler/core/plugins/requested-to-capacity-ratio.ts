@@ -63,7 +63,7 @@ export function requestedToCapacityRatio({ shape, resources = { cpu: 1, memory: 
       const used = weighed.map(
         ({ resource, columns, amount }) => `${resource} ${utilization(columns, amount, slot)} %`,
       );
-      return `${used.join(', ')} of the node would be allocated with this task`;
+      return `with this task, the node's resource allocation would be ${used.join(', ')}`;
     },
 
     scoreSlot: (weighed, _snapshot, slot) => scoreOf(weighed, slot),

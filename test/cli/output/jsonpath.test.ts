@@ -67,7 +67,7 @@ describe('JSONPath', () => {
     ['{.items[}', /expected an index/],
     ['{.items', /expected '}'/],
     ['{range .items[*]}{.metadata.name}', /expected \{end\}/],
-    ['{end}', /no \{end\} outside/],
+    ['{end}', /a \{range\} before this \{end\}/],
     ['{.items[?(@.a==)]}', /expected|found/],
     ['{"open}', /expected '"'/],
   ])('rejects %s', (template, message) => {

@@ -91,7 +91,7 @@ describe('a server', () => {
   it.each<[Partial<ServerFlags>, string]>([
     [
       { address: '10.0.0.99' },
-      '--address 10.0.0.99 is not an address of this machine, which has 10.0.0.10, 192.168.1.5',
+      '--address 10.0.0.99 is not an address of this machine; its addresses are: 10.0.0.10, 192.168.1.5',
     ],
     [{ address: 'alpha' }, '--address must be one IP address, or one IPv4 and one IPv6 address, not "alpha"'],
     [{ port: '70000' }, '--port must be a number from 1 to 65535, not "70000"'],

@@ -52,12 +52,12 @@ test('a redirect is followed only if its target is allowed', async () => {
     response.writeHead(302, { location: `http://${inner}/` }).end();
   });
   const targetOf = (_host: string, port: number): undefined => {
-    if (inner.endsWith(`:${port}`)) throw new ApiError('Forbidden', 'may not be called');
+    if (inner.endsWith(`:${port}`)) throw new ApiError('Forbidden', 'destination not allowed');
   };
   const way = { ...outgoing({ namespace: 'default' }, plainCaches([])), targetOf };
   const spec = { ...usual, http: { url: `http://${address}` } };
   const answer = await runCheck(spec, { outgoing: way, clock: systemClock, signal });
-  expect(answer).toMatchObject({ isSuccess: false, message: 'may not be called' });
+  expect(answer).toMatchObject({ isSuccess: false, message: 'destination not allowed' });
   expect(calls).toBe(0);
 });
 
@@ -90,7 +90,7 @@ test('a TCP probe succeeds if the port accepts connections', async () => {
   const { port } = server.address() as AddressInfo;
   expect(await runProbe({ tcp: { host: '127.0.0.1', port } })).toMatchObject({ isSuccess: true });
   const refused = await runProbe({ tcp: { host: '127.0.0.1', port } }, addressRanges('10.0.0.1'));
-  expect(refused.message).toContain('may not be called');
+  expect(refused.message).toContain('destination not allowed');
   const nowhere = { ...outgoing({ namespace: 'default', lookup: async () => [] }, plainCaches([])) };
   const spec = { ...usual, tcp: { host: 'nowhere.example', port } };
   const answer = await runCheck(spec, { outgoing: nowhere, clock: systemClock, signal });

@@ -33,7 +33,9 @@ describe('a node that runs out of', () => {
     await agent.create('high', eater(60), { priority: production });
     const low = await agent.over('low');
     expect(low.status).toMatchObject({ phase: 'Failed', reason: 'Evicted' });
-    expect(low.status.message).toMatch(/low on memory\.available: \d+Ki is left, less than 100Mi/);
+    expect(low.status.message).toMatch(
+      /low on memory\.available: \d+Ki is left, less than the eviction threshold of 100Mi/,
+    );
     expect(low.status.message).toMatch(/had requested 0$/);
     await eventually('the pressure is over', () => pressures().length === 0);
     expect((await agent.get('middle')).status.phase).toBe('Running');
@@ -50,7 +52,9 @@ describe('a node that runs out of', () => {
     await agent.create('forks', { command: ['sh', '-c', forks] }, { priority: batch });
     const { status } = await agent.over('forks');
     expect(status).toMatchObject({ phase: 'Failed', reason: 'Evicted' });
-    expect(status.message).toMatch(/low on pid\.available: \d+ is left, less than 30/);
+    expect(status.message).toMatch(
+      /low on pid\.available: \d+ is left, less than the eviction threshold of 30/,
+    );
     expect((await agent.get('quiet')).status.phase).toBe('Running');
   });
 
@@ -65,7 +69,7 @@ describe('a node that runs out of', () => {
     const { status } = await agent.over('writer');
     expect(status.reason).toBe('Evicted');
     expect(status.message).toMatch(
-      /low on nodefs\.available: .* is left, less than 99%; the task used 2\dM|Ki/,
+      /low on nodefs\.available: .* is left, less than the eviction threshold of 99%; the task used 2\dM|Ki/,
     );
     expect(pressures()).toEqual(['DiskPressure']);
   });

@@ -90,7 +90,7 @@ describe('an eviction', () => {
       uid: 'a',
       graceSeconds: 0,
       message:
-        'the node was low on memory.available: 50Mi is left, less than 100Mi; the task used 64Mi and had requested 32Mi',
+        'the node was low on memory.available: 50Mi is left, less than the eviction threshold of 100Mi; the task used 64Mi and had requested 32Mi',
     });
     expect([...pressures.keys()]).toEqual(['MemoryPressure']);
   });
@@ -170,7 +170,7 @@ describe('an eviction', () => {
       initialEvictionState,
     );
     expect(reclaimDisk).toBe(false);
-    expect(evict?.message).toMatch(/low on nodefs\.available: .* less than 10%/);
+    expect(evict?.message).toMatch(/low on nodefs\.available: .* less than the eviction threshold of 10%/);
   });
 
   it('for memory pressure does not wait for disk garbage collection', () => {

@@ -17,7 +17,7 @@ describe('a memory limit', () => {
     } as unknown as Start;
     expect(await limitsHook(start)).toEqual({
       reason: 'ContainerCannotRun',
-      message: expect.stringContaining('the memory limit of 100m is 1 bytes'),
+      message: expect.stringContaining('the memory limit 100m equals 1 bytes'),
     });
   });
 });
@@ -52,7 +52,7 @@ describe('subPathExpr', () => {
 
   it('is rejected if a variable is undefined or the path leaves the volume', async () => {
     expect(await mounted('$(NODE)/x')).toMatch(
-      /^CreateContainerConfigError: .*the container has no variable NODE/,
+      /^CreateContainerConfigError: .*the container has no environment variable NODE/,
     );
     expect(await mounted('$(UP)/x')).toContain('must be a relative path without ..');
   });

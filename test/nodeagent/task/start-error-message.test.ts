@@ -18,7 +18,7 @@ it.each([
   [`ENOSPC: no space left on device, mkdir '/var/lib/gantry/volumes/1'`, 'ENOSPC: no space left on device'],
   [
     'mount --bind: mount: /var/lib/gantry/volumes/1/x: wrong fs type',
-    'mount --bind: mount: a file of the node agent: wrong fs type',
+    'mount --bind: mount: <internal node agent path>: wrong fs type',
   ],
   ['configmap "conf" has no key "a"', 'configmap "conf" has no key "a"'],
 ])('rewrites the start error %j as %j', (said, words) => {

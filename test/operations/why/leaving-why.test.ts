@@ -45,7 +45,7 @@ test("why reports the reason for a task's move and the state of its replacement"
   const pending = taskOf('web-0-1', {
     status: { phase: 'Pending', pending: { message: 'no node has 4 cpu' } },
   });
-  expect(why([pending])).toBe(`${because}; its replacement web-0-1 has no node yet: no node has 4 cpu`);
+  expect(why([pending])).toBe(`${because}; its replacement web-0-1 is not scheduled yet: no node has 4 cpu`);
   expect(why([taskOf('web-0-1', { node: 'n3', status: {} })])).toBe(
     `${because}; its replacement web-0-1 runs on n3`,
   );

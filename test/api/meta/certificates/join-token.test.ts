@@ -39,7 +39,7 @@ describe('a join token', () => {
     ['0123456789abcdef.47DEQpj8HBSa-_TImW-5JCeuQeRkm5NMpJWZG3hSuFU', 'is its beginning missing?'],
     ['K10deadbeef::server:secret', 'a k3s token'],
     ['SWMTKN-1-secret', 'a Docker Swarm token'],
-    ['eyJhbGciOi.secret.secret', 'an account token'],
+    ['eyJhbGciOi.secret.secret', 'a service account token or another JWT'],
     ['ABCDEF.0123456789abcdef.47DEQpj8HBSa-_TImW-5JCeuQeRkm5NMpJWZG3hSuFU', 'invalid join token'],
   ])('%j is rejected: %s', (given, message) => {
     expect(() => readJoinToken(given)).toThrow(expect.objectContaining({ reason: 'BadRequest' }));

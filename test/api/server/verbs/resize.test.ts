@@ -75,7 +75,7 @@ describe('resize', () => {
     const { body } = await resize({ cpu: '1500m', memory: '64Mi' });
     expect(condition(body, 'PodResizePending')).toMatchObject({
       reason: 'Deferred',
-      message: "the task requests cpu 1500m, but only 1 of its node's 2 is available to it",
+      message: 'the task requests cpu 1500m, but only 1 of the 2 on its node is available to it',
     });
     expect(await setAside()).toBe(1500);
     const agent = { user: nodeUser(`n${serial}`) };

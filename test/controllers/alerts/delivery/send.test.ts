@@ -128,7 +128,7 @@ test('requests to loopback, by address or by name, are blocked unless an adminis
   const { address, received } = await server();
   for (const host of [address, address.replace('127.0.0.1', 'hook.example')])
     await expect(sendTo({ webhook: { url: `http://${host}` } }, { allowed: nothing })).rejects.toThrow(
-      'may not be called',
+      'destination not allowed',
     );
   expect(received).toEqual([]);
 });
@@ -164,7 +164,7 @@ test('a Service can be addressed by the same DNS names that tasks use', async ()
     expect(sendTo({ webhook: { url } }, { objects, ...more })).rejects;
   await refused('http://inbox:81', {}).toThrow('Service default/inbox with port 81 not found');
   await refused('http://inbox', { objects: [service] }).toThrow('has no ready endpoints');
-  await refused('http://inbox', { allowed: nothing }).toThrow('may not be called');
+  await refused('http://inbox', { allowed: nothing }).toThrow('destination not allowed');
 });
 
 test('requests to a node are allowed only on ports that a host-network task declares', async () => {

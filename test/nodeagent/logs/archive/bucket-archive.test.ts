@@ -81,6 +81,6 @@ describe('a bucket archive', needs(program('minio')), () => {
     const missing = new BucketArchive({ bucket: 'missing', prefix: '' }, credentials);
     await expect(missing.list('a/')).rejects.toThrow('NoSuchBucket');
     const none = new BucketArchive({ bucket: 'logs', prefix: '' }, undefined);
-    await expect(none.list('a/')).rejects.toThrow('--log-archive-credentials must name a file');
+    await expect(none.list('a/')).rejects.toThrow('--log-archive-credentials must be a file');
   });
 });

@@ -127,7 +127,7 @@ describe('an externally managed CRI runtime', () => {
 
   it('is rejected if it uses the systemd cgroup driver, and the error explains the fix', () => {
     expect(settingsProblem(infoOf(true))).toMatch(
-      /SystemdCgroup = true.*set it to false, or omit --cri-endpoint/,
+      /SystemdCgroup = true.*set SystemdCgroup to false, or omit --cri-endpoint/,
     );
   });
 

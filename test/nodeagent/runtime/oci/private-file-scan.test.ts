@@ -82,5 +82,7 @@ test.each([
 
 test('a failed scan is an error, not an empty result', async () => {
   directory = join(directory, 'lib/app/token/below');
-  await expect(newScan().paths()).rejects.toThrow(`cannot search ${directory} for private files`);
+  await expect(newScan().paths()).rejects.toThrow(
+    `cannot search ${directory} for files that are not world-readable`,
+  );
 });
