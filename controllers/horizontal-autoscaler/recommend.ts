@@ -49,7 +49,7 @@ export interface ScalingDecision {
    * autoscaler's history of recommendations.
    */
   recommended: number;
-  /** Set if no replica count could be computed from the metrics. */
+  /** The reason why no replica count could be computed from the metrics. Unset if one was computed. */
   failure?: MetricFailure;
   /** The Kubernetes HPA conditions, keyed by condition type. */
   conditions: Record<string, ScalingCondition>;

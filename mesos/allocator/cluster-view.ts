@@ -58,8 +58,8 @@ export class NodeView {
   }
 
   /**
-   * Returns the outstanding Mesos offers that exceed the node's current free resources. Older offers get the
-   * free resources first, so the newest offers are the first to be returned.
+   * Returns the outstanding Mesos offers for which the node no longer has enough free resources. The free
+   * resources are assigned to the oldest offers first.
    */
   offersThatDoNotFit(): OfferedResources[] {
     const left = { ...this.capacity.free };

@@ -76,8 +76,9 @@ export class EquivalenceClass {
   readonly #scorers: readonly ScoreRule[];
   readonly #ranking: Ranking;
   /**
-   * `#parts` ranks the nodes in groups. It is set only if some plugin's result for one node depends on other
-   * nodes, as with topology spread. It is then the same object as `#ranking`.
+   * `#parts` is set only if some plugin's result for one node depends on other nodes, as with topology
+   * spread. Nodes in the same topology domains then form a group, and `#parts` finds the best node of each
+   * group.
    *
    * `#ledgers` holds the task counts per topology domain, which determine each node's group.
    */

@@ -16,8 +16,8 @@ const noSlot = -1;
 const groupBits = 4;
 
 /**
- * Returns an adjustment to a node's score, which applies to only one search for the best node. It is 0 for
- * most nodes, and negative for the others. `slot` is the node's row in the node table.
+ * Returns 0, or a negative amount that makes a node less attractive for the task being placed. The amount is
+ * added to the node's score during one search, and is not stored. `slot` is the node's row in the node table.
  */
 export type ScorePenalty = (slot: number) => number;
 

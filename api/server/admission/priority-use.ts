@@ -23,8 +23,8 @@ interface ClassUse {
   /** The field path of the spec that contains `priorityClassName`. */
   path: string;
   /**
-   * The spec that contains `priorityClassName`, without its replica count. Admission compares the old and new
-   * values on an update. If they are equal, at most the replica count changed.
+   * The task spec or workload spec that names the PriorityClass, without its replica count. If an update
+   * leaves this value unchanged, the user needs no permission for the class.
    */
   content: unknown;
 }

@@ -67,9 +67,10 @@ export class DisruptionGuard {
   }
 
   /**
-   * Enforces disruption budgets on a write that terminates tasks. `act` performs the write, and receives a
-   * guard function. The guard checks all budgets that cover the tasks, and returns revision checks and store
-   * operations. `act` must include these in its transaction.
+   * Runs `act`, a write that terminates tasks, so that it cannot exceed a disruption budget. `act` must call
+   * the guard that it receives. The guard throws if a budget forbids the write. Otherwise it returns
+   * conditions and operations for `act` to add to its store transaction. They make the transaction fail if
+   * another write has used the same budget in the meantime.
    */
   keep<T>(disruptions: readonly Disruption[], act: (guard: Guard) => Promise<T>): Promise<T> {
     const budgets = [

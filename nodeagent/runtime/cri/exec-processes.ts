@@ -35,7 +35,7 @@ export interface ExpectedExec {
    * arguments tell their processes apart.
    */
   command: readonly string[];
-  /** A signal that is aborted when the command has exited or has failed to start. */
+  /** An AbortSignal that fires when the command has exited or has failed to start. */
   over: AbortSignal;
   clock: Clock;
 }

@@ -35,8 +35,8 @@ export async function imageVolumes(
 }
 
 /**
- * Copies the image's content into a volume. For an empty directory, the common case, copies only the owner
- * and mode.
+ * Copies the image's directory `from` into a volume. If that directory is empty, which is the common case,
+ * only its owner and mode are copied.
  */
 async function fill(volume: string, from: string): Promise<void> {
   const found = await stat(from).catch(() => undefined);
