@@ -22,7 +22,8 @@ const rotationFlags = [
   },
   {
     flags: '--skip <machine>',
-    description: 'do not wait for the machine with this name or address; may be repeated',
+    description:
+      'do not wait for this machine (name or address) to complete the rotation steps; may be repeated',
     repeatable: true,
   },
 ];
@@ -93,7 +94,8 @@ export const administrationRows: readonly CommandRow[] = [
     flags: [
       {
         flags: '--user <name>',
-        description: 'revoke all certificates issued to this user so far; may be repeated',
+        description:
+          'revoke all certificates issued so far to the named user; repeat the flag for more users',
         repeatable: true,
       },
       {
@@ -133,7 +135,8 @@ export const administrationRows: readonly CommandRow[] = [
     flags: [
       {
         flags: '--grace <duration>',
-        description: 'how long the old signing keys stay valid after the tokens are replaced',
+        description:
+          'how long tokens signed with the old keys stay valid after tasks get new service account tokens',
         default: '2m',
       },
       ...rotationFlags,

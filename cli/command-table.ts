@@ -99,7 +99,8 @@ const readRows: readonly CommandRow[] = [
   {
     name: 'timeline',
     arguments: '[type-or-name...]',
-    summary: 'show the changes, rescheduling, failures and terminations in a time range',
+    summary:
+      'show what happened in the cluster in a time range: object changes, and task rescheduling, failures and terminations',
     flags: [
       {
         flags: '--from <time>',
@@ -140,7 +141,8 @@ const readRows: readonly CommandRow[] = [
   {
     name: 'diff',
     arguments: '[type-or-name...]',
-    summary: 'show what applying manifests would change, or what has changed since a past time',
+    summary:
+      'show what applying manifests would change in the cluster, or how its objects have changed since a given time',
     flags: [
       filename,
       recursive,
@@ -358,7 +360,7 @@ const mesosRow: CommandRow = {
     {
       flags: '--trust-loopback',
       description:
-        'when --credentials is not set, also accept requests from tasks and from other users of this machine',
+        "without --credentials, accept unauthenticated requests from any user or task, not only from the master's own user and root",
     },
     {
       flags: '--acls <file>',

@@ -14,7 +14,10 @@ const store: CommandFlag = {
   flags: '--store <url>',
   description: 'store data in an existing etcd: etcd://host:2379,…',
 };
-const agent: CommandFlag = { flags: '--agent', description: 'run tasks on this machine too (default)' };
+const agent: CommandFlag = {
+  flags: '--agent',
+  description: 'run a node agent, so that this machine runs tasks in addition to the control plane (default)',
+};
 
 const apiServerFlags: readonly CommandFlag[] = [
   {
@@ -49,7 +52,7 @@ export const localClusterRows: readonly CommandRow[] = [
       {
         flags: '--etcd [members]',
         description:
-          'store data in a local etcd with this many members (default 1) instead of the embedded store',
+          'store data in a local etcd instead of the default embedded store; optionally specify the number of etcd members (1 if omitted)',
       },
       store,
       {
@@ -71,7 +74,7 @@ export const localClusterRows: readonly CommandRow[] = [
       {
         flags: '--mount <directory>',
         description:
-          'mount this host directory at the same path in tasks that have no image; read-only unless written as DIR:rw; may be repeated',
+          'mount this host directory at the same path in containers that specify no image and run programs from the host; read-only unless written as DIR:rw; may be repeated',
         repeatable: true,
       },
       {
@@ -226,7 +229,10 @@ export const machineRows: readonly CommandRow[] = [
         description: "join as a control plane server; requires a token from 'gantry token create --server'",
       },
       agent,
-      { flags: '--no-agent', description: 'with --server, do not run tasks on this machine' },
+      {
+        flags: '--no-agent',
+        description: 'when joining as a control plane server (--server), do not run tasks on this machine',
+      },
       { flags: '--port <number>', description: 'with --server, port of the API server (default 6443)' },
       ...apiServerFlags,
       ...machineFlags,
@@ -242,7 +248,7 @@ export const machineRows: readonly CommandRow[] = [
       {
         flags: '--to <path>',
         description:
-          'build to upgrade to: a checkout, an installed package or a package archive (default: the build running this command)',
+          'the Gantry build to install: a Gantry source checkout, an installed package or a package archive (default: the build running this command)',
       },
       {
         flags: '--at-once <count>',

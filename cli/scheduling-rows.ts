@@ -49,7 +49,8 @@ export const schedulingRows: readonly CommandRow[] = [
       },
       {
         flags: '--trace <file>',
-        description: "CSV or JSON file with the tasks (default: the cluster's tasks)",
+        description:
+          "CSV or JSON file with the tasks to simulate; the required columns are arrival, cpu and memory (default: the cluster's tasks)",
       },
       {
         flags: '--no-ends',
@@ -64,11 +65,12 @@ export const schedulingRows: readonly CommandRow[] = [
       {
         flags: '--compaction [trials]',
         description:
-          'also find the minimum number of nodes that can hold the tasks; optionally specify how many times to repeat the search (default 11)',
+          'also estimate the minimum number of nodes that can hold the tasks; removes nodes in a different random order in each trial (default 11 trials) and reports the 90th percentile',
       },
       {
         flags: '--policies',
-        description: "compare Gantry's node pool autoscaling with the policies of other cluster autoscalers",
+        description:
+          "compare the machine hours and task waiting times of Gantry's cluster autoscaling with models of Cluster Autoscaler, Karpenter and Fenzo",
       },
       {
         flags: '--load <name>',
@@ -78,7 +80,7 @@ export const schedulingRows: readonly CommandRow[] = [
       {
         flags: '--failures',
         description:
-          'with --trace or --load, simulate machine failures; with --policies, also simulate provisioning failures',
+          'simulate machine failures during a --trace or --load run; if --policies is set, some new machines also fail to join the cluster',
       },
       {
         flags: '--live',
@@ -93,7 +95,7 @@ export const schedulingRows: readonly CommandRow[] = [
       {
         flags: '--hours <n>',
         description:
-          'with --policies or --live, simulate this many hours of synthetic load (default 6), or this many hours from the end of a trace',
+          'with --policies or --live, the hours of synthetic load to simulate (default 6); with --trace, replay only this many hours at the end of the trace',
       },
       {
         flags: '--cores <n>',

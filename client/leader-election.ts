@@ -144,7 +144,10 @@ export class LeaderElection {
   fence(client: Client): Client {
     return fencedClient(client, () => {
       if (!this.isLeader)
-        throw new ApiError('ServiceUnavailable', `${this.identity} is no longer the leader`);
+        throw new ApiError(
+          'ServiceUnavailable',
+          `write rejected: this process (${this.identity}) is no longer the leader for Lease ${this.#options.lease.name}`,
+        );
     });
   }
 
@@ -263,7 +266,9 @@ export class LeaderElection {
     const untilMs = sentMs + this.#renewDeadlineMs;
     const leftMs = untilMs - this.#clock.monotonicMs();
     if (leftMs <= 0) return;
-    const timer = this.#clock.after(leftMs, () => this.#endTerm('the lease could not be renewed in time'));
+    const timer = this.#clock.after(leftMs, () =>
+      this.#endTerm('the leader election Lease was not renewed before the renew deadline'),
+    );
     if (this.#term) {
       this.#term.timer.cancel();
       Object.assign(this.#term, { untilMs, timer });
@@ -283,7 +288,7 @@ export class LeaderElection {
       if (!signal.aborted)
         this.#logger.error(
           { err: error, identity: this.identity },
-          'the onStarted callback of the elected leader failed',
+          'this process was elected leader, but the work that it runs as leader (onStarted) failed',
         );
     }
   }
@@ -306,7 +311,10 @@ export class LeaderElection {
       await this.#options.client.update(Lease, { ...lease, spec });
     } catch (error) {
       // A failure to release the lease is not fatal. The next leader then waits for the lease to expire.
-      this.#logger.debug({ err: error, lease: this.#options.lease.name }, 'failed to release the lease');
+      this.#logger.debug(
+        { err: error, lease: this.#options.lease.name },
+        'failed to release the leader election Lease; the next leader must wait for it to expire',
+      );
     }
   }
 }

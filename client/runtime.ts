@@ -186,7 +186,7 @@ export class ControllerRuntime {
       cache: <T extends KubeObject>(resource: Resource<T>): ObjectReader<T> => {
         if (!readable.has(`${resource.apiVersion}/${resource.plural}`)) {
           throw new RangeError(
-            `controller ${name} reads ${resource.plural} without declaring it: add .reads(${resource.kind})`,
+            `controller ${name} reads ${resource.plural} without declaring it: add .reads(${resource.kind}) to the controller's definition`,
           );
         }
         return this.informer(resource).cache;

@@ -71,7 +71,7 @@ async function serverRows(client: Client): Promise<Row[]> {
     // Omit the API server and etcd rows if their health report cannot be read. Only administrators may read
     // that report, and older API servers do not serve it.
     if (hasReason(error, 'Unauthorized', 'Forbidden', 'NotFound')) return [];
-    const message = `cannot get the control plane status. If a server has just failed, try again in a few seconds. Otherwise run 'gantry server' on each server; ${recoveryAdvice}`;
+    const message = `cannot get the control plane status. If a server has just failed, try again in a few seconds. Otherwise run 'gantry server' on each server to restart any stopped components; ${recoveryAdvice}`;
     return [{ part: 'etcd', isHealthy: false, message }];
   }
 }

@@ -215,7 +215,7 @@ export class Supervisor {
     if (!running || state.frozenSinceMs === undefined || nowMs - state.frozenSinceMs < frozenForMs) return;
     this.#logger.warn(
       { part: part.name, pid: running.pid },
-      'component has been suspended for too long; killing it',
+      `component process has been suspended (SIGSTOP) for ${frozenForMs / 1000} s; killing and restarting it`,
     );
     signal(running, 'SIGKILL');
   }

@@ -74,7 +74,7 @@ export function controllersCommand(): Command {
     .option('--store-signing-key-file <file>', 'private key for --store-signing-cert-file')
     .option(
       '--machine-providers <dir>',
-      'directory of programs that node pools may run to provision and deprovision machines (default: none may be run)',
+      'directory of machine providers, the programs that node pools run to provision and deprovision machines; if unset, node pools cannot run programs',
     )
     .option(
       '--dns-programs <dir>',
@@ -83,6 +83,6 @@ export function controllersCommand(): Command {
     )
     .option(
       '--notify-addresses <ranges>',
-      'loopback, node or link-local address ranges that notifications (spec.notify) and Probe checks may be sent to, such as 127.0.0.0/8,::1 (default: all such addresses are blocked)',
+      'address ranges to unblock for notifications (spec.notify) and Probe checks, such as 127.0.0.0/8,::1; by default, loopback addresses, link-local addresses and node IPs are blocked',
     );
 }

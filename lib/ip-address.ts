@@ -112,7 +112,9 @@ export function parseRange(cidr: string): AddressRange {
 export function parseRanges(text: string): AddressRange[] {
   const ranges = text.split(',').map((each) => parseRange(each.trim()));
   if (new Set(ranges.map(rangeFamily)).size === ranges.length) return ranges;
-  throw new Error(`${JSON.stringify(text)} has two CIDRs of the same IP family`);
+  throw new Error(
+    `${JSON.stringify(text)} has two CIDRs of the same IP family; specify at most one IPv4 and one IPv6 CIDR`,
+  );
 }
 
 /**

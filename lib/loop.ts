@@ -112,7 +112,7 @@ export class Loop {
       this.failures++;
       this.#consecutiveFailures++;
       const fields = { loop: this.name, failures: this.#consecutiveFailures, ...describeError(error) };
-      logger.warn(fields, 'iteration failed, backing off');
+      logger.warn(fields, 'background loop failed; retrying after a backoff');
       return Math.max(backoffMs(backoff, this.#consecutiveFailures, random), retryAfterMsOf(error));
     }
   }

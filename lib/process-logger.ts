@@ -31,7 +31,13 @@ function fileDestination(name: string, fd: number): DestinationStream {
     write(line) {
       try {
         if (dropped > 0) {
-          const notice = { level: 40, name, dropped, problem, msg: 'log lines were dropped' };
+          const notice = {
+            level: 40,
+            name,
+            dropped,
+            problem,
+            msg: 'log lines were dropped because this log could not be written',
+          };
           // Start with a newline, because the previous line may have been only partly written.
           writeAll(`\n${JSON.stringify(notice)}\n`);
           dropped = 0;

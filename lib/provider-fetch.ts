@@ -55,7 +55,7 @@ export function providerFetch({
         incoming.on('data', (chunk: Buffer) => {
           bytes += chunk.length;
           if (bytes <= maxResponseBytes) chunks.push(chunk);
-          else incoming.destroy(new Error('the response is too large'));
+          else incoming.destroy(new Error(`the response exceeds the limit of ${maxResponseBytes} bytes`));
         });
         incoming.once('error', (error) => refuse(`sent an unreadable response: ${error.message}`));
         incoming.once('end', () => {

@@ -25,7 +25,7 @@ export function mesosCommand(): Command {
     .option('--credentials <file>', 'Mesos credentials file with the principals and secrets of schedulers')
     .option(
       '--trust-loopback',
-      'when --credentials is not set, also accept requests from tasks and from other users on this machine',
+      'when --credentials is not set, accept requests from every user and task on this machine, not only from root and the user who started the master',
     )
     .option('--acls <file>', 'Mesos ACL file that specifies which principals may use which roles')
     .option(

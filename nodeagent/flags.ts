@@ -44,7 +44,7 @@ const rows = {
   machine: optional(
     '--machine <dir,dir,dir>',
     read.list,
-    "installation directories of this machine, set by 'gantry server' and 'gantry join'; allows 'gantry upgrade' to upgrade this machine",
+    "Gantry's configuration, data and runtime directories on this machine, in that order; 'gantry server' and 'gantry join' set this so that 'gantry upgrade' can upgrade the machine",
   ),
   driver: flag(
     '--driver <name>',
@@ -101,7 +101,7 @@ const rows = {
   imageDirectory: optional(
     '--image-dir <dir>',
     read.text,
-    'directory for container images (default: images under --root-dir)',
+    'directory for container images (default: <root-dir>/images)',
   ),
   preloadDirectory: optional(
     '--preload-dir <dir>',
@@ -111,7 +111,7 @@ const rows = {
   cgroupParent: optional(
     '--cgroup-parent <path>',
     read.text,
-    'parent cgroup of all tasks (default: /gantry/<name>)',
+    'parent cgroup of all tasks (default: /gantry/<node-name>)',
   ),
   labels: flag('--labels <name=value,…>', read.labels, '', 'labels to set on the node'),
   taints: flag(
@@ -134,7 +134,7 @@ const rows = {
   diskBandwidth: optional(
     '--disk-bandwidth <bytes per second>',
     read.rate,
-    'total disk bandwidth of the node that tasks can request, such as 500M (default: none)',
+    'total disk bandwidth of the node that tasks can request, such as 500M; if unset, the node offers no disk bandwidth to request',
   ),
   systemReserved: flag(
     '--system-reserved <name=amount,…>',
@@ -185,7 +185,7 @@ const rows = {
     '--mount </path,…>',
     read.allowedPaths,
     '',
-    'like --allow-host-path, but also mounts the paths automatically in containers that have no image',
+    'like --allow-host-path, but also mounts each directory automatically, at the same path, in containers that specify no image and run programs from the host',
   ),
   cdiDirectories: flag(
     '--cdi-spec-dirs <dir,…>',
@@ -284,13 +284,13 @@ const rows = {
     '--lending-half-life-seconds <n>',
     read.wholeNumber,
     '300',
-    'how quickly unused resources become available for overcommit: after this many seconds, other tasks can use half of what a task requests but does not use',
+    'half-life for overcommit: of the resources that a task requests but stops using, other tasks can use half after this many seconds, three quarters after twice as long, and so on',
   ),
   lendingEndsPerDay: flag(
     '--lending-ends-per-day <n>',
     read.positive,
     '0.01',
-    'acceptable eviction rate, per task per day, for tasks that run on overcommitted resources; above this rate, the node reduces overcommit',
+    'acceptable number of evictions per day for each task that runs on overcommitted resources (0.01 is one eviction in 100 days); above this rate, the node reduces overcommit',
   ),
 
   registriesFile: optional(

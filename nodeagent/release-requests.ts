@@ -90,7 +90,10 @@ export async function takeRelease(
   { directory, version }: { directory: string; version: string },
 ): Promise<string> {
   if (!/^[\d.]+\+\w+$/.test(version))
-    throw new ApiError('BadRequest', 'version: must have the form 0.1.0+1a2b3c4');
+    throw new ApiError(
+      'BadRequest',
+      'version: must be a Gantry version followed by + and a build ID, such as 0.1.0+1a2b3c4',
+    );
   const release = join(directory, version);
   const draft = `${release}.part`;
   await rm(draft, { recursive: true, force: true });
@@ -102,7 +105,10 @@ export async function takeRelease(
   });
   if (exitCode !== 0) {
     await rm(draft, { recursive: true, force: true });
-    throw new ApiError('BadRequest', `the build archive is incomplete or corrupt: ${stderr.trim()}`);
+    throw new ApiError(
+      'BadRequest',
+      `cannot unpack the uploaded Gantry release, because the archive is incomplete or corrupt: ${stderr.trim()}`,
+    );
   }
   // If this version has already been unpacked, keep the existing directory. That directory has the same
   // content as the new copy, and may be in use.

@@ -88,7 +88,7 @@ export async function readNamespaces(
 export function ifReadable<T>(answer: Promise<T>, onWarning: WarningHandler): Promise<T | undefined> {
   return answer.catch((error: unknown) => {
     if (!hasReason(error, 'Forbidden')) throw error;
-    onWarning(`cannot simulate possible fixes: ${error.message}`);
+    onWarning(`cannot read enough of the cluster's state to simulate scheduling: ${error.message}`);
     return undefined;
   });
 }

@@ -64,7 +64,7 @@ const help: Record<keyof DebugSource['metrics'], string> = {
   decisions: 'Number of scheduling decisions made.',
   refused: 'Number of scheduling decisions that found no feasible node.',
   plans: 'Number of scheduling plans (batches of task bindings and evictions) submitted to the API server.',
-  bound: 'Number of tasks bound to a node.',
+  bound: 'Total number of tasks that the scheduler has bound to nodes.',
   conflicts: 'Number of binds rejected because of a conflicting concurrent change.',
   thrownAway:
     'Number of scheduling decisions that were discarded for any reason, including a conflict with a concurrent change.',

@@ -28,7 +28,10 @@ export function schedulerCommand(): Command {
       'pack',
     )
     .addOption(
-      new Option('--lending <name>', 'whether to place tasks on reclaimed resources (overcommit)')
+      new Option(
+        '--lending <name>',
+        'whether to place tasks on resources that other tasks request but do not use (overcommit)',
+      )
         .choices(['on', 'off'])
         .default('on'),
     )

@@ -104,7 +104,9 @@ function explained(
   const within = first?.gang?.topologyKey;
   const most = first ? emptyClusterCapacity(snapshot, first) : 0;
   const never = most < needed ? `; even an empty cluster would fit at most ${most}` : '';
-  const fit = best ? `${best.places.size} fit` : `no single ${within} domain has capacity for all of them`;
+  const fit = best
+    ? `${best.places.size} fit`
+    : `no group of nodes with the same ${within} label has capacity for that many`;
   const message = `the gang needs ${needed} tasks scheduled together, but ${fit}${never}`;
   if (!found) {
     const rejected = togetherRejections(snapshot, within);

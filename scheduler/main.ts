@@ -67,7 +67,7 @@ async function openRecording(file: string, logger: Logger): Promise<WriteStream>
   stream.on('error', (error) =>
     logger.error(
       { err: error, file },
-      "failed to write the recording of the scheduler's input; recording stopped",
+      'failed to write the --record file; recording has stopped, but scheduling continues',
     ),
   );
   return stream;

@@ -112,5 +112,8 @@ function parsed(line: string, number: number): Call {
   } catch (error) {
     throw new ApiError('BadRequest', `line ${number} of the recording: ${messageOf(error)}`);
   }
-  throw new ApiError('BadRequest', `line ${number} of the recording is not a valid scheduler call`);
+  throw new ApiError(
+    'BadRequest',
+    `line ${number} of the recording is not a valid entry; expected a JSON array [milliseconds, method, ...arguments], as written by the scheduler's --record flag`,
+  );
 }

@@ -195,7 +195,10 @@ export class Scheduler {
    * rejected, because they may fit without it.
    */
   #onPluginFailure({ plugin, message }: PluginFailure): void {
-    this.#logger.error({ plugin, message }, 'scheduler plugin failed and was disabled');
+    this.#logger.error(
+      { plugin, message },
+      'scheduler plugin failed and was disabled; scheduling continues without its filters and scores',
+    );
     this.#core.pluginOff();
     const lease = { ...Lease, metadata: { namespace: systemNamespace, name: leaseNameOf(this.#name) } };
     this.#term?.warnings.record(lease, {

@@ -47,7 +47,10 @@ export function labelKeyClashes(
   return keys.flatMap((key, index) =>
     problemAt(
       `${path}[${index}]`,
-      qualifiedNameError(key) ?? (taken.has(key) ? 'is already in labelSelector' : undefined),
+      qualifiedNameError(key) ??
+        (taken.has(key)
+          ? `key "${key}" is already in labelSelector; a key may not appear in both places`
+          : undefined),
     ),
   );
 }

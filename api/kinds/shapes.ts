@@ -335,7 +335,7 @@ export const labelSelectorShape = atomic(
               Type.Array(Type.String(), { description: 'The label values, for the operators In and NotIn.' }),
             ),
           }),
-          'Label requirements that an object must all satisfy.',
+          'A list of label requirements. An object matches only if its labels satisfy all of them.',
         ),
       ),
     },

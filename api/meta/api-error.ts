@@ -63,7 +63,7 @@ export const reasons = {
   ServiceUnavailable: {
     status: 503,
     retryable: true,
-    doc: 'A component that the request needs (the store or a node) is unreachable.',
+    doc: 'The API server cannot reach something that the request needs, such as its storage backend or a node.',
   },
   Timeout: {
     status: 504,

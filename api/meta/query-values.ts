@@ -24,7 +24,12 @@ export function numberOf(query: URLSearchParams, name: string): number | undefin
   if (text === null || text === '') return undefined;
   const number = Number(text);
   if (!/^[+-]?\d+$/.test(text)) throw badParameter(name, text, 'must be a whole number');
-  if (!Number.isSafeInteger(number)) throw badParameter(name, text, 'is out of range');
+  if (!Number.isSafeInteger(number))
+    throw badParameter(
+      name,
+      text,
+      `must be between ${Number.MIN_SAFE_INTEGER} and ${Number.MAX_SAFE_INTEGER}`,
+    );
   return number;
 }
 

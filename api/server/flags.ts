@@ -27,7 +27,7 @@ export function apiServerCommand(): Command {
     .description('Serves the API, and stores objects in etcd or in the embedded store.')
     .requiredOption(
       '--store <url>',
-      'where to store objects: memory, embedded:<dir> or etcd://host:port[,host:port…][?prefix=/gantry/&ca=<file>&cert=<file>&key=<file>]; the files are for TLS (required)',
+      'where to store objects (required): memory, embedded:<dir> or etcd://host:port[,host:port…][?prefix=/gantry/&ca=<file>&cert=<file>&key=<file>]; ca, cert and key are optional TLS files',
     )
     .addOption(
       new Option(
@@ -45,7 +45,10 @@ export function apiServerCommand(): Command {
       '--pki-dir <dir>',
       'directory with ca.crt, apiserver.crt/.key, apiserver-client.crt/.key, sa.key and optionally sa.pub; secrets.keys is created there (required)',
     )
-    .option('--token-file <file>', 'file of hashed static bearer tokens')
+    .option(
+      '--token-file <file>',
+      'file of static bearer tokens, one per line: <SHA-256 of the token, in hex> <user> [group,group]',
+    )
     .option('--oidc-issuer-url <url>', 'HTTPS URL of the OpenID Connect provider whose tokens are accepted')
     .option('--oidc-client-id <id>', 'client ID that OIDC tokens must have as their audience')
     .option('--oidc-username-claim <claim>', 'OIDC claim to use as the user name', 'sub')

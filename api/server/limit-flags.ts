@@ -16,17 +16,17 @@ const rows = {
   'audit-log-maxbackup': ['n', 'maximum number of rotated audit logs to retain', 3],
   'max-requests-inflight': [
     'n',
-    'maximum concurrent read requests across all tenants',
+    'maximum concurrent read requests across all users and service accounts',
     defaultCapacities.reads,
   ],
   'max-mutating-requests-inflight': [
     'n',
-    'maximum concurrent write requests across all tenants',
+    'maximum concurrent write requests across all users and service accounts',
     defaultCapacities.writes,
   ],
   'max-long-running-requests': [
     'n',
-    'maximum concurrent watch, log and proxy requests across all tenants',
+    'maximum concurrent watch, log and proxy requests across all users and service accounts',
     defaultCapacities.longRunning,
   ],
   'max-streams': [
@@ -51,7 +51,7 @@ const rows = {
   ],
   'namespace-write-rate': [
     'quantity',
-    'maximum sustained bytes per second that tenants may write in a namespace',
+    'maximum sustained bytes per second written to the objects of a namespace, shared by all its users; cluster administrators and system components are exempt',
     formatBytes(defaultStorageSettings.writeBytesPerSecond),
   ],
 } satisfies Record<string, [unit: string, description: string, byDefault: string | number]>;

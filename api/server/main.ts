@@ -224,7 +224,7 @@ function stopOnSignal(stop: () => Promise<void>): void {
       stop().then(
         () => process.exit(0),
         (error: unknown) => {
-          logger.error({ err: error }, 'could not stop cleanly');
+          logger.error({ err: error }, 'the API server failed to shut down cleanly; exiting');
           process.exit(1);
         },
       );

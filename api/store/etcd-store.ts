@@ -259,7 +259,7 @@ export class EtcdStore implements Store {
     if (this.#dataDirectory !== undefined)
       return 'etcd has reached its storage quota and accepts no writes. The API server will compact and defragment it within a minute. If this message persists, delete objects that have no finalizers or grace period, such as ConfigMaps and Secrets (to delete jobs, use --cascade=background)';
     const remedy = `'etcdctl compact ${await this.#currentRevision()}', 'etcdctl defrag' and 'etcdctl alarm disarm'`;
-    return `etcd has reached its storage quota and accepts no writes: delete objects that have no finalizers or grace period, then run ${remedy}`;
+    return `etcd has reached its storage quota and accepts no writes: delete objects that can be removed immediately (no finalizers or grace period), such as ConfigMaps and Secrets, then run ${remedy}`;
   }
 
   /**

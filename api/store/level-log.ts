@@ -207,7 +207,7 @@ export class LevelLog implements RevisionLog {
   }
 
   #explain(error: unknown): ApiError {
-    const advice = `the store in ${this.#directory} rejects all writes until it is reopened`;
+    const advice = `after a failed write, the store in ${this.#directory} rejects all writes until the API server restarts`;
     if (this.#freeBytes() < fullBytes) {
       return new ApiError('InsufficientStorage', `the disk is full; ${advice}`, {}, error);
     }

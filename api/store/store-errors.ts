@@ -45,5 +45,8 @@ export function futureRevision(revision: Revision, current: Revision): ApiError 
 }
 
 export function storeClosed(): ApiError {
-  return new ApiError('ServiceUnavailable', 'the store is closed');
+  return new ApiError(
+    'ServiceUnavailable',
+    'the data store is closed because the process that uses it is shutting down',
+  );
 }

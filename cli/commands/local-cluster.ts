@@ -23,7 +23,11 @@ export const up: CommandFunction<Omit<UpOptions, 'name'>> = async (context, _arg
 };
 
 export const down: CommandFunction<Omit<DownOptions, 'name'>> = (context, _args, options) =>
-  untilInterrupted(downCluster(options, context), context, 'run the same command again to finish');
+  untilInterrupted(
+    downCluster(options, context),
+    context,
+    "run the same 'gantry down' command again to finish shutting down the cluster",
+  );
 
 export const status: CommandFunction<object> = (context, _args, options) =>
   showStatus(options, context, async () => (await context.session()).client);

@@ -118,7 +118,7 @@ function refuseLockout(added: readonly Revocation[], ownCertificate: string | un
     if (user.startsWith(componentPrefix))
       throw new ApiError(
         'Conflict',
-        `${user} is a cluster component and would stop working; replace its certificate with 'gantry certificate rotate-ca', or add --force`,
+        `${user} is a cluster component and would stop working if its certificate were revoked; run 'gantry certificate rotate-ca' to replace the CA and all component certificates, or add --force to revoke it anyway`,
       );
     if (user === own?.commonName && (serial === undefined || serial === own.serialNumber))
       throw new ApiError(

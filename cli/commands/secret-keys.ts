@@ -33,7 +33,10 @@ export const listKeys: CommandFunction = async (context) => {
   ]);
   context.io.out(formatTable([['ID', 'AGE', 'USE', 'SECRETS', 'PAST VERSIONS'], ...rows]));
   if (problem) context.io.out(`\n${problem}\n`);
-  if (plain > 0) context.io.out(`\n${plain} Secrets are not encrypted yet.\n`);
+  if (plain > 0)
+    context.io.out(
+      `\n${plain} Secrets are not encrypted yet. Once encryption is active, the API server encrypts them automatically.\n`,
+    );
   if (unreadable.length > 0)
     context.io.out(`\nCannot decrypt these Secrets because their key is missing: ${unreadable.join(', ')}\n`);
   return 0;

@@ -23,7 +23,11 @@ export function sizeEntries(job: Job, nowMs: number): Entry[] {
     ...line('Mode', sizingPolicy(job)?.mode ?? 'Recommend'),
     ...line('Observed since', timestampWithAge(since, nowMs)),
     ...line('Enough data', timestampWithAge(enoughSince, nowMs) ?? 'not yet'),
-    ...line('Not resized', scaledBy && `${scaledBy.join(' and ')}: used for horizontal autoscaling`),
+    ...line(
+      'Not resized',
+      scaledBy &&
+        `${scaledBy.join(' and ')}: these requests stay unchanged because horizontal autoscaling is based on them`,
+    ),
     ...optionalSection('Containers', containers),
   ]);
 }

@@ -101,7 +101,7 @@ function outcomeNotes(object: AnyObject): string[] {
   if (isConditionTrue(conditions, 'Failed')) return ['which failed'];
   if (isConditionTrue(conditions, 'Stalled')) return ['which stalled'];
   return conditions.some(({ type, status }) => type === 'Ready' && status === 'False')
-    ? ['which did not end in a ready state']
+    ? ['which was not ready when the next change was made']
     : [];
 }
 

@@ -81,12 +81,12 @@ async function certificateIssuerHint(ingress: string, client: Client): Promise<s
   const progress = `run "gantry describe ingress ${ingress}" to see the status of its certificate`;
   try {
     const { data = {} } = await client.get(ConfigMap, acmeRecord);
-    return `${progress}, which is issued by ${data['directory']}`;
+    return `${progress}; the certificate is issued by the ACME server at ${data['directory']}`;
   } catch (error) {
     // If the user may not read the ACME ConfigMap, return the progress message without naming the
     // certificate's issuer.
     if (hasReason(error, 'Forbidden')) return progress;
     if (!hasReason(error, 'NotFound')) throw error;
-    return `${progress}; it is issued by the cluster's ingress CA, so clients must trust the output of "gantry certificate root"`;
+    return `${progress}; the certificate is issued by the cluster's ingress CA, so clients must trust the CA certificate that "gantry certificate root" prints`;
   }
 }

@@ -7,7 +7,7 @@ import { all, type CommandFlag, dryRun, selector } from '../command-flags.ts';
 
 const container: CommandFlag = {
   flags: '-c, --container <name>',
-  description: 'container to change (default: all)',
+  description: 'name of the container to update (default: all containers)',
 };
 
 export const jobRows: readonly CommandRow[] = [

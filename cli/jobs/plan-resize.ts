@@ -63,7 +63,9 @@ function summaryOf({ gains, frees, allocatable, rightSized, autoscaled, unmeasur
     ...(rightSized > 0 ? [`${counted(rightSized)} the right size.`] : []),
     ...(unmeasured.length > 0 ? [`No usage data yet for ${unmeasured.map(workloadName).join(', ')}.`] : []),
   ];
-  return lines.length === 0 ? 'No jobs with tasks found.\n' : `${lines.join('\n')}\n`;
+  return lines.length === 0
+    ? 'Nothing to resize: found no jobs that have active tasks.\n'
+    : `${lines.join('\n')}\n`;
 }
 
 /**

@@ -156,7 +156,10 @@ async function imageStores(
       ? nodes.filter(({ metadata }) => wanted.includes(metadata.name))
       : readyAgentNodes(nodes, context);
   if (chosen.length === 0)
-    throw new ApiError('NotFound', 'the cluster has no ready nodes that can store images');
+    throw new ApiError(
+      'NotFound',
+      'the cluster has no ready node with a node agent to store images; check the nodes with "gantry get nodes"',
+    );
   const stores = new Map<string, ImageStore>();
   for (const node of chosen) {
     const answer = await requestJson(session, [node], { method: 'GET', path: '/images' });

@@ -16,7 +16,7 @@ export const moveFlags: readonly CommandFlag[] = [
   {
     flags: '--allow-gaps',
     description:
-      'for rebalance, also move service tasks that must stop before their replacement can start; disruption budgets are still respected',
+      'when rebalancing, allow downtime: also move tasks of long-running jobs that cannot start a replacement first, such as jobs with maxSurge 0; disruption budgets are still respected',
   },
 ];
 
@@ -63,7 +63,7 @@ export const nodeRows: readonly CommandRow[] = [
     name: 'rebalance',
     arguments: '[nothing...]',
     summary:
-      'move the tasks of Service jobs one at a time to improve their placement, starting each replacement before stopping the old task',
+      'move tasks of long-running (Service) jobs one at a time, by default to spread them and make room for pending tasks; each replacement starts before the old task stops',
     flags: [
       ...moveFlags,
       {
@@ -77,7 +77,8 @@ export const nodeRows: readonly CommandRow[] = [
       { flags: '-o, --output <format>', description: 'output format: json (requires --dry-run)' },
       profile,
     ],
-    examples: '  gantry rebalance --dry-run\n  gantry rebalance --moves 20 --for pack',
+    examples:
+      '  gantry rebalance --dry-run\n  gantry rebalance --moves 20 --for pack    # move up to 20 tasks to use fewer nodes',
     load: async () => (await import('../plan/rebalance.ts')).rebalance,
   },
 ];

@@ -37,7 +37,7 @@ export async function workOnNodes<T>(
   const slots = new InFlightLimit(groupsAtOnce);
   const progress = new Map<string, string>();
   const describe = (): string =>
-    `${what}: ${[...progress].map(([who, how]) => `${who} ${how}`).join('; ') || 'waiting for the nodes'}`;
+    `${what}: ${[...progress].map(([who, how]) => `${who} ${how}`).join('; ') || 'waiting for the nodes to report progress'}`;
   const one = async (nodes: readonly Node[]): Promise<void> => {
     const who = nodeNames(nodes);
     try {

@@ -6,7 +6,7 @@ export function lossPlanText({ nodes, tasks, unowned, held, gaps }: LossPlan): s
   const placed = tasks.filter(({ node }) => node !== undefined).length;
   const removed = nodes.length === 1 ? `node ${nodes[0]}` : `${nodes.length} nodes`;
   const summary = [
-    `without ${removed}, ${placed} of ${tasks.length} affected tasks would be rescheduled`,
+    `without ${removed}, ${placed} of ${tasks.length} affected tasks would be placed on another node`,
     ...problemCounts(tasks),
   ];
   const notes = [

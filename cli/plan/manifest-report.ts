@@ -20,7 +20,7 @@ function placementText({ tasks: planned, kept, queued, ended }: PlacementPlan): 
   const summary = [
     planned.length === 0 ? 'no new tasks' : `${placed} of ${planned.length} new tasks would be placed`,
     ...problemCounts(planned),
-    ...(queued > 0 ? [`${queued} would wait in their queue`] : []),
+    ...(queued > 0 ? [`${queued} more tasks would wait to be admitted by their queue`] : []),
     ...(kept > 0 ? [`${kept} unchanged`] : []),
     ...(ended > 0 ? [`${ended} would be terminated`] : []),
   ];

@@ -76,7 +76,7 @@ function isPending({ node }: PlannedTask): boolean {
 function lossOf([kind = '', ...targets]: readonly string[]): { kind: 'drain' | 'lose'; targets: string[] } {
   if (kind !== 'drain' && kind !== 'lose')
     throw new UsageError(
-      `cannot plan ${JSON.stringify(kind)}: expected -f FILE, drain NODE, lose NODE|LABEL=VALUE, rebalance or resize`,
+      `cannot plan ${JSON.stringify(kind)}: expected -f FILE, drain NODE, lose NODE|LABEL=VALUE (simulates node failure), rebalance or resize`,
     );
   const named = targets.map((target) => target.replace(/^(nodes?|no)\//, ''));
   if (named.length === 0)

@@ -46,7 +46,8 @@ export function rebalanceResultText({ moved, failed, held }: RebalanceResult, go
  */
 function summary(count: number, { objectives, atMost }: Goals, someStay: boolean): string {
   const aims = objectives.join(', ');
-  if (count === 0 && !someStay) return `no task moves would improve placement (objectives: ${aims})`;
+  if (count === 0 && !someStay)
+    return `nothing to move: moving tasks would not improve placement for the objectives ${aims} (see --for)`;
   const more = count >= atMost ? '; the --moves limit was reached, so more moves may be possible' : '';
   return `${count} ${count === 1 ? 'move' : 'moves'} (${aims})${more}`;
 }
@@ -56,7 +57,7 @@ function heldText(held: readonly SkippedJob[]): string {
     .slice(0, namedAtMost)
     .map(
       ({ job, why, gain }) =>
-        `the tasks of job ${job} can be moved only with --allow-gaps, because ${why}; benefit of moving them: ${gain}\n`,
+        `moving the tasks of job ${job} causes downtime, because ${why}; pass --allow-gaps to move them anyway. Benefit of moving them: ${gain}\n`,
     );
-  return `${lines.join('')}${held.length > namedAtMost ? `${held.length - namedAtMost} more jobs also require --allow-gaps\n` : ''}`;
+  return `${lines.join('')}${held.length > namedAtMost ? `${held.length - namedAtMost} more jobs cannot be moved without downtime; pass --allow-gaps to move them anyway\n` : ''}`;
 }

@@ -20,7 +20,7 @@ export function summaryText(summary: SimSummary): string {
     ...used,
     [
       'fragmentation',
-      `${percent(fragmentation.mean)} of the free cpu was on nodes where typical tasks would not fit (mean); ${percent(fragmentation.last)} at the end of the simulation`,
+      `on average, ${percent(fragmentation.mean)} of the free cpu was on nodes where tasks of the most common sizes would not fit; ${percent(fragmentation.last)} at the end of the simulation`,
     ],
     ['waiting', `p50 ${p50} s, p99 ${p99} s, longest ${max} s`],
     ...(compaction
@@ -92,7 +92,7 @@ export function studyText({
       ? []
       : [
           [
-            'if task end times were known in advance (no tasks moved)',
+            'ideal policy that knows task end times and never moves tasks',
             known.toFixed(1),
             percent(known / least - 1),
             ...rest,

@@ -122,7 +122,7 @@ function refuseMisplaced({
     throw new UsageError('--trace and --load are mutually exclusive');
   if (failures && !((policies || live) && (trace ?? load) !== undefined))
     throw new UsageError(
-      '--failures requires either --policies or --live, together with either --trace or --load',
+      '--failures requires a simulation mode (--policies or --live) and a workload (--trace or --load), for example: --policies --load batch --failures',
     );
   if (live && (policies || recording || compaction || profile || ends === false))
     throw new UsageError(

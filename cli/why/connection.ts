@@ -56,6 +56,6 @@ function reasonOf(side: SideVerdict, from: ConnectionEndpoint, to: ConnectionEnd
     case 'Itself':
       return 'allowed: traffic from a task to itself is always allowed';
     case 'Outside':
-      return `not enforced: ${name} is outside the cluster`;
+      return `allowed: ${name} is outside the cluster, where network policies do not apply`;
   }
 }

@@ -28,7 +28,9 @@ function placementText(task: Task, nodes: readonly RankedNode[]): string {
     position < 0
       ? `it would not be placed on ${nodeName}`
       : `${nodeName} would rank ${position + 1} of ${nodes.length} feasible nodes`;
-  const lines = [`task ${keyOf(task)} is bound to ${nodeName}; if it were scheduled now, ${place}`];
+  const lines = [
+    `task ${keyOf(task)} is bound to ${nodeName}; if the scheduler had to place it again now, ${place}`,
+  ];
   const delay = whyNotRunning(task.status);
   if (delay !== undefined) lines.unshift(`task ${keyOf(task)} is ${task.status.phase}: ${delay}`);
   const shown = nodes.filter((_node, at) => at < shownNodes || at === position);

@@ -48,7 +48,10 @@ export function renewCertificate({ files, wanted, client, clock, logger }: Renew
         return 0;
       } catch (error) {
         if (signal.aborted) return undefined;
-        logger.warn({ subject, problem: messageOf(error) }, 'the certificate could not be renewed');
+        logger.warn(
+          { subject, problem: messageOf(error) },
+          "failed to renew this component's certificate; will retry",
+        );
         // Retry more often as the certificate's expiry approaches, but keep a minimum pause. Each retry can
         // create a CertificateSigningRequest, and the cluster stores an unapproved request for a day.
         const leftMs = Math.abs(validity.untilMs - clock.now());

@@ -119,7 +119,10 @@ function secureContextOf(
     });
   } catch (error) {
     const why = messageOf(error);
-    throw new ApiError('BadRequest', `invalid certificate or key in the cluster configuration: ${why}`);
+    throw new ApiError(
+      'BadRequest',
+      `invalid CA certificate, client certificate or client key in the kubeconfig or client configuration: ${why}`,
+    );
   }
 }
 

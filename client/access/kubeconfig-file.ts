@@ -168,7 +168,9 @@ function parse(text: string, path: string, yaml: Yaml): Document {
   const document = yaml.parseDocument(text);
   const broken =
     document.errors[0]?.message ??
-    (yaml.isMap(document.contents) ? undefined : 'the document is not a mapping');
+    (yaml.isMap(document.contents)
+      ? undefined
+      : 'the top level of the file must be a YAML mapping with keys such as clusters, users and contexts');
   if (broken) {
     const why = broken.split('\n')[0];
     throw new ApiError('BadRequest', `cannot parse kubeconfig ${path}, so it was not modified: ${why}`);

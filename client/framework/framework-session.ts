@@ -202,7 +202,10 @@ export class FrameworkSession {
   #report(error: unknown): void {
     const { logger = stderrLogger, name } = this.#options;
     const log = (problem: unknown): void =>
-      logger.error({ err: problem, framework: name }, 'a framework handler or call failed');
+      logger.error(
+        { err: problem, framework: name },
+        "one of the Mesos framework's event handlers, or a call that it made to the master, failed; later events are still handled",
+      );
     const { error: handler } = this.#handlers;
     if (!handler) log(error);
     else

@@ -114,7 +114,7 @@ export class MasterConnection {
     return new Promise((resolve, reject) => {
       const outgoing: ClientRequest = (url.protocol === 'https:' ? httpsRequest : httpRequest)(url, options);
       const limit = clock.after(deadlineMs, () =>
-        outgoing.destroy(new Error('timed out waiting for a response')),
+        outgoing.destroy(new Error('timed out waiting for a response from the Mesos master')),
       );
       // Handle the abort signal here instead of passing it in the request's `signal` option. With that
       // option, an abort after the response has completed would emit an error on a socket that has no error

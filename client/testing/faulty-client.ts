@@ -106,7 +106,10 @@ export class FaultyClient {
     if (fault) throw fault.startsWith('crash') ? this.#crash(call) : errorFor(fault, call);
     let cut = (): void => {};
     const broken = new Promise<never>((_resolve, reject) => {
-      cut = () => reject(new ApiError('ServiceUnavailable', 'the connection was cut'));
+      cut = () =>
+        reject(
+          new ApiError('ServiceUnavailable', 'injected fault: the connection to the API server was cut'),
+        );
     });
     broken.catch(() => {});
     this.#openStreams.add(cut);

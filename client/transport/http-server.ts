@@ -51,7 +51,9 @@ const maxParamLength = 16 * 1024;
  * schemas to compile.
  */
 const noCompiler = () => () => {
-  throw new Error('this HTTP server does not support schemas on routes');
+  throw new Error(
+    "Fastify schema validation is disabled in Gantry's HTTP server; remove the schema option from the route",
+  );
 };
 
 /** Creates a server. Add the routes, and then call `listenOn`. */

@@ -69,7 +69,11 @@ async function responseError(response: IncomingMessage): Promise<ApiError> {
     return ApiError.fromStatus(JSON.parse(text) as Partial<Status>, code);
   } catch {
     return ApiError.fromStatus(
-      { message: text.slice(0, 500) || `the server responded with HTTP ${code}` },
+      {
+        message:
+          text.slice(0, 500) ||
+          `the server responded to the streaming request with HTTP ${code} and no error message`,
+      },
       code,
     );
   }

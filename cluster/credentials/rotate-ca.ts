@@ -104,7 +104,7 @@ export async function finishCaRotation(context: RotationContext, ownCertificate?
   if (!rotation?.root || !hasReached(rotation, 'ReissueNodes'))
     throw new ApiError(
       'Conflict',
-      `the machines do not have certificates from a new CA yet; run '${command}' first`,
+      `cannot finish the CA rotation: not all servers and nodes have certificates from a new CA yet; run '${command}' first`,
     );
   const { root } = rotation;
   if (ownCertificate !== undefined && !isTrustedBy(ownCertificate, root))
@@ -113,13 +113,16 @@ export async function finishCaRotation(context: RotationContext, ownCertificate?
       "this kubeconfig's certificate was issued by the previous CA, so finishing the rotation would lock you out; use the admin.kubeconfig file from one of the servers",
     );
   const steps = new Steps(3, output, clock);
-  await steps.run('make sure that machines use the new CA', async () => {
+  await steps.run('check that servers and nodes use the new CA', async () => {
     if (rotation.phase !== 'Finish') await enter(context, rotation);
   });
-  await steps.run('update token Secrets and delete join tokens', async (note) => {
-    await patchTokenSecrets(context, { 'ca.crt': Buffer.from(root).toString('base64') });
-    note(`deleted ${await deleteJoinTokens(context)} join tokens that were tied to the previous CA`);
-  });
+  await steps.run(
+    'write the new CA to service account token Secrets and delete join tokens',
+    async (note) => {
+      await patchTokenSecrets(context, { 'ca.crt': Buffer.from(root).toString('base64') });
+      note(`deleted ${await deleteJoinTokens(context)} join tokens that were tied to the previous CA`);
+    },
+  );
   await steps.run('make machines stop trusting the previous CA', () =>
     enter(context, { ...rotation, phase: 'Finish' }),
   );

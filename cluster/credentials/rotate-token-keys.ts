@@ -40,7 +40,7 @@ export async function rotateTokenKeys(context: RotationContext, graceMs: number)
     await writeCredentialsRecord(client, { [names.key]: rotation });
     await awaitReports(context, { names, rotation }, reporters);
   };
-  if (isResumed) output.out('continuing the rotation that was interrupted\n');
+  if (isResumed) output.out('continuing the interrupted rotation of the service account signing keys\n');
   else await writeCredentialsRecord(client, withoutReports(data, names));
   const steps = new Steps(4, output, clock);
   await steps.run('switch servers to new signing keys', async () => {

@@ -172,7 +172,7 @@ async function replaceFiles(
   await refreshCopies(kubeconfigIn(home, 'admin'), machine.kubeconfigs).catch((error: unknown) =>
     follower.logger.warn(
       { err: error },
-      "failed to update a user's kubeconfig; replace it with a copy of admin.kubeconfig",
+      'failed to update a copy of admin.kubeconfig with the new certificates; if a copy stops working, replace it with admin.kubeconfig from this server',
     ),
   );
 }
@@ -189,7 +189,7 @@ async function switchAuthority(
   if (!issued || !keyPem || !readCertificate(issued).checkPrivateKey(createPrivateKey(keyPem)))
     throw new ApiError(
       'Conflict',
-      "this server has no intermediate CA signed by the new root CA; run 'gantry certificate rotate-ca --restart'",
+      "this server has no intermediate CA signed by the new root CA; run 'gantry certificate rotate-ca --restart' to start the rotation over",
     );
   // Cross-sign the new root CA with the previous CA. Some programs read ca.crt only at startup, and so trust
   // only the previous CA. The cross-signed certificate lets them verify certificates from the new CA.
@@ -199,7 +199,10 @@ async function switchAuthority(
     clock.now(),
   ).catch((error: unknown) => {
     if (!hasReason(error, 'BadRequest')) throw error;
-    logger.warn({ err: error }, 'the previous CA cannot cross-sign the new one');
+    logger.warn(
+      { err: error },
+      'the previous CA cannot cross-sign the new one; the rotation continues, but programs that read ca.crt only at startup must be restarted',
+    );
     return '';
   });
   const next = { certPem: issued + link, keyPem };

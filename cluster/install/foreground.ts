@@ -50,7 +50,7 @@ export async function inForeground(
     });
     process.on('SIGHUP', () => void machine?.reload());
     await machine.start();
-    return `in the foreground, logs in ${home.logs}`;
+    return `running in the foreground; logs are in ${home.logs}`;
   };
   const aborted = signal.aborted ? Promise.resolve() : once(signal, 'abort');
   try {

@@ -90,19 +90,19 @@ export async function leaveCluster(flags: LeaveFlags, context: MachineContext): 
   if (volumes.length > 0 && !flags.force && !flags.keepVolumes && !flags.deleteVolumes)
     throw new ApiError(
       'Conflict',
-      `this machine holds the only copy of these volumes, and their claims become Lost when it leaves:\n${volumeLines(volumes)}pass --keep-volumes to leave the data on this disk, or --delete-volumes to delete it`,
+      `this machine holds the only copy of these volumes, and their claims become Lost when it leaves:\n${volumeLines(volumes)}pass --keep-volumes to leave the data on this disk, or --delete-volumes to delete it; the claims become Lost either way`,
     );
   const steps = new Steps(3, output, clock);
   await steps.run('leave the cluster', async (note) => {
     const ends = machine.server && others.length === 0;
     note(
       ends
-        ? 'this is the last server, so leaving destroys the cluster'
+        ? 'destroying the cluster, because this is its last server'
         : await removeOwnNode(machine, timeoutMs, context),
     );
     if (others.length > 0) await leaveStore(machine, others, context);
   });
-  await steps.run('stop processes and containers', async (note) => {
+  await steps.run("stop Gantry's processes and containers", async (note) => {
     if (usesSystemd(home)) await removeUnit();
     note(await stopComponents(home, clock));
     const places = {

@@ -35,7 +35,10 @@ process.on('SIGHUP', () => {
   machine
     .reload()
     .catch((error: unknown) =>
-      logger.error({ err: error }, 'cannot read machine.json; keeping the current components'),
+      logger.error(
+        { err: error },
+        "failed to reload this machine's configuration (machine.json); Gantry's components keep running with the previous configuration",
+      ),
     );
 });
 for (const signal of ['SIGTERM', 'SIGINT', 'SIGUSR2'] as const)

@@ -130,7 +130,10 @@ async function prepareMember(
   if (known?.server?.member?.isRemoved) throw removedError(known);
   if (!options.recoverQuorum) {
     if (!isRecovering(home)) return undefined;
-    throw new ApiError('Conflict', `a recovery was interrupted: run '${recoverCommand}' again to finish it`);
+    throw new ApiError(
+      'Conflict',
+      `an etcd quorum recovery was interrupted: run '${recoverCommand}' again to finish it`,
+    );
   }
   if (!known?.server)
     throw new ApiError(

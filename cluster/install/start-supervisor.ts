@@ -41,7 +41,7 @@ export async function startMachine(
     if (isByUnit) await startUnit();
     else await startInBackground(home, { installation, clock });
   } else if (isByUnit) await execa('systemctl', ['daemon-reload']);
-  return isByUnit ? `systemd's ${unitName}` : `in the background, logs in ${home.logs}`;
+  return isByUnit ? `systemd's ${unitName}` : `running in the background; logs are in ${home.logs}`;
 }
 
 /**

@@ -44,7 +44,7 @@ export async function storeDirectory(client: Pick<Client, 'get'>): Promise<Store
     if (!hasReason(error, 'NotFound')) throw error;
     throw new ApiError(
       'Conflict',
-      "other servers cannot join this cluster, because its first server uses the embedded store or an external etcd; use 'gantry store move' to migrate the data",
+      "other servers cannot join this cluster, because joining requires an etcd that Gantry manages, and the first server uses Gantry's embedded single-server store or an external etcd; use 'gantry store move' to migrate the data to another store",
       {},
       error,
     );

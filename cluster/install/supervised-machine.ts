@@ -51,7 +51,10 @@ export interface Supervision extends ComponentOptions {
 export function superviseMachine(home: MachineHome, supervision: Supervision): SupervisedMachine {
   const { clock, logger } = supervision;
   const self = identify(process.pid);
-  if (!self) throw new Error('cannot determine the start time of the supervisor process');
+  if (!self)
+    throw new Error(
+      "cannot start Gantry's process supervisor: failed to read its own process start time, which identifies it together with its PID",
+    );
   const parts = async (): Promise<Component[]> => {
     const machine = await readMachine(home);
     return machine ? machineComponents(home, machine, supervision) : [];
@@ -69,7 +72,7 @@ export function superviseMachine(home: MachineHome, supervision: Supervision): S
       await refuseServiceAddresses(range).catch((error: unknown) =>
         logger.warn(
           { err: error },
-          'failed to block traffic to the Service CIDR on this machine, which runs no node agent; traffic to Service IPs will leave through the default route',
+          'failed to add an unreachable route for the Service CIDR; this machine runs no node agent and cannot reach Services, so connections to Service IPs will leave through the default route instead of failing immediately',
         ),
       );
   };

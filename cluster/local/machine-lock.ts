@@ -24,7 +24,7 @@ export async function withMachineLock<T>(clock: Clock, body: () => Promise<T>): 
     if (clock.monotonicMs() > deadline)
       throw new ApiError(
         'Timeout',
-        `timed out after ${timeoutMs / 1000} s waiting for the lock on UDP port ${lockPort} of 127.0.0.1; another 'gantry up' or 'gantry down', or another program, is holding it`,
+        `timed out after ${timeoutMs / 1000} s waiting for another 'gantry up' or 'gantry down' to finish. These commands bind UDP port ${lockPort} of 127.0.0.1 as a lock; if neither is running, stop the program that uses that port`,
       );
     await sleep(clock, retryMs);
     lock = await claimUdpPort(lockPort);

@@ -28,7 +28,7 @@ export async function requireMonitoring({ namespaces }: { namespaces: boolean })
   if (!namespaces)
     throw new ApiError(
       'BadRequest',
-      '--monitoring requires nodes with their own network namespaces; run it as root on Linux, with --nodes',
+      "--monitoring requires nodes with their own network namespaces; run 'gantry up' as root on Linux, with --nodes set to 1 or more",
     );
   for (const program of programs) {
     const tries = programDirectories.map((directory) => access(join(directory, program), constants.X_OK));

@@ -47,7 +47,10 @@ process.on('SIGHUP', () => {
   currentParts().then(
     (parts) => supervisor.setParts(parts),
     (error: unknown) =>
-      logger.error({ err: error }, 'cannot read cluster.json; keeping the current components'),
+      logger.error(
+        { err: error },
+        'cannot read cluster.json; the running cluster components are left unchanged',
+      ),
   );
 });
 for (const signal of ['SIGTERM', 'SIGINT'] as const) {

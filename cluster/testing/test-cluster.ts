@@ -120,7 +120,10 @@ export async function onClock<T>(clock: VirtualClock, work: Promise<T>): Promise
  * called.
  */
 function refuse(): never {
-  throw new ApiError('Unauthorized', 'in-process requests must specify their user');
+  throw new ApiError(
+    'Unauthorized',
+    "the test cluster's API server does not authenticate requests; use one of the test cluster's own clients, which set the user",
+  );
 }
 
 class InProcessTransport implements Transport {

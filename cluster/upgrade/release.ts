@@ -72,7 +72,7 @@ export async function versionOf(directory: string): Promise<string> {
     { reject: false },
   );
   const problem = (why: string): ApiError =>
-    new ApiError('BadRequest', `the build in ${directory} does not run: ${why}`);
+    new ApiError('BadRequest', `the Gantry build in ${directory} does not run: ${why}`);
   if (exitCode !== 0) throw problem(stderr.trim().split('\n').slice(-8).join('\n'));
   const { gitVersion } = (JSON.parse(stdout) as { clientVersion: { gitVersion: string } }).clientVersion;
   if (!/^v[\d.]+\+\w+$/.test(gitVersion)) throw problem(`it reports the invalid version ${gitVersion}`);

@@ -76,7 +76,7 @@ async function runFrom(home: MachineHome, machine: MachineRecord): Promise<void>
   if (!supervisor || !signal(supervisor, 'SIGHUP'))
     throw new ApiError(
       'ServiceUnavailable',
-      "the supervisor process that manages this machine's Gantry components is not running",
+      "the supervisor process that manages this machine's Gantry components is not running; to start it, run 'gantry join' on this machine, or 'gantry server' if it is a server",
     );
 }
 

@@ -114,7 +114,9 @@ function recovered(
   const id = shortHash([uid, 'Recovered', open.map((each) => each.id)]);
   const before = [...new Set(open.map(({ on }) => on))].join(', ');
   const still = activeAlerts.map((alert) => alert.message || alert.reason).join(', ');
-  const message = still ? `recovered from: ${before}; still active: ${still}` : `recovered from: ${before}`;
+  const message = still
+    ? `recovered from: ${before}; alerts still active: ${still}`
+    : `recovered from: ${before}`;
   return [...closed, entry({ id, on: 'Recovered', reason: 'WellAgain', message, since }, notifyContext)];
 }
 

@@ -163,7 +163,7 @@ function requireDepth(pathLength: number | undefined): void {
   if (pathLength !== 0) return;
   throw new ApiError(
     'BadRequest',
-    'the cluster CA cannot sign intermediate CAs (pathlen:0); additional servers can only join a cluster that has a newer CA',
+    'the cluster CA cannot sign intermediate CAs (pathlen:0); no more servers can join this cluster, because each one needs an intermediate CA',
   );
 }
 

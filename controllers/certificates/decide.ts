@@ -66,7 +66,12 @@ export function decideCertificate({
   // Also retry now if the last attempt's timestamp is in the future. That means the clock was set back, and
   // waiting for the scheduled retry would take too long.
   if (nowMs >= tryMs || nowMs < attempt.triedMs) return { type: 'obtain', ...ends };
-  return { type: 'wait', tryMs, message: attempt.message ?? 'the previous attempt was interrupted', ...ends };
+  return {
+    type: 'wait',
+    tryMs,
+    message: attempt.message ?? 'the previous attempt to obtain the certificate was interrupted',
+    ...ends,
+  };
 }
 
 /**

@@ -82,7 +82,7 @@ function problemOf(
     return `${JSON.stringify(host)} is not a valid host name`;
   const conflict = owners.conflictingOwner(ingress, host);
   if (conflict)
-    return `host ${host} is reserved for the namespace of Ingress ${keyOf(conflict.ingress)}, because that Ingress claimed it first`;
+    return `host ${host} is left out of the certificate, because Ingress ${keyOf(conflict.ingress)} in another namespace claimed it first`;
   const covered = host.startsWith('*.') ? owners.olderHostUnder(host) : undefined;
   if (covered)
     return `a certificate for ${host} would also be valid for ${covered.host}, which Ingress ${keyOf(covered.ingress)} claimed first; list each host in spec.tls instead of using a wildcard`;

@@ -39,7 +39,9 @@ export function retryOf(rule: RawRule): { retry?: Retry; ignoredSettings: string
     typeof requestedAttempts === 'number' && Number.isInteger(requestedAttempts) && requestedAttempts >= 0;
   const attempts = isCount ? Math.min(requestedAttempts, maxAttempts) : defaultAttempts;
   if (attempts !== requestedAttempts)
-    ignoredSettings.push(`retries ${attempts} times instead of the requested ${shown(requestedAttempts)}`);
+    ignoredSettings.push(
+      `retries ${attempts} times instead of the requested ${shown(requestedAttempts)}, because retry.attempts must be an integer from 0 to ${maxAttempts}`,
+    );
   const requestedCodes: unknown[] = [written].flat();
   const codes = knownCodes.filter((code) => requestedCodes.includes(code));
   const others = requestedCodes.filter((each) => !codes.some((code) => code === each));
@@ -58,7 +60,7 @@ export function retryOf(rule: RawRule): { retry?: Retry; ignoredSettings: string
   const afterSilence = eachMs > 0 && (allMs === 0 || (attempts + 1) * eachMs <= allMs);
   if (eachMs > 0 && !afterSilence)
     ignoredSettings.push(
-      'does not retry when timeouts.backendRequest expires, because the attempts together could exceed timeouts.request',
+      'does not retry when timeouts.backendRequest expires, because its attempts together could exceed timeouts.request (raise timeouts.request, or lower timeouts.backendRequest or retry.attempts)',
     );
   return { retry: { attempts, codes, afterSilence }, ignoredSettings };
 }

@@ -72,7 +72,7 @@ export function ruleOf(
     for (const match of matches)
       if (planText(found.plan(match, { port: 65535, isTls: true })).length > maxPlanLength)
         throw new Unsupported(
-          "is too large: its matches, filters and backends exceed the proxy's limit of 8,000 characters",
+          'is too large: the proxy configuration generated from its matches, filters and backends exceeds 8,000 characters; use fewer or shorter ones',
         );
     return found;
   } catch (error) {
@@ -190,7 +190,7 @@ function pathOf(written: string): string {
   const path = canonicalPath(written);
   if (path === undefined)
     throw new Unsupported(
-      `has the path ${JSON.stringify(written)}, which can never match because request paths are normalized before routing`,
+      `has the path ${JSON.stringify(written)}, which can never match a request; a path must start with "/" and must not contain "//", a "." or ".." segment, a backslash, %2F or %5C`,
     );
   return path;
 }

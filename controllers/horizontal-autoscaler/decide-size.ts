@@ -75,7 +75,8 @@ export function decideSize(question: SizeInput): Size {
   const { replicas, why } = decision;
   const conditions = conditionsOf(decision, question.metrics);
   const isIdle = scale.min === 0 && current === 1 && replicas === 1 && idleMs >= idleAfterMs(scale);
-  if (isIdle && canWake) return scaledToZero(question, `no client connected for ${scale.idleAfter}`);
+  if (isIdle && canWake)
+    return scaledToZero(question, `no client connected to the job's Service for ${scale.idleAfter}`);
   if (isIdle)
     conditions['ScalingLimited'] = condition(
       'True',
@@ -123,7 +124,7 @@ function scaledToZero(question: SizeInput, reason?: string): Size {
 function scaledFromZero(question: SizeInput): Size {
   const message = 'the job was just scaled up from zero because a client connected to its Service';
   return {
-    ...sized(question, { replicas: 1, reason: 'a client connected to its Service' }),
+    ...sized(question, { replicas: 1, reason: "a client connected to the job's Service" }),
     recommended: 1,
     conditions: { ScalingActive: condition('True', 'Woken', message) },
   };

@@ -80,7 +80,8 @@ export class TaskMetricsScraper {
       const value = reading ? reading.rate : sumOf([...metric.series.values()]);
       if (value === undefined) missing = 'the rate is not available until the counter has been scraped twice';
       else if (value >= 0 && Number.isFinite(value)) values.set(task.metadata.name, value);
-      else missing = `task ${task.metadata.name} reports the invalid value ${value}`;
+      else
+        missing = `task ${task.metadata.name} reports the invalid value ${value}; metric ${name} must be finite and not negative`;
     }
     this.#counters.set(key, readings);
     if (values.size > 0) return values;

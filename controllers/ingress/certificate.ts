@@ -34,7 +34,11 @@ function readCertificate({ data = {} }: Secret): ReadCertificate {
     if (!certificate.checkPrivateKey(privateKey))
       return { problem: 'has a private key that does not match its certificate' };
     const pem = [...certificates.map(String), privateKey.export({ type: 'pkcs8', format: 'pem' })].join('\n');
-    if (!isStrong(pem)) return { problem: 'has a key that is too short, or a signature that is too weak' };
+    if (!isStrong(pem))
+      return {
+        problem:
+          'has a key or signature that is too weak for OpenSSL security level 2, such as RSA below 2048 bits or SHA-1',
+      };
     return { pem: `${pem.replace(/\n+/g, '\n').trim()}\n`, certificate };
   } catch {
     // Do not include the parser's error message, which may contain parts of the private key.

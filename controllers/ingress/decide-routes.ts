@@ -121,7 +121,7 @@ function takenMessage(site: string, { ingress, host }: Pick<HostClaim, 'ingress'
   const what = site === anySite ? 'the catch-all host (rules without a host)' : `host ${site}`;
   return host === site
     ? `${what}: Ingress ${keyOf(ingress)} claimed it first, so it can be used only in the namespace of that Ingress`
-    : `${what}: Ingress ${keyOf(ingress)} claimed ${host} first; to allow this namespace, the owner of that Ingress can set the annotation ${shareWildcardAnnotation}`;
+    : `${what}: Ingress ${keyOf(ingress)} claimed ${host} first; to let this namespace use the host, the owner of that Ingress can list the namespace in its ${shareWildcardAnnotation} annotation`;
 }
 
 class IngressRoutesBuilder implements IngressDecision {
@@ -330,7 +330,7 @@ class IngressRoutesBuilder implements IngressDecision {
       return this.#report(
         ingress,
         'BadPath',
-        `path ${JSON.stringify(written)} can never match, because request paths are normalized before routing`,
+        `path ${JSON.stringify(written)} can never match a request; a path must start with "/" and must not contain "//", a "." or ".." segment, a backslash, %2F or %5C`,
       );
     if (path.length > maxPathLength)
       return this.#report(

@@ -126,7 +126,9 @@ export function admittedCondition(job: Job): NewCondition | undefined {
     message,
   });
   if (tasks < wanted && !job.status.admission)
-    return waits(`Queue ${queue} does not exist or has not processed this job yet.`);
+    return waits(
+      `Queue ${queue} has not processed this job yet. If this persists, check that the Queue exists.`,
+    );
   if (tasks < wanted) return waits(`Queue ${queue} admitted ${tasks} of ${wanted} tasks.`);
   if (waitsToSurge(job))
     return waits(`Queue ${queue} has no capacity for the extra task (maxSurge) that the update needs.`);

@@ -49,7 +49,7 @@ function kstatusOf(phase: string, conditions: readonly Condition[]): Kstatus {
   const progressing = conditionOf(conditions, 'Progressing');
   if (!progressing)
     return phase === 'Running'
-      ? { state: 'ready', reason: 'TasksRunning', message: 'Tasks are running or have finished.' }
+      ? { state: 'ready', reason: 'TasksRunning', message: 'At least one task is running or has succeeded.' }
       : { state: 'underway', reason: 'TasksPending', message: 'No task is running yet.' };
   if (isConditionTrue(conditions, 'Reverted')) return { state: 'stalled', ...fromCondition('Reverted') };
   if (progressing.status === 'False') return { state: 'stalled', ...fromCondition('Progressing') };

@@ -86,7 +86,10 @@ export class NodeLifecycle {
     try {
       await actOnNode(action, this.#options);
     } catch (error) {
-      this.#options.logger.warn({ err: error, action: action.type }, 'node lifecycle action failed');
+      this.#options.logger.warn(
+        { err: error, action: action.type },
+        'the node lifecycle controller failed to update a node or one of its tasks',
+      );
     }
   }
 

@@ -141,7 +141,7 @@ function keptFor(volumes: readonly PersistentVolume[]): string {
 
 function unreachableMessage({ machine, node }: Match, { lostAfter }: MachineTimeouts): string | undefined {
   if (machine.phase !== 'Joined' || !node || !isMarkedUnreachable(node)) return undefined;
-  return `is unreachable; it will be deprovisioned after ${lostAfter} (spec.lostAfter), unless a large part of the cluster is unreachable`;
+  return `is unreachable; it will be deprovisioned after ${lostAfter} (spec.lostAfter), unless most of the cluster's nodes are also unreachable, which suggests a network failure`;
 }
 
 function statusMessageOf(machine: Machine, prefix: string, view: PoolView): string | undefined {
@@ -156,7 +156,7 @@ function statusMessageOf(machine: Machine, prefix: string, view: PoolView): stri
     return `is still running ${words.join(', ')}${more}`;
   }
   return machine.phase === 'Joined' && lacksMachineId(machine, prefix)
-    ? 'has no machine id label; start its agent with --labels gantry.dev/machine=<id>'
+    ? 'has no machine ID label; start its agent with --labels gantry.dev/machine=<id>, using the ID that the pool passes to the provider (GANTRY_MACHINE)'
     : undefined;
 }
 

@@ -93,7 +93,7 @@ export function duplicateNodeError(
     one.node ? one.node.metadata.name === name : index < at && node === name,
   );
   if (other)
-    return `was not provisioned: the provider returned node ${name}, which already belongs to machine ${other.machine.id}`;
+    return `was not provisioned: instead of a new node, the provider returned node ${name}, which already belongs to machine ${other.machine.id}`;
   const isOld =
     Date.parse(seen.nodeNamed(name)?.metadata.creationTimestamp ?? '') < Date.parse(machine.since) - skewMs;
   return isOld

@@ -181,7 +181,7 @@ function evaluate(
   const from = isEarly ? timestamp(window.fromMs) : undefined;
   if (placed === count)
     return from === undefined
-      ? { isAccepted: true, reason: 'Kept', message: 'all requested capacity is reserved' }
+      ? { isAccepted: true, reason: 'Kept', message: 'all requested capacity is held for this reservation' }
       : {
           isAccepted: true,
           reason: 'Planned',
@@ -195,7 +195,7 @@ function evaluate(
   }
   const when =
     earliestMs === undefined
-      ? 'there is no known time at which the cluster will have capacity for the whole reservation'
+      ? 'Gantry cannot predict when, or whether, the cluster will have capacity for the whole reservation'
       : `the earliest time at which all requested capacity can be reserved is ${timestamp(earliestMs)}`;
   if (from !== undefined) {
     if (isNew && fitting < count) {
@@ -213,7 +213,7 @@ function evaluate(
         deferred: { meanwhile: onPermanentNodes, untilMs },
       };
     }
-    const message = `capacity is reserved for ${placed} of ${count} tasks; capacity for the others will be reserved by ${from}`;
+    const message = `capacity is reserved for ${placed} of ${count} tasks; capacity for the others will be reserved by the time the reservation starts at ${from}`;
     return { isAccepted: true, reason: 'Planned', message };
   }
   const why = units.find(({ spec: { nodeName } }) => nodeName === undefined)?.status.pending?.message;

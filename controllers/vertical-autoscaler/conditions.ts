@@ -59,7 +59,8 @@ function recommendedCondition({ status: { recommendation } }: Job): NewCondition
         type,
         status: 'True',
         reason: 'LittleEvidence',
-        message: 'Task usage has been observed for less than a day.',
+        message:
+          'The recommendation may be unreliable, because task usage has been observed for less than a day.',
       }
     : {
         type,

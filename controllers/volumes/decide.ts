@@ -87,7 +87,9 @@ function lossOf(volume: PersistentVolume, isNodeGone: boolean): string | undefin
   const place = `the data of volume ${metadata.name} was in ${spec.local?.path} on node ${nodeOfVolume(volume)}`;
   if (isNodeGone)
     return `${place}, and that node no longer exists; rejoin the machine under the same node name`;
-  return isDataMissing(volume) ? `${place}, and that directory is missing; restore it` : undefined;
+  return isDataMissing(volume)
+    ? `${place}, and that directory is missing; mount its disk again, or restore the directory from a backup`
+    : undefined;
 }
 
 function phaseEvents(

@@ -85,7 +85,7 @@ function isPastEnd(parser: Extract): boolean {
 
 function checkHeader({ name, linkname, type, size }: Header, offset: number, parser: Extract): void {
   if (Buffer.byteLength(name + (linkname ?? '')) > maxNameBytes)
-    throw broken('the name or link target of an entry is too long');
+    throw broken(`the name and link target of an entry exceed ${maxNameBytes} bytes`);
   if (!Number.isSafeInteger(size)) throw broken('the size of an entry is not a valid number');
   // Reject a misaligned header, which occurs when tar-stream skips too many bytes after an empty extended
   // header.

@@ -36,7 +36,9 @@ function checkBlock(bytes: Buffer, start: number): void {
   if (first !== 0 && first !== space) return;
   const size = bytes.toString('latin1', start + sizeField.start, start + sizeField.end);
   if (/^ *\0+ [\0 ]*0*[1-7]/.test(size) && isHeader(bytes.subarray(start, start + blockBytes)))
-    throw new ArchiveError('the archive is broken: the size of an entry is ambiguous');
+    throw new ArchiveError(
+      'the archive is broken: the size of an entry is ambiguous, because its tar header has a malformed size field',
+    );
 }
 
 /**

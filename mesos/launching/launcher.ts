@@ -138,7 +138,7 @@ export class Launcher {
           launch,
           new ApiError(
             'Timeout',
-            'the task could not be created: the API server did not confirm the request',
+            'the task could not be created: the API server did not respond to the request, and a later lookup did not find the task',
           ),
         );
       }
@@ -149,7 +149,7 @@ export class Launcher {
       if (late && isUnbound(late))
         await this.#drop(
           late,
-          'the task was created too late: its launch had already been reported to the framework as dropped',
+          'the task will not run: it was created after its launch had already been reported to the framework as dropped',
         );
     }
   }
@@ -160,7 +160,10 @@ export class Launcher {
       for (const task of made) if (task.spec.nodeName !== undefined) this.#settled(task);
       await this.#bind(made.filter(({ spec }) => spec.nodeName === undefined));
     } catch (error) {
-      this.#options.logger.error({ err: error }, 'failed to launch tasks');
+      this.#options.logger.error(
+        { err: error },
+        'failed to create or bind the tasks that a Mesos framework launched',
+      );
     } finally {
       for (const launch of launches) {
         this.#inFlight.delete(launch);
@@ -218,7 +221,7 @@ export class Launcher {
     } catch (error) {
       this.#options.logger.debug(
         { err: error, task: key },
-        'failed to delete an earlier task with the same ID',
+        'failed to delete a finished task whose Mesos task ID a new task reuses',
       );
     }
   }
@@ -265,7 +268,7 @@ export class Launcher {
       if (hasReason(error, 'NotFound')) this.#open.delete(keyOf(task));
       logger.warn(
         { err: error, task: keyOf(task) },
-        'failed to mark a task as dropped after it could not be bound to its node; will retry',
+        'failed to mark a task as Failed after it could not be bound to its node; will retry',
       );
     }
   }

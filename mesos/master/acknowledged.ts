@@ -73,7 +73,7 @@ export class Acknowledgements {
       const failed = alone.filter(({ status }) => status === 'rejected').length;
       this.#logger.info(
         { failed, of: writes.length },
-        'failed to record some status update acknowledgements',
+        "failed to save some Mesos status update acknowledgements in the tasks' annotations",
       );
     }
   }

@@ -213,7 +213,7 @@ async function changeReserved(
     await reservations.change(agent, change);
     return undefined;
   } catch (error) {
-    logger.warn({ err: error, agent }, "failed to update the agent's reservations");
+    logger.warn({ err: error, agent }, 'failed to update the dynamic reservations of a Mesos agent');
     return messageOf(error);
   }
 }

@@ -63,7 +63,10 @@ export class Frameworks {
     if (!known || known.metadata.deletionTimestamp !== undefined)
       throw new ApiError('Gone', 'Framework has been removed');
     if (principal !== undefined && known.spec.principal !== principal)
-      throw new ApiError('Forbidden', `Framework is not authorized to use the id of another principal`);
+      throw new ApiError(
+        'Forbidden',
+        'Framework is not authorized to use a framework ID that another principal registered',
+      );
     return this.#options.client.patch(Framework, known.metadata, {
       type: 'merge',
       body: { metadata: { uid: known.metadata.uid }, spec: { ...absent, ...spec } },

@@ -43,7 +43,10 @@ export async function updateSchedule(master: MasterView, schedule: Schedule | un
   const [before, wanted] = [plannedOn(nodes), wantedBy(schedule, nodes)];
   for (const [node, { isDown }] of before)
     if (isDown && !wanted.has(node))
-      throw new ApiError('BadRequest', `Machine ${node} is down and cannot be removed from the schedule`);
+      throw new ApiError(
+        'BadRequest',
+        `Machine ${node} is down and cannot be removed from the maintenance schedule; call STOP_MAINTENANCE for it first`,
+      );
   for (const node of before.keys()) if (!wanted.has(node)) await note(master, node, undefined);
   for (const [node, planned] of wanted) await note(master, node, { ...before.get(node), ...planned });
 }

@@ -97,7 +97,7 @@ function reserve(resource: Resource, { principal, role }: OperationRequester): C
   if (resource.revocable) throw new OperationError(`Resource ${formatMesosResource(resource)} is revocable`);
   if (role !== undefined && last.role !== role)
     throw new OperationError(
-      `A reserve operation was attempted for a resource with role '${last.role}', but it is allocated to role '${role}'`,
+      `A reserve operation was attempted for a resource with role '${last.role}', but the resource was allocated to role '${role}'; the two roles must match`,
     );
   if (principal !== undefined && last.principal !== principal)
     throw new OperationError(

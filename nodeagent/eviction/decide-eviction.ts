@@ -194,7 +194,7 @@ function reasonFor(pressure: Pressure, due: readonly Threshold[], view: Eviction
   const now = due.find(({ signal }) => pressureOf[signal] === pressure);
   return now
     ? shortageMessage(now, view)
-    : 'an eviction threshold was met recently; the condition clears after the transition period';
+    : "an eviction threshold for this resource was met recently; the condition clears once no threshold has been met for the agent's --eviction-pressure-transition-seconds";
 }
 
 /**

@@ -148,7 +148,7 @@ export class Evictor {
   async #reclaimDisk(): Promise<void> {
     const { reclaimDisk, usage, logger } = this.#options;
     if (this.#clock.monotonicMs() - this.#reclaimedMs >= reclaimAgainMs) {
-      logger.info({}, 'the disk is nearly full; removing data that no task uses');
+      logger.info({}, 'the disk is nearly full; removing unused images and the logs of finished tasks');
       this.#reclaimedMs = this.#clock.monotonicMs();
       await reclaimDisk();
     }

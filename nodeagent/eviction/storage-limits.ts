@@ -39,7 +39,7 @@ function overAll({ record, disk }: StorageUsage): string | undefined {
   const limits = taskRequests({ containers: limited(containers), initContainers: limited(initContainers) });
   const [limit, used] = [limits[resource] ?? 0, disk?.usedBytes ?? 0];
   if (limit === 0 || used <= limit) return undefined;
-  return `Task ephemeral local storage usage exceeds the total limit of containers ${formatBytes(limit)}: ${formatBytes(used)}`;
+  return `Task ephemeral local storage usage exceeds the total limit of its containers: limit ${formatBytes(limit)}, used ${formatBytes(used)}`;
 }
 
 function overContainer({ record, containers }: StorageUsage): string | undefined {

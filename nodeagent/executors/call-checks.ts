@@ -55,7 +55,7 @@ function statusProblem(status: Partial<TaskStatus>, { executorId }: Caller): str
     return `The source of a status must be SOURCE_EXECUTOR, and not ${source}`;
   if (typeof state !== 'string' || !state.startsWith('TASK_')) return "Expecting 'state' to be present";
   if (JSON.stringify(status).length > maxStatusLength)
-    return `The status exceeds the maximum size of ${maxStatusLength} characters`;
+    return `The task status in the UPDATE call exceeds the maximum size of ${maxStatusLength} characters`;
   return state === 'TASK_STAGING'
     ? 'An executor must not send TASK_STAGING; only the agent reports that state'
     : undefined;

@@ -264,13 +264,13 @@ export class Executors {
           isOpen = false;
           this.#options.logger.warn(
             { uid, err: error },
-            'failed to open the endpoint for a Mesos executor; will retry',
+            'failed to listen for API calls from a Mesos executor; will retry',
           );
         });
       const executor = this.#running.get(uid);
       executor?.beat();
       if ((executor?.disconnectedMs ?? 0) < subscribeTimeoutMs) continue;
-      const message = `the executor has not subscribed to its agent for ${subscribeTimeoutMs / 1000} s`;
+      const message = `the node agent stopped the Mesos executor, because it had not been subscribed for ${subscribeTimeoutMs / 1000} s`;
       this.#options.evict(uid, { reason: 'ExecutorSilent', message, isOwnFault: true });
     }
     return isOpen;

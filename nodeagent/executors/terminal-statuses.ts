@@ -11,13 +11,13 @@ type TerminalStatus = Pick<TaskStatus, 'state' | 'reason' | 'message'>;
 export const executorMissing: TerminalStatus = {
   state: 'TASK_LOST',
   reason: 'REASON_EXECUTOR_TERMINATED',
-  message: "the task's executor is not running on this node",
+  message: 'the task is lost: its Mesos executor is not running on this node',
 };
 
 export const executorShuttingDown: TerminalStatus = {
   state: 'TASK_LOST',
   reason: 'REASON_EXECUTOR_TERMINATED',
-  message: "the task's executor is shutting down",
+  message: 'the task is lost: its Mesos executor is shutting down',
 };
 
 export const killedBeforeLaunch: TerminalStatus = {
@@ -29,7 +29,8 @@ export const killedBeforeLaunch: TerminalStatus = {
 export const launchUnconfirmed: TerminalStatus = {
   state: 'TASK_LOST',
   reason: 'REASON_AGENT_RESTARTED',
-  message: 'the executor resubscribed without reporting whether it had received this task',
+  message:
+    'the task is lost: its Mesos executor resubscribed without reporting whether it had received the task',
 };
 
 /**
@@ -61,7 +62,11 @@ export function afterExecutor(executor: TaskRecord, { said }: Pick<DelegatedTask
   // request alone does not prove this, because the agent also records one after an executor exits on its own.
   // So compare the time of the request with the time of the exit.
   if (stop && ends.some(({ finishedAtMs }) => finishedAtMs >= stop.sinceMs))
-    return { state: 'TASK_LOST', reason, message: "the task's executor was shut down" };
+    return {
+      state: 'TASK_LOST',
+      reason,
+      message: 'the task is lost: the node agent shut down its Mesos executor',
+    };
   const message = end?.message ?? `the task's executor exited with code ${end?.exitCode ?? 'unknown'}`;
   if (end?.reason === 'OOMKilled')
     return { state: 'TASK_FAILED', reason: 'REASON_CONTAINER_LIMITATION_MEMORY', message };

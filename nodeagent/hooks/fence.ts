@@ -17,11 +17,18 @@ export const fenceHook: StartHook = async ({ node, record, nowMs }) => {
       'runPolicy AtMostOnce requires cgroups to stop the task reliably, and this node does not use cgroups';
     return { reason: 'AtMostOnceUnsupported', message, isFinal: true };
   }
-  if (fence.hasPassed()) return notNow('waiting for the node to renew its lease', nowMs());
+  if (fence.hasPassed())
+    return notNow(
+      'the task has runPolicy AtMostOnce, so it cannot start until the node renews its expired lease',
+      nowMs(),
+    );
   if (!record.isClaimed) {
     const isOurs = await fence.claim(record.task).catch(() => false);
     if (!isOurs)
-      return notNow('waiting for the control plane to confirm that this node may start the task', nowMs());
+      return notNow(
+        'the task has runPolicy AtMostOnce, so it cannot start until the control plane confirms that this node may run it',
+        nowMs(),
+      );
     record.isClaimed = true;
   }
   await fence.list(record.uid, cgroups.directory(taskCgroup(node, record)));

@@ -27,7 +27,10 @@ export const fetchHook: StartHook = async (start) => {
   if (container.image !== undefined || program === undefined) return undefined;
   const { programs } = node;
   if (!programs)
-    return { reason: 'ContainerCannotRun', message: `the ${name} program is not available on this node` };
+    return {
+      reason: 'ContainerCannotRun',
+      message: `cannot run the container's command: Gantry's helper program ${name} is not available on this node`,
+    };
   const words = spec.args?.slice(1) ?? [];
   if (isPlainProcess(start)) {
     spec.args = [programs.node, join(programs.directory, program), ...words];

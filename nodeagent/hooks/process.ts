@@ -32,7 +32,7 @@ export const processHook: StartHook = async (start) => {
   else if (target)
     return {
       reason: 'ContainerCreating',
-      message: `waiting for target container ${target.name}, which is not running`,
+      message: `waiting for container ${target.name} to run, because it is this ephemeral container's targetContainerName`,
       retryAtMs: start.nowMs() + retryMs,
     };
   if (security.runAsNonRoot && user.uid === 0)

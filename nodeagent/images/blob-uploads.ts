@@ -34,12 +34,19 @@ export class BlobUploads {
   async #send(digest: string, reply: HttpReply): Promise<void> {
     if (!isDigest(digest)) throw new ApiError('BadRequest', 'invalid blob digest: expected a sha256 digest');
     if (this.#inFlight >= uploadsAtOnce)
-      throw new ApiError('TooManyRequests', 'this node has reached its limit of concurrent blob uploads');
+      throw new ApiError(
+        'TooManyRequests',
+        `this node is already sending ${uploadsAtOnce} image blobs to other nodes, which is the limit; try again later`,
+      );
     this.#inFlight++;
     try {
       const path = blobPath(this.#directory, digest);
       const file = (await this.#isOpen(digest)) ? await stat(path).catch(() => undefined) : undefined;
-      if (!file) throw new ApiError('NotFound', `blob ${digest} not found in any public image on this node`);
+      if (!file)
+        throw new ApiError(
+          'NotFound',
+          `blob ${digest} is not on this node, or belongs to an image that requires registry credentials and so is not shared with other nodes`,
+        );
       reply.headers({ 'content-type': 'application/octet-stream', 'content-length': file.size });
       await sendAll(reply, createReadStream(path));
     } finally {

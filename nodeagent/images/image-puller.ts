@@ -150,7 +150,10 @@ export class ImagePuller {
     const image = await imageAt(directory, digest);
     return image
       ? { state: 'ready', image, imageID }
-      : this.#wait('ErrImagePull', 'the image was removed from the node immediately after it was pulled');
+      : this.#wait(
+          'ErrImagePull',
+          'the image was pulled, but was removed from the node before the container could use it; the agent will retry',
+        );
   }
 
   #refuse({ image, onEvent }: ImageRequest): EnsureImageResult {
@@ -262,6 +265,6 @@ function notReference(image: string): string {
 
 function neverMessage(normal: string, here: ReadyImage | undefined): string {
   return here
-    ? `image ${normal} is on the node, but it is private and the task has no credentials that the registry has accepted for this image; check imagePullSecrets`
+    ? `image ${normal} is on the node, but it is private, and the task has no credentials with which it was pulled before; check imagePullSecrets, or change imagePullPolicy from Never so that the registry can verify them`
     : `image ${normal} is not on the node, and may not be pulled (imagePullPolicy: Never): load it with 'gantry image load'`;
 }

@@ -37,7 +37,9 @@ export async function checkLayers(
         bytes += entryBytes + (isFile(entry) ? entry.size : 0);
         entries++;
         if (bytes > limits.maxBytes)
-          throw refused(`the image unpacks to more than ${formatBytes(limits.maxBytes)}`);
+          throw refused(
+            `the image unpacks to more than ${formatBytes(limits.maxBytes)}, which is the maximum image size that Gantry supports`,
+          );
         if (entries > limits.maxEntries) throw refused(`the image has more than ${limits.maxEntries} files`);
       }
     } catch (error) {

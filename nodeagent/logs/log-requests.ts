@@ -176,6 +176,9 @@ function offsetQuery(parameters: URLSearchParams, query: LogQuery): OffsetQuery 
   if (offsetBytes === undefined) return undefined;
   const { follow, timestamps, tailLines, sinceMs, limitBytes, stream } = query;
   if (follow || timestamps || tailLines !== undefined || sinceMs !== undefined)
-    throw new ApiError('BadRequest', 'offsetBytes can only be combined with limitBytes and stream');
+    throw new ApiError(
+      'BadRequest',
+      'offsetBytes cannot be combined with follow, timestamps, tailLines, sinceSeconds or sinceTime',
+    );
   return { offsetBytes, stream, ...(limitBytes === undefined ? {} : { limitBytes }) };
 }

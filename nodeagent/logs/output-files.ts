@@ -118,5 +118,7 @@ async function openOutput(directory: FileHandle, name: string): Promise<FileHand
     return file;
   }
   await file.close();
-  throw new Error(`${name} in the sandbox directory is not a regular file`);
+  throw new Error(
+    `cannot copy the container's output to ${name} in its Mesos sandbox directory: it is not a regular file`,
+  );
 }

@@ -50,5 +50,7 @@ export async function makeNetworkNamespace(path: string, owner?: NetworkOwner): 
 }
 
 function refused(): never {
-  throw new Error('unshare failed to create a user and network namespace');
+  throw new Error(
+    "the unshare command failed to create the task's user and network namespaces; check that the node allows user namespaces",
+  );
 }

@@ -78,7 +78,8 @@ export class NodeNetwork {
   /** One route manager for each of the node's IP families. Empty if the node has no task network. */
   readonly #routes: readonly NodeRoutes[];
   #proxyProblem: string | undefined = 'the service proxy is disabled on this node';
-  #dnsProblem = 'DNS is disabled on this node';
+  #dnsProblem =
+    "the cluster DNS server is disabled on this node (--dns-port 0), so tasks use the node's resolv.conf";
 
   constructor(options: NodeNetworkOptions) {
     const { client, directory, node, addresses, taskCidr, logger, clock = systemClock } = options;
@@ -196,7 +197,7 @@ export class NodeNetwork {
             type: 'ServiceAddresses',
             status: 'True',
             reason: 'NftTranslates',
-            message: 'Service IPs are forwarded to their endpoints',
+            message: 'the service proxy is running on this node and forwards Service IPs to their endpoints',
           }
         : {
             type: 'ServiceAddresses',
@@ -232,7 +233,7 @@ export class NodeNetwork {
     const mistaken = this.#ranges?.conflictingCidr;
     return mistaken === undefined
       ? this.#routes.find(({ problem }) => problem !== undefined)?.problem
-      : `the Node object has the task CIDR ${mistaken}, which differs from --task-cidr; to change it, delete the Node and restart the agent`;
+      : `the Node object has the task CIDR ${mistaken}, but the agent uses a different one from --task-cidr; to register the agent's CIDR, delete the Node and restart the agent`;
   }
 
   /**
@@ -252,7 +253,7 @@ export class NodeNetwork {
       await this.announcer?.start();
       this.#proxyProblem = undefined;
     } catch (error) {
-      this.#proxyProblem = `the service proxy failed to start, so Service names resolve directly to endpoints: ${(error as Error).message}`;
+      this.#proxyProblem = `the service proxy failed to start, so Service IPs do not work on this node and Service names resolve to endpoint IPs instead: ${(error as Error).message}`;
       this.#options.logger.warn(
         { err: error },
         'failed to start the service proxy; Service IPs do not work on this node',
@@ -283,7 +284,10 @@ export class NodeNetwork {
         this.#resolution ??= { nameservers: [address], zone: cell };
       } catch (error) {
         this.#dnsProblem = `DNS cannot listen on ${address}: ${(error as Error).message}`;
-        logger.warn({ address, err: error }, 'failed to start the DNS server on this node address');
+        logger.warn(
+          { address, err: error },
+          "failed to start the DNS server on one of the node's addresses; not retrying until the agent restarts",
+        );
       }
     }
   }

@@ -168,7 +168,10 @@ export class ServiceData implements ServiceNames {
       for (const slice of slices) copied.slices.set(slice);
       return copied;
     } catch (error) {
-      this.#logger.debug({ err: error }, 'no cached Services found on disk');
+      this.#logger.debug(
+        { err: error },
+        'no cached Services found on disk; waiting to load them from the API server',
+      );
       return undefined;
     }
   }

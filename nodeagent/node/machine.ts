@@ -92,7 +92,7 @@ export function pressureConditions({ memory, disk }: Pressure): Omit<Condition, 
           type: 'MemoryPressure',
           status: 'True',
           reason: 'AgentHasInsufficientMemory',
-          message: 'less than 100Mi of memory is free',
+          message: 'the node has less than 100Mi of memory available',
         }
       : { type: 'MemoryPressure', status: 'False', reason: 'AgentHasSufficientMemory' },
     disk

@@ -136,7 +136,7 @@ export function ownCertificates(
   if (!own || own.certificate === resolve(serving.certificate))
     throw new ApiError(
       'BadRequest',
-      '--rotate-certificates: the kubeconfig must reference a client certificate and key by file path, and the certificate must not be node.crt in --pki-dir',
+      "--rotate-certificates: the kubeconfig must reference a client certificate and key by file path; use a separate file from node.crt in --pki-dir, which is the node's serving certificate",
     );
   const wanted = nodeCertificates(name, address);
   return [

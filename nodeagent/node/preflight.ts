@@ -74,12 +74,12 @@ async function plainProcesses(why: string, { rootDirectory }: PreflightOptions):
   const imageProblem = await rootlessProblem(rootDirectory);
   const images =
     imageProblem === undefined
-      ? 'image-based containers run in user namespaces'
+      ? 'containers that specify an image can still run, in user namespaces'
       : `images are not supported: ${imageProblem}`;
   return {
     driver: 'unconfined',
     reason: `tasks run as plain processes without resource limits: ${why}; ${images}`,
-    userNamespaceProblem: 'tasks run as plain processes',
+    userNamespaceProblem: 'the node uses the unconfined driver, which runs tasks directly on the host',
     ...(imageProblem === undefined ? {} : { imageProblem }),
   };
 }

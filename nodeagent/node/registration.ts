@@ -122,7 +122,7 @@ export class Registration {
       if (!hasReason(error, 'Forbidden')) throw error;
       logger.debug(
         { node: identity.name, err: error },
-        "not allowed to update the node's labels; leaving them unchanged",
+        "the API server forbids the agent to update its Node's labels, possibly because an administrator changed one; leaving them unchanged",
       );
     }
   }

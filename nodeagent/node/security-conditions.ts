@@ -29,7 +29,7 @@ export function securityConditions({
       status: hasUsers ? 'True' : 'False',
       reason: hasUsers ? 'OwnUsers' : 'UsersOfTheNode',
       message: hasUsers
-        ? 'containers with an image run in their own user namespace'
+        ? 'by default, containers that specify an image run in a user namespace, so root in the container is not root on the node'
         : `root in a container is also root on the node: ${userNamespaceProblem}`,
     },
     runtimeCondition(runtimeVersion, hasUsers),
@@ -47,8 +47,8 @@ function runtimeCondition(runtimeVersion: string, hasUsers: boolean): NewConditi
   if (isNewer || (fixed && Number(patch) >= fixed[2]))
     return { type, status: 'False', reason: 'NoKnownHoles', message: `runtime ${runtimeVersion}` };
   const relief = hasUsers
-    ? 'image-based containers run in user namespaces, so they cannot exploit these vulnerabilities'
-    : 'run only trusted images';
+    ? 'containers that specify an image run in user namespaces, so they cannot exploit these vulnerabilities'
+    : 'until the runtime is patched, run only images that you trust on this node';
   const message = `runtime ${runtimeVersion} is affected by CVE-2025-31133, CVE-2025-52565 and CVE-2025-52881 (fixed in 1.2.8 and 1.3.3) unless your distribution has patched it; ${relief}`;
   return { type, status: 'True', reason: 'KnownHoles', message };
 }

@@ -69,7 +69,7 @@ export function evictionForMemory(
   return {
     uid: first.uid,
     graceSeconds: now.leftBytes < reserveBytes / 2 ? 0 : endingSeconds,
-    message: `the task ran on memory that other tasks had reserved but were not using, and they now need it; ${left} was left on the node, and the task used ${formatMebibytes(first.memoryBytes)}`,
+    message: `the task was evicted because it ran on memory that other tasks had reserved but were not using, and they now need it; the node had ${left} of memory left, and the task used ${formatMebibytes(first.memoryBytes)}`,
   };
 }
 

@@ -65,7 +65,12 @@ async function dialFrom(network: string, peer: Peer, signal: AbortSignal): Promi
   });
   const ended = child.then(({ isCanceled, cause }) => {
     if (isCanceled) throw new Error('The operation was aborted');
-    throw child.pid === undefined ? cause : new Error(problem || 'the connection attempt was aborted');
+    throw child.pid === undefined
+      ? cause
+      : new Error(
+          problem ||
+            `cannot connect to ${peer.host} port ${peer.port} from the task's network namespace: the helper process exited without an error message`,
+        );
   });
   ended.catch(() => {});
   await Promise.race([once(child.stdio[3], 'data'), ended]);

@@ -36,9 +36,14 @@ export async function prepareRootless(
   { directory, seccompDirectory }: { directory: string; seccompDirectory: string },
 ): Promise<ContainerStartFailure | { command: string[] }> {
   const { root, security = defaultSecurity } = spec;
-  if (root.from !== 'image') throw new Error('a rootless container requires an image');
+  if (root.from !== 'image')
+    throw new Error(
+      'cannot start a rootless container (one that runs without root on the node), because the container specifies no image',
+    );
   if (/[,:\\]/.test(root.rootfs + directory))
-    return refused('paths with commas, colons or backslashes cannot be mounted');
+    return refused(
+      "the path of the agent's data directory contains a comma, colon or backslash, so the image cannot be mounted",
+    );
   if (security.privileged) return refused('privileged containers are not supported');
   for (const name of ['upper', 'work', 'root']) await mkdir(join(directory, name), { mode: 0o755 });
   const host = await readHostFacts();

@@ -49,7 +49,12 @@ const perGroup: readonly [
     'Memory usage in bytes, excluding inactive file pages.',
   ],
   ['container_memory_rss', 'gauge', ({ rssBytes }) => rssBytes, 'Anonymous resident memory in bytes.'],
-  ['container_processes', 'gauge', ({ pids }) => pids, 'Number of processes and threads.'],
+  [
+    'container_processes',
+    'gauge',
+    ({ pids }) => pids,
+    'Combined number of processes and threads in the container, task or node.',
+  ],
   [
     'container_oom_events_total',
     'counter',

@@ -117,9 +117,13 @@ export class StreamServer {
     const { perTask, perNode } = this.#options.limits;
     const ofTask = [...this.#open.values()].filter((each) => each === uid).length;
     if (ofTask >= perTask || this.#open.size >= perNode)
-      throw new ApiError('TooManyRequests', 'too many streams are open to this task or node', {
-        retryAfterSeconds,
-      });
+      throw new ApiError(
+        'TooManyRequests',
+        `too many exec, attach and port-forward streams are open (the limit is ${perTask} per task and ${perNode} per node); close one or try again later`,
+        {
+          retryAfterSeconds,
+        },
+      );
     this.#open.set(socket, uid);
   }
 

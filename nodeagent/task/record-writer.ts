@@ -46,7 +46,7 @@ export class RecordWriter {
     const { onChange, logger } = this.#options;
     await this.write().catch((error: unknown) => {
       const { uid } = this.#record;
-      logger.warn({ uid, err: error }, 'failed to write task record; will retry');
+      logger.warn({ uid, err: error }, "failed to save the task's state to the node's disk; will retry");
     });
     onChange(this.#record);
   }

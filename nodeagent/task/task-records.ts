@@ -45,7 +45,10 @@ export class TaskRecords {
     } catch (error) {
       // Discard the unreadable record. The agent then removes the task's containers as orphans and starts the
       // task again from scratch.
-      this.#logger.warn({ path, err: error }, 'failed to read task record; discarding it');
+      this.#logger.warn(
+        { path, err: error },
+        "failed to read the task's saved state from the node's disk; discarding it and starting the task from scratch",
+      );
       await this.remove(uid);
       return undefined;
     }
@@ -60,7 +63,8 @@ function adopted({ isLost, ...record }: TaskRecord & { isLost?: boolean }): Task
   if (isLost)
     record.lost ??= {
       reason: 'SandboxChanged',
-      message: 'the task lost its network, or its node was restarted',
+      message:
+        'the task was interrupted because its network namespace broke or its node restarted; an older agent version did not record which',
     };
   return record;
 }

@@ -10,7 +10,8 @@ const unknownCode = 255;
 
 export const leaseExpiredFailure: ContainerStartFailure = {
   reason: 'Fenced',
-  message: "the node's lease expired while the container was being created",
+  message:
+    "the container was not started, because the node's lease expired while the container was being created",
 };
 
 export function exited(

@@ -98,7 +98,10 @@ export class LocalVolumes {
     try {
       const body = { metadata: { finalizers: [], resourceVersion } };
       await client.patch(PersistentVolume, { name }, { type: 'merge', body });
-      logger.info({ volume: name }, 'removed deleted PersistentVolume from the node');
+      logger.info(
+        { volume: name },
+        'finished cleaning up a deleted PersistentVolume; its data is erased only if it was dynamically provisioned with reclaim policy Delete',
+      );
     } catch (error) {
       // Ignore the error: the PersistentVolume was changed or deleted concurrently, and the resulting watch
       // event triggers another sync.

@@ -113,7 +113,9 @@ export class TaskVolumes {
   #claimPath(claim: string): string {
     const path = this.#record.task.spec.claimPaths?.[claim];
     if (path !== undefined) return path;
-    throw new Error(`no volume path is known for persistentvolumeclaim ${JSON.stringify(claim)}`);
+    throw new Error(
+      `cannot mount PersistentVolumeClaim ${JSON.stringify(claim)}: the task's spec.claimPaths does not say where its volume is on this node`,
+    );
   }
 
   #volume(name: string): Volume {

@@ -108,7 +108,7 @@ async function decideStep(client: Client, wanted: DesiredObject, asked?: ServerS
       ? spared
       : {
           warning:
-            "was not created with 'gantry apply'; from now on, apply deletes any field that you remove from the manifest",
+            "was not created with 'gantry apply'; fields that the manifest does not list are kept, but a field that you later remove from the manifest is deleted",
         }),
   };
 }

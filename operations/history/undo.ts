@@ -135,7 +135,9 @@ async function write(client: Client, own: Write, back: SettingsRestore | undefin
 async function chosenVersion(client: Client, located: Located, text: string): Promise<AnyObject> {
   const [, generation] = /^v(\d+)$/.exec(text) ?? [];
   if (generation === undefined && !/^\d+$/.test(text))
-    throw new UsageError(`${text} is not a valid version; use one from 'gantry history', such as v3 or 1234`);
+    throw new UsageError(
+      `${text} is not a valid version; use a version such as v3 or a revision number such as 1234, as shown by 'gantry history'`,
+    );
   if (generation === undefined) {
     const exact = await objectAt(client, located, text).catch((error: unknown) => {
       if (!hasReason(error, 'Expired', 'Gone')) throw error;

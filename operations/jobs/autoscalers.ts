@@ -44,7 +44,7 @@ export function autoscalerLines(autoscaler: HorizontalPodAutoscaler, nowMs: numb
   );
   const stopped = [able, active].find((condition) => condition?.status === 'False');
   if (stopped) return [`${subject} is not scaling: ${stopped.message}`];
-  if (!able) return [`${subject} has not evaluated the workload yet`];
+  if (!able) return [`${subject} has not calculated a replica count yet`];
   const since =
     status.lastScaleTime === undefined ? '' : `, last scaled ${age(status.lastScaleTime, nowMs)} ago`;
   return [

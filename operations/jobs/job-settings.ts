@@ -132,7 +132,7 @@ async function restoreWrite(
   if (!then)
     throw new ApiError(
       'NotFound',
-      `the earlier content of ${name} is no longer in the history; nothing was changed`,
+      `cannot restore ${name}: the cluster's history no longer has revision ${revision}, which that version of the job used; nothing was changed`,
     );
   const now = await client.get(resource, key).catch(undefinedIfNotFound);
   const { metadata, ...content } = then;

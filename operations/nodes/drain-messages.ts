@@ -21,7 +21,7 @@ export function drainEventMessages(event: DrainEvent): DrainMessages {
       return { lines: [`${event.task} deleted to meet the drain deadline (priority: ${event.band})`] };
     case 'replacing':
       return {
-        lines: [`${event.task} will terminate when its replacement is ready (priority band: ${event.band})`],
+        lines: [`${event.task} (priority: ${event.band}) will terminate when its replacement is ready`],
       };
     case 'blocked':
       return { lines: [`${event.task} cannot be evicted yet: ${event.reason}`], isWarning: true };

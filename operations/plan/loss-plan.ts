@@ -198,6 +198,8 @@ function heldBack({ jobs, podBudgets }: ClusterSnapshot, ending: readonly Task[]
     const count = ending.filter(isOurs).length;
     if (count <= allowed) return [];
     const pace = allowed === 0 ? 'allows no evictions now' : `allows evicting ${allowed} at a time`;
-    return [`${name} covers ${count} ${count === 1 ? 'task' : 'tasks'} on these nodes, and ${pace}`];
+    return [
+      `${name} limits the disruption of ${count} ${count === 1 ? 'task' : 'tasks'} on these nodes, and ${pace}`,
+    ];
   });
 }

@@ -139,7 +139,11 @@ async function carryOut(run: RebalanceRun, move: Move): Promise<MoveOutcome> {
   }
   const node = await awaitReplacement(run, task);
   if (node === undefined)
-    return { move, moved: false, problem: 'its replacement did not become ready in time' };
+    return {
+      move,
+      moved: false,
+      problem: "its replacement did not become ready within --timeout or the job's progress deadline",
+    };
   return { move, moved: true, node, durationMs: clock.monotonicMs() - startMs };
 }
 

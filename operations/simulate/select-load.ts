@@ -49,7 +49,10 @@ export async function chosenLoad(choice: LoadChoice): Promise<NamedLoad> {
   const name = byWord.get(load);
   if (name) return syntheticLoad(name, choice);
   const words = [...byWord.keys()].join(', ');
-  throw new ApiError('BadRequest', `--load: unknown load ${JSON.stringify(load)}; use one of ${words}`);
+  throw new ApiError(
+    'BadRequest',
+    `--load: unknown synthetic workload ${JSON.stringify(load)}; use one of ${words}`,
+  );
 }
 
 export function syntheticLoad(name: Load, { hours = defaultHours, cores, seed }: LoadChoice): NamedLoad {

@@ -20,7 +20,7 @@ interface Counts {
 export function workloadProgress(workload: Workload): Progress {
   const { kind, metadata, status } = workload;
   if (status.observedGeneration !== metadata.generation)
-    return { state: 'underway', text: `waiting for the ${kind} controller` };
+    return { state: 'underway', text: `waiting for the ${kind} controller to observe the latest spec` };
   const counts = countsOf(workload);
   const { wanted, toUpdate, updated, available, all } = counts;
   const old = all - updated;

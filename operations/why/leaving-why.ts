@@ -23,7 +23,7 @@ export function whyLeaving(task: Task, { jobs, tasks }: ClusterSnapshot, nowMs: 
   const because = message ? `, because ${message}` : '';
   const job = jobs.find(({ metadata }) => metadata.uid === controllerOf(task)?.uid);
   if (task.metadata.deletionTimestamp === undefined && !(job && isLeaving(job, task, nowMs)))
-    return `stays on ${task.spec.nodeName}: it was being moved${because}, but no replacement became ready in time`;
+    return `stays on ${task.spec.nodeName}: it was being moved${because}, but the move was abandoned when no replacement became ready within the job's progress deadline`;
   return `is being moved off ${task.spec.nodeName}${because}; ${replacementText(findReplacement(task, tasks))}`;
 }
 

@@ -213,7 +213,9 @@ function reasonOf({
       ? [`adding ${fetched} ${fetched === 1 ? 'machine' : 'machines'} for unschedulable tasks`]
       : []),
     ...(more > 0
-      ? [`adding ${more} ${more === 1 ? 'machine' : 'machines'} to satisfy spec.min and spec.warm`]
+      ? [
+          `adding ${more} ${more === 1 ? 'machine' : 'machines'} to keep the pool's minimum size (spec.min) and its idle spare machines (spec.warm)`,
+        ]
       : []),
     ...(removing > 0 ? [`removing ${removing} unneeded ${removing === 1 ? 'machine' : 'machines'}`] : []),
     ...(late === undefined ? [] : [late]),

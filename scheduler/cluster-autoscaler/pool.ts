@@ -118,5 +118,5 @@ export function poolOf(
 export function outageOf({ status }: Pick<NodePool, 'status'>, nowMs: number): string | undefined {
   if (status.retryTime === undefined || Date.parse(status.retryTime) <= nowMs) return undefined;
   const wrong = status.conditions?.find((condition) => condition.status === 'False');
-  return wrong?.message ?? "the node pool's machines cannot be provisioned";
+  return wrong?.message ?? "the pool's machine provider failed, and no cause was recorded";
 }

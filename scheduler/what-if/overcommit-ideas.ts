@@ -33,7 +33,7 @@ export function overcommitIdeas(cluster: WhatIfCluster, { spec }: Task): Idea[] 
 
 const borrowing: Idea = {
   kind: 'borrow',
-  text: 'if the task were allowed to use resources that other tasks request but do not use (lentRoom: Allowed)',
+  text: 'if the task were allowed to use resources that other tasks request but do not use (set lentRoom: Allowed in the task spec)',
   assumption: { lent: true, task: (task) => ({ ...task, spec: { ...task.spec, lentRoom: 'Allowed' } }) },
 };
 
@@ -57,7 +57,7 @@ function lendingAll(node: Node, reserved: ResourceAmounts): Idea {
   const now = `cpu ${formatAmount('cpu', cpu)}, memory ${formatAmount('memory', memory)}`;
   return {
     kind: 'nodeLends',
-    text: `if node ${node.metadata.name} reclaimed more unused resources from production tasks (currently reclaimable: ${now})`,
+    text: `if production tasks on node ${node.metadata.name} left more of their requests unused (available for overcommit now: ${now})`,
     assumption: {
       lent: true,
       nodes: [{ ...node, status: { ...node.status, reclaimable: resourceList(reserved) } }],

@@ -59,7 +59,7 @@ export function whyNoUnit({ tasks }: WhatIfCluster, task: Task): string | undefi
   const units = [...unitCapacities(own).values()];
   const [first] = units;
   if (!first)
-    return `the task's label refers to Reservation ${reservation}, which does not exist or has not reserved any capacity`;
+    return `the task's gantry.dev/reservation label refers to Reservation ${reservation}, which does not exist or has not reserved any capacity`;
   const requests = taskRequests(task.spec);
   if (units.some((unit) => fitsInUnit(unit, requests))) return undefined;
   const beyond = Object.entries(requests)
@@ -70,5 +70,5 @@ export function whyNoUnit({ tasks }: WhatIfCluster, task: Task): string | undefi
     );
   return beyond.length > 0
     ? `the task requests more than Reservation ${reservation} sets aside for a single task: ${beyond.join('; ')}`
-    : `reservation ${reservation} holds its capacity in placeholder tasks, and none of them has enough unused capacity for this task`;
+    : `the capacity of Reservation ${reservation} is split into units, and no single unit has enough left for this task`;
 }

@@ -152,7 +152,7 @@ describe('drain', () => {
     const { out } = await line.gantry('plan drain n1');
     expect(out).toMatch(/^reservation\/night +1 +n2$/m);
     expect(out.slice(out.indexOf('without node'))).toBe(
-      `without node n1, 3 of 3 affected tasks would be rescheduled\n${downtimeWarning('web')}`,
+      `without node n1, 3 of 3 affected tasks would be placed on another node\n${downtimeWarning('web')}`,
     );
   });
 
@@ -190,7 +190,7 @@ describe('drain', () => {
     });
     expect({ code, out }).toEqual({
       code: 0,
-      out: 'node/n1 cordoned\ndefault/web-0-0 will terminate when its replacement is ready (priority band: production)\nnode/n1 drained\n',
+      out: 'node/n1 cordoned\ndefault/web-0-0 (priority: production) will terminate when its replacement is ready\nnode/n1 drained\n',
     });
     expect(err).toBe(
       'default/web-0-0 cannot be evicted yet: its replacement web-0-1 is not ready: 1 node: too little cpu\n',
@@ -202,7 +202,7 @@ describe('drain', () => {
     await addNode('n2');
     await createRunningJob('web', 'production', 0, { type: 'Service', replicas: 1, update: { maxSurge: 1 } });
     expect((await drain('--deadline 30s')).out).toBe(
-      'node/n1 cordoned\ndefault/web-0-0 will terminate when its replacement is ready (priority band: production)\ndefault/web-0-0 deleted to meet the drain deadline (priority: production)\nnode/n1 drained\n',
+      'node/n1 cordoned\ndefault/web-0-0 (priority: production) will terminate when its replacement is ready\ndefault/web-0-0 deleted to meet the drain deadline (priority: production)\nnode/n1 drained\n',
     );
   });
 

@@ -66,7 +66,7 @@ it('expose --tls auto requests a certificate, unless a Secret named auto exists'
   await createJob();
   expect((await line.gantry('certificate root')).err).toContain('no ingress CA yet');
   const { out } = await line.gantry('expose job/web --host *.shop.example --tls auto');
-  expect(out).toContain('clients must trust the output of "gantry certificate root"');
+  expect(out).toContain('clients must trust the CA certificate that "gantry certificate root" prints');
   const ingress = await line.cluster.client.get(Ingress, key);
   expect(ingress.metadata.annotations).toMatchObject({ 'gantry.dev/certificate': 'auto' });
   expect(ingress.spec?.tls).toEqual([{ hosts: ['*.shop.example'], secretName: 'shop.example-any-tls' }]);

@@ -144,8 +144,8 @@ test('history and undo use recorded versions and rollout outcomes after compacti
   await store.compact((await store.status()).revision);
   expect(await changesOf('job/kept')).toEqual([
     'deleted',
-    'spec.replicas: 2 → 5, which did not end in a ready state',
-    'created, which did not end in a ready state',
+    'spec.replicas: 2 → 5, which was not ready when the next change was made',
+    'created, which was not ready when the next change was made',
   ]);
   expect((await line.gantry('undo job/kept --to v1')).code).toBe(0);
   expect((await client.get(Job, metadata)).spec.replicas).toBe(2);

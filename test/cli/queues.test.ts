@@ -21,7 +21,9 @@ afterAll(() => line.stop());
 test('plan places the tasks that the queues would admit, and counts those that would wait', async () => {
   const { code, out } = await line.gantry('plan -f -', { stdin: manifest });
   expect(code).toBe(2);
-  expect(out).toContain('10 of 10 new tasks would be placed, 13 would wait in their queue');
+  expect(out).toContain(
+    '10 of 10 new tasks would be placed, 13 more tasks would wait to be admitted by their queue',
+  );
   expect(await line.gantry('plan -f -', { stdin: manifest.replace('500m', '3') })).toMatchObject({
     code: 0,
     out: expect.stringContaining('23 of 23 new tasks would be placed\n'),

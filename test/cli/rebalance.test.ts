@@ -26,7 +26,8 @@ it.each([
 });
 
 it('an empty cluster has no beneficial moves', async () => {
-  const nothing = 'no task moves would improve placement (objectives: room, spread)\n';
+  const nothing =
+    'nothing to move: moving tasks would not improve placement for the objectives room, spread (see --for)\n';
   expect(await line.gantry('plan rebalance')).toEqual({ code: 0, out: nothing, err: '' });
   expect(await line.gantry('rebalance')).toEqual({ code: 0, out: nothing, err: '' });
   expect(JSON.parse((await line.gantry('rebalance --dry-run -o json')).out)).toEqual({ moves: [], held: [] });

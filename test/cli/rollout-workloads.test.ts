@@ -98,14 +98,14 @@ test('rollout status follows a Deployment until its pods are updated and availab
     });
   };
   const onOut = (soFar: string): void => {
-    if (soFar.endsWith('controller\n')) void report(0);
+    if (soFar.endsWith('latest spec\n')) void report(0);
     if (soFar.endsWith('old\n')) void report(1);
   };
   const { code, out } = await line.gantry('rollout status deploy/web', { onOut });
   expect({ code, out: out.replaceAll('deployment.apps/web: ', '') }).toEqual({
     code: 0,
     out: [
-      'waiting for the Deployment controller',
+      'waiting for the Deployment controller to observe the latest spec',
       '0 of 1 pods up to date, 1 available, 1 old',
       '1 of 1 pods up to date, 1 available',
       '',

@@ -150,5 +150,5 @@ it('rebalance spreads a service over newly available nodes without a failed requ
   expect(nodes).toHaveLength(2);
   expect(new Set(nodes).size).toBe(2);
   expect((await answers()).refused).toBe(before.refused);
-  expect((await cluster.succeed('rebalance')).stdout).toContain('no task moves would improve placement');
+  expect((await cluster.succeed('rebalance')).stdout).toContain('moving tasks would not improve placement');
 });

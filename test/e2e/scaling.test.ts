@@ -30,7 +30,9 @@ it('an idle service scales to zero, and the first connection waits for a new tas
     const { status } = await millIs();
     expect([status.scale?.replicas, status.replicas]).toEqual([0, 0]);
   }, minutes);
-  expect((await cluster.succeed('why', 'job/mill')).stdout).toContain('no client connected for 10s');
+  expect((await cluster.succeed('why', 'job/mill')).stdout).toContain(
+    "no client connected to the job's Service for 10s",
+  );
   const { stdout } = await inMiller('wget -q -O - http://mill/cgi-bin/grind');
   expect(stdout).toMatch(/^ground by mill-0-\d+/);
   expect((await millIs()).status.scale).toMatchObject({

@@ -82,10 +82,12 @@ describe('what-if on a cluster of three nodes', () => {
   it("plan shows where a node's tasks would move, and why explains a placement", async () => {
     const node = (await cluster.succeed('get', 'task', 'web-0-0', '-o', 'jsonpath={.spec.nodeName}')).stdout;
     const { stdout } = await cluster.succeed('plan', 'drain', `node/${node}`);
-    expect(stdout).toMatch(/^without node n\d, (\d) of \1 affected tasks would be rescheduled$/m);
+    expect(stdout).toMatch(/^without node n\d, (\d) of \1 affected tasks would be placed on another node$/m);
     const all = await cluster.gantry(['plan', 'lose', 'n1', 'n2', 'n3']);
     expect(all.exitCode).toBe(2);
-    expect(all.stdout).toContain('0 of 3 affected tasks would be rescheduled, 3 would stay pending');
+    expect(all.stdout).toContain(
+      '0 of 3 affected tasks would be placed on another node, 3 would stay pending',
+    );
     expect((await cluster.gantry(['plan', 'lose', 'zone=nowhere'])).stderr).toContain(
       'no node has the label zone=nowhere',
     );

@@ -24,7 +24,11 @@ test('drops lines while the disk is full, and then reports how many it dropped',
   logger.info('third');
   const lines = readFileSync(join(disk, 'log'), 'utf8').trim().split('\n');
   expect(lines.map((line) => JSON.parse(line))).toMatchObject([
-    { msg: 'log lines were dropped', dropped: 2, problem: expect.stringContaining('no space left') },
+    {
+      msg: 'log lines were dropped because this log could not be written',
+      dropped: 2,
+      problem: expect.stringContaining('no space left'),
+    },
     { name: 'apiserver', msg: 'third' },
   ]);
 });

@@ -43,7 +43,7 @@ describe('a plan', () => {
       binds: ['a', 'b', 'c'].map((name) => bind(name, name === 'b' ? 'n2' : 'n1')),
     });
     expect(first?.message).toContain(
-      'the scheduling plan is all-or-nothing, and 1 of its task bindings were rejected',
+      'its binding is part of an all-or-nothing batch, and 1 of the bindings in that batch were rejected',
     );
     expect(second?.message).toContain('does not fit on node n1: it needs cpu 2');
     expect(third?.message).toContain('it needs cpu 2, but only 0 of the total 2 is free');
@@ -68,7 +68,7 @@ describe('a plan', () => {
     const [stale] = await commit({ revision, binds: [bind('other', 'n1')] });
     expect(stale).toMatchObject({
       reason: 'Conflict',
-      message: expect.stringContaining(`after the scheduling plan was computed at revision ${revision}`),
+      message: expect.stringContaining(`after the scheduler chose this node at revision ${revision}`),
     });
     expect(await commit({ revision, binds: [bind('other', 'n2')] })).toEqual([undefined]);
   });
@@ -142,7 +142,7 @@ describe('a plan', () => {
     [{ revision: 'yesterday' }, 'revision: Invalid value'],
     [
       { mode: 'Incremental', evictions: [{ namespace: 'default', name: 'a' }] },
-      'must be AllOrNothing if the plan has top-level evictions',
+      'must be AllOrNothing if the request has a top-level "evictions" list',
     ],
   ])('that is invalid is rejected: %j', async (plan, message) => {
     await expect(commit(plan as never)).rejects.toMatchObject({

@@ -37,7 +37,7 @@ export const serviceAccountKind = defineKind<ServiceAccount>({
     {
       name: 'Secrets',
       type: 'integer',
-      description: 'The number of Secrets associated with the service account.',
+      description: 'The number of entries in the `secrets` list of the ServiceAccount.',
       cell: ({ secrets = [] }) => secrets.length,
     },
     ageColumn,

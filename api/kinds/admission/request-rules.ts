@@ -63,7 +63,7 @@ export const matchPolicyField = withDefault(
 export const failurePolicyField = withDefault(
   oneOf(
     ['Fail', 'Ignore'],
-    'Whether to reject (Fail) or admit (Ignore) a request if the check itself fails.',
+    'Whether to reject (Fail) or admit (Ignore) a request if an error occurs while calling the webhook or evaluating the policy.',
   ),
   'Fail',
 );

@@ -97,11 +97,13 @@ const notificationShape = closedObject({
   on: oneOf(alertTypes, 'The type of the alert.'),
   to: text('A human-readable description of the receiver.'),
   receiver: text(
-    'A key that identifies the receiver (the webhook, email recipients or Alertmanager). All objects in a namespace that notify the same receiver have the same key.',
+    'A key that Gantry generates to identify the receiver (the webhook, email recipients or Alertmanager). Within a namespace, notifications to the same receiver have the same key.',
   ),
   reason: text('A machine-readable CamelCase reason for the alert.'),
   message: text('A human-readable description of the alert.'),
-  job: optional(text('For a CronJob, the name of the job that the alert is about.')),
+  job: optional(
+    text('If the alert is about a job that a CronJob created or was due to create, the name of that job.'),
+  ),
   since: time('The start time of the problem or recovery that this notification reports.'),
   time: time('The time at which the problem or recovery that this notification reports was detected.'),
   endTime: optional(time('The time at which the alert was resolved.')),
@@ -122,5 +124,5 @@ export type Notification = Static<typeof notificationShape>;
 
 export const notificationsShape = list(
   notificationShape,
-  'The notifications raised for this object, and the delivery state of each.',
+  "The notifications about this object's own problems and recoveries, and the delivery state of each.",
 );

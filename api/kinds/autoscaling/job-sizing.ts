@@ -95,7 +95,7 @@ export const recommendationShape = closedObject(
   },
   {
     description:
-      'The resource requests that the vertical autoscaler recommends for the tasks. For a Kubernetes workload such as a Deployment, this field also holds the autoscaling policy, copied from the gantry.dev/resources annotation.',
+      'The resource requests that the vertical autoscaler recommends for the tasks. For a Kubernetes workload such as a Deployment, the nested `resources` field shows the autoscaling settings from its gantry.dev/resources annotation.',
   },
 );
 

@@ -46,11 +46,11 @@ const templateShape = closedObject(
 const webhookShape = closedObject(
   {
     url: text(
-      'The URL that receives the request as a JSON POST. Must use https://, or http:// with a loopback address of the machine that runs the controllers.',
+      'The URL to which the node pool controller sends a JSON POST request to provision or deprovision a machine. Must use https://, or http:// with a loopback address of the machine that runs the controllers.',
     ),
     secret: optional(
       text(
-        'The name of a Secret of type gantry.dev/machine-provider in kube-system. The `token` key holds the token that authenticates the request. The `host` key names the host that the token may be sent to.',
+        'The name of a Secret of type gantry.dev/machine-provider in kube-system. The `token` key holds the token that the node pool controller uses to authenticate to the webhook. The `host` key names the host that the token may be sent to.',
       ),
     ),
     caBundle: optional(
@@ -59,7 +59,10 @@ const webhookShape = closedObject(
       ),
     ),
   },
-  { description: 'An HTTP endpoint to call instead of running a command.' },
+  {
+    description:
+      'An HTTP endpoint that the node pool controller calls to provision or deprovision a machine. An alternative to the `command` field.',
+  },
 );
 
 const callShape = (description: string) =>
@@ -152,7 +155,10 @@ const machineShape = closedObject(
     ),
     message: optional(text('A human-readable explanation of why the machine is in its current phase.')),
   },
-  { description: 'A machine that exists, or that may exist because it was requested from the provider.' },
+  {
+    description:
+      'A machine of the pool. It is listed as soon as the pool requests it, so the provider might not have created it yet.',
+  },
 );
 
 const nodePoolStatusShape = closedObject(
@@ -176,7 +182,7 @@ const nodePoolStatusShape = closedObject(
     ),
     arrivalSeconds: optional(
       count(
-        'The longest time, in seconds, that a recently provisioned machine took to join the cluster. If a new machine takes much longer than this, the pool provisions an additional machine.',
+        'An estimate, in seconds, of how long a new machine takes to join the cluster, based on the slowest recent machines. If a machine exceeds the estimate by 25% or 30 seconds, whichever is more, the pool provisions an additional machine and keeps waiting for the slow one until spec.arrivesWithin has passed.',
       ),
     ),
     machines: optional(list(machineShape, 'The machines of the pool.', { mapKeys: ['id'], maxItems: 2000 })),

@@ -105,7 +105,7 @@ export function whyNotSigned(
     case serviceSigner:
       return requested.names.length === 1 && taskOfHost(requested.names[0]?.value ?? '')
         ? undefined
-        : 'the request must have exactly one subjectAltName, of the form <task>.<namespace>.task';
+        : 'the certificate request must have exactly one subjectAltName: the task name, then its namespace, then ".task", such as web-0.default.task';
     default:
       return `unknown signer "${signerName}"`;
   }

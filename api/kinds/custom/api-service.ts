@@ -75,7 +75,8 @@ export const apiServiceKind = defineKind<APIService>({
     {
       name: 'Service',
       type: 'string',
-      description: 'The Service of the extension API server, or Local.',
+      description:
+        'The Service of the extension API server, or "Local" if the main API server serves this API itself.',
       cell: ({ spec: { service } }) => (service ? `${service.namespace}/${service.name}` : 'Local'),
     },
     {

@@ -117,7 +117,7 @@ function replaced(text: string, old: string, { by, times }: { by: string; times:
   const parts = text.split(old);
   const count = times < 0 ? parts.length - 1 : Math.min(times, parts.length - 1);
   if (text.length + count * by.length > maxResultLength)
-    throw new Error(`the result is too long (limit: ${maxResultLength} characters)`);
+    throw new Error(`the result of replace() is too long (limit: ${maxResultLength} characters)`);
   const rest = parts.slice(count).join(old);
   return [...parts.slice(0, count), rest].join(by);
 }

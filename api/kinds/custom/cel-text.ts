@@ -16,7 +16,7 @@ export function formatCelString(text: string, values: readonly unknown[], longes
     if (next >= values.length) throw new Error(`index ${next} out of range`);
     const piece = formatValue(letter, values[next++], precision === undefined ? 6 : Number(precision));
     made += piece.length;
-    if (made > longest) throw new Error(`the result is too long (limit: ${longest} characters)`);
+    if (made > longest) throw new Error(`the result of format() is too long (limit: ${longest} characters)`);
     return piece;
   });
 }
@@ -54,13 +54,14 @@ function shown(value: unknown): string {
 }
 
 function whole(value: unknown): bigint {
-  if (typeof value !== 'bigint') throw new Error('this formatting clause requires an integer');
+  if (typeof value !== 'bigint')
+    throw new Error('format() requires an integer for %d, %b, %o, %x or %X, but got a value of another type');
   return value;
 }
 
 function decimal(value: unknown): number {
   if (typeof value !== 'number' && typeof value !== 'bigint')
-    throw new Error('this formatting clause requires a number');
+    throw new Error('format() requires a number for %f or %e, but got a value of another type');
   return Number(value);
 }
 

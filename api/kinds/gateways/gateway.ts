@@ -138,7 +138,7 @@ const specShape = closedObject(
     defaultScope: optional(
       oneOf(
         ['All', 'None'],
-        'Which routes may use this Gateway as a default Gateway. Gantry stores this field for other Gateway controllers and does not use it.',
+        'Which routes may attach to this Gateway by setting useDefaultGateways, without naming it in parentRefs. Gantry stores this field for other Gateway controllers and does not use it.',
       ),
     ),
   },

@@ -141,7 +141,10 @@ function methodCauses(wanted: GrpcMatch['method'], field: string): Cause[] {
     ),
     ...causeIf(
       `${field}.method`,
-      isExact && method && !/^[a-z_]\w*$/i.test(method) && 'must only contain valid characters',
+      isExact &&
+        method &&
+        !/^[a-z_]\w*$/i.test(method) &&
+        'must only contain valid characters (letters, digits and underscores, not starting with a digit)',
     ),
   ];
 }

@@ -111,7 +111,7 @@ const ruleShape = closedObject(
           ),
           backendRequest: optional(duration('The timeout for a request to the backend. 0s disables it.')),
         },
-        { description: 'The timeouts for matching requests.' },
+        { description: 'The timeouts for requests that match this rule.' },
       ),
     ),
     retry: optional(

@@ -94,7 +94,7 @@ export const commonRouteFields = {
   useDefaultGateways: optional(
     oneOf(
       ['All', 'None'],
-      'Whether the route attaches to default Gateways. Gantry stores this field for other Gateway controllers and does not use it.',
+      'Whether the route also attaches to default Gateways, which are Gateways that set spec.defaultScope. Gantry stores this field for other Gateway controllers and does not use it.',
     ),
   ),
 };

@@ -72,7 +72,9 @@ const pathModifier = optional(
 export type PathModifier = NonNullable<Static<typeof pathModifier>>;
 
 const texts = (description: string, maxItems = 64) =>
-  optional(list(text('A value in the list.'), description, { maxItems }));
+  optional(
+    list(text('An origin, HTTP method or header name in the CORS policy.'), description, { maxItems }),
+  );
 
 const headerFilters = {
   requestHeaderModifier: headerModifier,

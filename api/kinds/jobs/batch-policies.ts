@@ -71,12 +71,12 @@ export const policyFields = {
   completionMode: optional(
     oneOf(
       ['Indexed', 'NonIndexed'],
-      'How completions are tracked. Indexed: each task gets its index in the JOB_COMPLETION_INDEX environment variable and in its hostname, NAME-INDEX. NonIndexed: if `completions` is unset, the tasks (as many as `parallelism`) share a work queue; no new task starts after the first success, and the job is complete when all tasks have exited.',
+      'How completions are tracked. Indexed: each task gets its index in the JOB_COMPLETION_INDEX environment variable and in its hostname, <job name>-<index>. NonIndexed: the job is complete when `completions` tasks have succeeded. If a NonIndexed job leaves `completions` unset, its tasks (as many as `parallelism`) share a work queue: no new task starts after the first success, and the job is complete when all tasks have exited.',
     ),
   ),
   backoffLimitPerIndex: optional(
     count(
-      'The number of failed attempts allowed for each index. An index that exceeds the limit is marked as failed, and the other indexes continue.',
+      'The number of failed attempts allowed for each completion index of an Indexed job. An index that exceeds the limit is marked as failed, and the other indexes continue.',
     ),
   ),
   maxFailedIndexes: optional(

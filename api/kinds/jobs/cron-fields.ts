@@ -122,7 +122,7 @@ export function cronColumns<T extends Scheduled>({
     {
       name: 'Last Schedule',
       type: 'string',
-      description: 'The time since a job was last scheduled.',
+      description: 'The time since the CronJob was last scheduled to create a job.',
       cell: ({ status: { lastScheduleTime: last } }, nowMs) =>
         last === undefined ? never : humanDuration(nowMs - Date.parse(last)),
     },

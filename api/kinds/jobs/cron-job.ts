@@ -62,7 +62,9 @@ const cronJobStatusShape = closedObject(
           job: text('The name of the job.'),
           time: time('The time at which the job failed.'),
           reason: text('A machine-readable CamelCase reason for the failure.'),
-          message: text('A human-readable description of the failure.'),
+          message: text(
+            'A human-readable explanation of why the job failed, or why it missed its scheduled start.',
+          ),
         },
         { description: 'The most recent job that failed. This field remains set after that job is deleted.' },
       ),

@@ -77,7 +77,7 @@ export const scaleShape = closedObject(
   },
   {
     description:
-      'Horizontal autoscaling for a Service job. If set, replicas is only the initial number of tasks. If no metric is specified, the target is 80% CPU utilization.',
+      'Horizontal autoscaling for a long-running job (spec.type: Service). If set, replicas is only the initial number of tasks. If no metric is specified, the target is 80% CPU utilization.',
   },
 );
 

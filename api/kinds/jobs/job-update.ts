@@ -25,13 +25,13 @@ export const templateShape = closedObject(
 const keepShape = closedObject(
   {
     below: count(
-      'Tasks with an index below this value are created from keep.template. All other tasks are created from spec.template.',
+      'The task index at which the job is partitioned. Tasks with a lower index are created from spec.update.keep.template, typically the previous version. All other tasks are created from spec.template.',
     ),
     template: templateShape,
   },
   {
     description:
-      'Keeps the tasks with the lowest indexes on a separate template, so that updates do not affect them. Similar to the partition of a StatefulSet.',
+      'Partitions an update, similar to the partition of a StatefulSet. Tasks with an index lower than keep.below use keep.template, so changes to spec.template do not affect them.',
   },
 );
 
@@ -51,7 +51,7 @@ export const updateShape = closedObject(
     ),
     canary: optional(
       count(
-        'The number of indexes to update first, as canaries. The other indexes wait until the rollout is promoted with `gantry rollout promote`.',
+        'The number of tasks to update first, as canaries. The other tasks wait until the rollout is promoted with `gantry rollout promote`.',
       ),
     ),
     canaryTraffic: optional(
@@ -85,7 +85,7 @@ export const updateShape = closedObject(
     follow: optional(
       oneOf(
         ['settings'],
-        'If set to `settings`, a change to a ConfigMap or Secret that the template references triggers a rolling update, just like a change to the template.',
+        'Set this to `settings` to start a rolling update whenever a ConfigMap or Secret that the template references changes. If unset, such changes do not start an update.',
       ),
     ),
     keep: optional(keepShape),
@@ -122,7 +122,7 @@ export function updateCauses({ type, update, runPolicy }: Updated): Cause[] {
     causes.push({
       field: 'spec.update.canaryTraffic',
       message:
-        'requires spec.update.canary, the number of canary tasks that receive this share of the requests',
+        'requires spec.update.canary, the number of canary tasks that receive this percentage of the traffic',
     });
   if (update.follow && type === 'Batch')
     causes.push({

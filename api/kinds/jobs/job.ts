@@ -66,7 +66,7 @@ const disruptionShape = closedObject(
   },
   {
     description:
-      "Limits how many of the job's tasks may be evicted at once. Preemption exceeds this limit only as a last resort.",
+      "Limits how many of the job's tasks may be evicted at once. As with a PodDisruptionBudget, preemption tries to respect this limit, but may exceed it to make room for a higher-priority task.",
   },
 );
 
@@ -156,10 +156,12 @@ const admissionShape = closedObject(
     ),
     reserved: optional(
       count(
-        "The number of this job's tasks that are waiting for terminating tasks to release their quota. They are admitted as soon as those tasks have terminated.",
+        "The number of this job's tasks that the queue will admit next. Their quota is reserved, but is still in use by other tasks that are terminating.",
       ),
     ),
-    requests: quantities('The resources that each admitted task may request.'),
+    requests: quantities(
+      'The per-task resource requests for which the queue admitted the job. Set by the queue controller.',
+    ),
   },
   {
     description:
@@ -285,7 +287,7 @@ export const jobKind = defineKind<Job>({
       name: 'Failed',
       type: 'integer',
       priority: 1,
-      description: 'The number of failed attempts.',
+      description: "The number of failed attempts to run the job's tasks.",
       cell: ({ status }) => status.failed ?? 0,
     },
     {

@@ -29,7 +29,13 @@ export const identityShape = closedObject(
     name: optional(
       text('The prefix of the task names: NAME-0, NAME-1 and so on. Defaults to the name of the job.'),
     ),
-    firstIndex: withDefault(count('The index of the first task.', { maximum: 1_000_000 }), 0),
+    firstIndex: withDefault(
+      count(
+        'The number at which task indexes start. For example, with 5, the tasks of a job named web are web-5, web-6 and so on.',
+        { maximum: 1_000_000 },
+      ),
+      0,
+    ),
     order: withDefault(
       oneOf(
         ['OneByOne', 'Parallel'],
@@ -46,7 +52,9 @@ export const identityShape = closedObject(
                 'The volume name that containers use in volumeMounts. Each claim is named <name>-<task>.',
               ),
               labels: optional(stringMap('The labels to set on each claim.')),
-              annotations: optional(stringMap('The annotations to set on each claim.')),
+              annotations: optional(
+                stringMap('The annotations to set on each PersistentVolumeClaim created from this template.'),
+              ),
             },
             {
               description:
@@ -55,7 +63,7 @@ export const identityShape = closedObject(
           ),
           spec: claimSpecShape,
         }),
-        'Templates for the PersistentVolumeClaims of each index. A claim is created before its task, and is retained when the task is replaced.',
+        'Templates for PersistentVolumeClaims. Each task gets its own claim from each template. A claim is created before its task, and is retained when the task is replaced.',
         { maxItems: 100 },
       ),
     ),

@@ -30,7 +30,10 @@ import { defaultJob, jobSpecShape, jobWarnings, maxJobNameLength, validateJob } 
 const stepShape = closedObject({
   name: text('The name of the step, unique within the workflow.', { minLength: 1 }),
   after: optional(
-    list(text('The name of an earlier step.'), 'The steps that must finish before this step starts.'),
+    list(
+      text('The name of a step that must finish first. It must be listed before this step in spec.steps.'),
+      'The steps that must finish before this step starts.',
+    ),
   ),
   when: withDefault(
     oneOf(

@@ -104,7 +104,9 @@ const containerSecurity = closed('The user, privileges and other security settin
     add: texts('The capabilities to add.'),
     drop: texts('The capabilities to drop.'),
   }),
-  procMount: text('Whether sensitive paths in /proc are masked.'),
+  procMount: text(
+    'How /proc is mounted in the container: Default masks sensitive paths, and Unmasked leaves them visible. If unset, Default is used.',
+  ),
 });
 
 const container = closed('A container in the pod.', {
@@ -130,7 +132,7 @@ const container = closed('A container in the pod.', {
   }),
   resizePolicy: listOf(
     closed('How the container reacts to an in-place resize of one resource.', {
-      resourceName: text('The name of the resource.'),
+      resourceName: text('The compute resource that this resize policy applies to, such as cpu or memory.'),
       restartPolicy: text('Whether a resize restarts the container: NotRequired or RestartContainer.'),
     }),
   ),

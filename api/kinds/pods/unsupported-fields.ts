@@ -79,7 +79,8 @@ const containerRules: readonly Rule[] = [
 const mainContainerRules: readonly Rule[] = [
   {
     field: 'restartPolicy',
-    because: 'set spec.restartPolicy instead, which applies to all containers',
+    because:
+      'only init containers may set restartPolicy; set spec.restartPolicy instead, which applies to all containers',
     pod: 'refused',
   },
 ];

@@ -147,9 +147,11 @@ const bucketsShape = (size: string) =>
   optional(
     list(
       closedObject({
-        from: time('The start of the period in which these checks were counted.'),
-        good: count('The number of successful checks.'),
-        bad: count('The number of failed checks.'),
+        from: time(
+          "The start of the five-minute, one-hour or one-day period that this entry of the Probe's history covers.",
+        ),
+        good: count('The number of successful checks in the period that starts at `from`.'),
+        bad: count('The number of failed checks in the period that starts at `from`.'),
       }),
       size,
     ),
@@ -160,7 +162,7 @@ const statusShape = closedObject(
     state: optional(
       oneOf(['Up', 'Down'], 'Whether the target is Up or Down, according to the most recent checks.'),
     ),
-    since: optional(time('The time at which the state last changed.')),
+    since: optional(time("The time at which the target's state last changed to Up or Down.")),
     message: optional(text('The reason why the last check failed.')),
     latencyMilliseconds: optional(count('The duration of the last successful check, in milliseconds.')),
     failures: optional(count('The number of consecutive failed checks.')),
@@ -183,14 +185,16 @@ const statusShape = closedObject(
         },
       ),
     ),
-    observedGeneration: optional(count('The generation of the spec that the last check used.')),
+    observedGeneration: optional(
+      count("The Probe's metadata.generation at the time it last checked its target."),
+    ),
     notifications: optional(notificationsShape),
   },
   { description: 'The results of the checks.' },
 );
 
 const description =
-  'Periodically checks a service from the outside, as its clients would, and records its availability.';
+  'Periodically checks a service over the network, as its clients would, and records its availability. The checks run in the probe controller, not in the tasks of the service.';
 
 const probeShape = objectShape(
   names.Probe,

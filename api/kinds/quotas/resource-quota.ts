@@ -40,7 +40,7 @@ export const resourceQuotaKind = defineKind<ResourceQuota>({
     nameColumn,
     usedColumn(
       'Request',
-      'The current usage and the quota of each resource other than the limits.* resources.',
+      'The current usage and the quota of each resource, except those whose name starts with "limits.", which are in the Limit column.',
       (name) => !name.startsWith('limits.'),
     ),
     usedColumn(

@@ -20,7 +20,7 @@ export function whyBoundLater(task: Pick<Task, 'metadata' | 'spec'>): string | u
   if (reservationFor(task) !== undefined)
     return 'the task uses a Reservation, so the scheduler must choose which part of the reserved capacity to use when it binds the task';
   if (claimKeysOf(task).length > 0)
-    return 'the task uses PersistentVolumeClaims, which are resolved during binding';
+    return 'the task uses PersistentVolumeClaims, which are resolved when the task is bound to a node';
   if ((taskRequests(task.spec)[gpuMilli] ?? 0) > 0)
     return 'the task requests GPUs, which are assigned during binding';
   if ([...containers, ...initContainers].some(({ ports = [] }) => ports.some(requestsDynamicPort)))

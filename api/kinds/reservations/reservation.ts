@@ -87,7 +87,7 @@ const reservationStatusShape = closedObject(
       0,
     ),
     tasks: withDefault(count('The number of tasks that use the reserved capacity.'), 0),
-    from: optional(time('The start of the current or next time window.')),
+    from: optional(time("The start of the reservation's current or next active period.")),
     until: optional(time("The end of the reservation's current or next active period.")),
     earliest: optional(
       time(
@@ -136,7 +136,7 @@ export const reservationKind = defineKind<Reservation>({
       name: 'Each',
       type: 'string',
       description:
-        'The resources reserved by each placeholder task (a task that only holds capacity for the Reservation).',
+        'The resources reserved per unit. The Reservation holds spec.count units of this size, each of which must fit on one node.',
       cell: ({ spec }) =>
         Object.entries(spec.resources)
           .map(([name, amount]) => `${name} ${amount}`)

@@ -20,7 +20,7 @@ const queueSpecShape = closedObject(
   {
     guaranteed: withDefault(
       quantities(
-        'The resources that are guaranteed to the jobs in this queue, such as cpu: "8". The total capacity that all queues share is the sum of their guarantees.',
+        'The resources that are guaranteed to the jobs in this queue, such as cpu: "8". All queues together can use at most the sum of their guarantees, even if the cluster is larger.',
       ),
       {},
     ),
@@ -48,7 +48,7 @@ const queueStatusShape = closedObject(
     waiting: withDefault(count('The number of tasks that are waiting for admission.'), 0),
     turn: optional(
       count(
-        'A counter that the queue controller increments each time it admits tasks. The increment causes a write conflict if the controller acted on an outdated copy of the Queue.',
+        'An internal counter that the queue controller increments each time it admits tasks. It prevents the controller from admitting tasks based on an outdated copy of the Queue.',
       ),
     ),
   },
@@ -76,7 +76,7 @@ export const queueKind = defineKind<Queue>({
     {
       name: 'Used',
       type: 'string',
-      description: 'The resources that the jobs in the queue use.',
+      description: 'The total resource requests of the tasks that the queue has admitted.',
       cell: (queue) => resourcesCell(queue.status.used),
     },
     {
@@ -94,7 +94,8 @@ export const queueKind = defineKind<Queue>({
     {
       name: 'Tasks',
       type: 'integer',
-      description: 'The number of admitted tasks.',
+      description:
+        'The number of tasks that the queue has allowed to run. They are not necessarily running yet.',
       cell: ({ status }) => status.admitted,
     },
     {

@@ -54,7 +54,7 @@ export const claimSpecShape = closedObject(
         requests: quantities('The minimum size of the volume, under the key storage.'),
         limits: optional(quantities('The maximum size of the volume. Stored but not used by Gantry.')),
       },
-      { description: 'The size of the volume.' },
+      { description: 'The volume size that the claim requests.' },
     ),
     selector: optional(labelSelectorShape),
     storageClassName: optional(
@@ -70,7 +70,9 @@ export const claimSpecShape = closedObject(
       ),
     ),
     dataSourceRef: optional(
-      opaqueObject('Like dataSource, and also not supported by the local provisioner.'),
+      opaqueObject(
+        'A reference to an object to populate the volume from, as a more general form of dataSource. The local provisioner does not support this.',
+      ),
     ),
     volumeAttributesClassName: optional(
       text(
@@ -128,7 +130,7 @@ export const persistentVolumeClaimKind = defineKind<PersistentVolumeClaim>({
     {
       name: 'Status',
       type: 'string',
-      description: 'Whether the claim is bound to a volume.',
+      description: 'The phase of the claim (Pending, Bound or Lost), or Terminating if it is being deleted.',
       cell: ({ metadata, status }) => (metadata.deletionTimestamp ? 'Terminating' : status.phase),
     },
     {

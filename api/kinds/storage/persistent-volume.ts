@@ -38,7 +38,11 @@ export const reclaimPolicyShape = oneOf(
 const foreignSources = Object.fromEntries(
   ['hostPath', ...unsupportedVolumeTypes].map((source) => [
     source,
-    optional(opaqueObject('A volume source that Gantry nodes cannot mount.')),
+    optional(
+      opaqueObject(
+        'Gantry does not support this volume type. The PersistentVolume is accepted and stored, but tasks cannot mount it.',
+      ),
+    ),
   ]),
 ) as Record<ForeignSource, ReturnType<typeof optional<ReturnType<typeof opaqueObject>>>>;
 type ForeignSource = 'hostPath' | (typeof unsupportedVolumeTypes)[number];

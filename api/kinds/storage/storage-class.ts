@@ -42,7 +42,7 @@ const storageClassShape = objectShape(
     ),
     allowedTopologies: optional(
       list(
-        opaqueObject('A selector on node labels.'),
+        opaqueObject('A node label selector for the nodes on which volumes may be provisioned.'),
         'The topologies in which volumes may be provisioned. Stored for external provisioners.',
       ),
     ),

@@ -36,7 +36,7 @@ export const flowSchemaKind = messageKind<FlowSchema>(names.FlowSchema, {
     ],
     [
       'MissingPL',
-      'Whether the referenced priority level is missing.',
+      'Whether the PriorityLevelConfiguration that this FlowSchema references is missing.',
       ({ status }) => status?.conditions?.find(({ type }) => type === 'Dangling')?.status ?? '?',
     ],
   ],
@@ -74,7 +74,7 @@ export const priorityLevelKind = messageKind<PriorityLevel>(names.PriorityLevelC
     ],
     [
       'HandSize',
-      'The number of queues to which the requests of one flow can be assigned.',
+      "The number of this priority level's request queues that one flow can use. A flow is a group of API requests, such as those of one user.",
       (level) => cellOrNone(queuing(level)?.handSize),
     ],
     [

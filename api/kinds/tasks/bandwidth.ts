@@ -45,7 +45,9 @@ interface Limited {
 export function rateProblem(amount: string): string | undefined {
   if (!isQuantity(amount)) return 'must be a quantity, such as 10M';
   const rate = parseQuantity(amount).nano / 1_000_000_000n;
-  return rate >= minRate && rate <= maxRate ? undefined : 'must be between 1k and 1P';
+  return rate >= minRate && rate <= maxRate
+    ? undefined
+    : 'must be between 1k and 1P (bits per second for network, bytes per second for disk)';
 }
 
 /** Validates the network and disk bandwidth limits of all containers. */

@@ -21,7 +21,7 @@ export const gangShape = closedObject(
     ),
     topologyKey: optional(
       text(
-        'The key of a node label. All tasks that are scheduled together are placed on nodes with the same value of this label. If unset, they are placed close together where possible.',
+        'The key of a node label. All tasks that are scheduled together are placed on nodes with the same value of this label. If unset, the scheduler tries to place them in one rack, then in one zone, then anywhere in the cluster.',
       ),
     ),
   },

@@ -12,5 +12,5 @@ export const runPolicies = ['AtLeastOnce', 'AtMostOnce'] as const;
 
 export const runPolicyShape = oneOf(
   runPolicies,
-  'What happens to a task whose node becomes unreachable. AtLeastOnce: the task is replaced, and two copies may run until the node reconnects. AtMostOnce: two copies never run at the same time. A node that cannot renew its lease terminates the task, which is replaced only after that. The task can use GANTRY_TASK_ATTEMPT as a fencing token.',
+  'What happens to a task whose node becomes unreachable. AtLeastOnce: the task is replaced, and two copies may run until the node reconnects. AtMostOnce: two copies never run at the same time. A node that cannot renew its lease terminates the task itself, and the replacement starts only after the node has had time to do so. The task can use the environment variable GANTRY_TASK_ATTEMPT, its attempt number, as a fencing token.',
 );

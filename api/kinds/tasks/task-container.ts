@@ -36,7 +36,7 @@ const portShape = closedObject(
     ),
     hostPort: optional(
       count(
-        'The port to allocate on the node. With host networking, it defaults to containerPort. With hostNetwork: false, no host port is allocated by default. 0 allocates any free port, which is passed to the container in the environment variables PORT and PORT_<NAME>.',
+        "The port to allocate on the node. If unset, it is containerPort with host networking, and no host port is allocated with hostNetwork: false. In either mode, set it to 0 to allocate any free port. That port is passed to the container in the environment variables PORT and PORT_<NAME>, where <NAME> is the port's name.",
         { maximum: 65535 },
       ),
     ),

@@ -34,7 +34,10 @@ const executorShape = closedObject(
     group: optional(
       closedObject(
         {
-          name: text("The name of the task group, unique among the executor's groups.", { minLength: 1 }),
+          name: text(
+            'The name of the Mesos task group, a set of tasks that are launched together. Must be unique among the groups of the Mesos executor that runs this task.',
+            { minLength: 1 },
+          ),
           size: count('The number of tasks in the group.', { minimum: 1 }),
         },
         { description: 'The Mesos task group that the task belongs to.' },
@@ -86,7 +89,7 @@ export const taskSpecShape = closedObject(
     ),
     claimPaths: optional(
       stringMap(
-        'The path on the node of each PersistentVolumeClaim, keyed by claim name. Set when the task is bound.',
+        'The path on the node of each PersistentVolumeClaim, keyed by claim name. Set when the task is bound to a node.',
       ),
     ),
     lent: optional(
@@ -118,7 +121,7 @@ export const taskSpecShape = closedObject(
     ),
     offline: optional(
       flag(
-        'If true, the task is isolated from all networks outside its own network namespace. Requires hostNetwork: false.',
+        'If true, the task has no network access: it has only a loopback interface. Requires hostNetwork: false.',
       ),
     ),
     executor: optional(executorShape),
@@ -212,19 +215,21 @@ const containerStatusShape = closedObject(
 const pendingShape = closedObject(
   {
     reason: text('A machine-readable CamelCase reason, such as Unschedulable or NoNodes.'),
-    message: text('A human-readable, one-line explanation.'),
-    since: time('The time at which the task became pending for this reason.'),
+    message: text('A human-readable, one-line explanation of why the task is pending.'),
+    since: time('The time since which the task has been pending for the reason in the `reason` field.'),
     nodes: optional(
       closedObject(
         {
           total: count('The number of nodes that the scheduler evaluated.'),
           rejected: list(
             closedObject({
-              filter: text('The scheduler filter plugin that rejected the nodes.'),
-              reason: text('The reason why the filter plugin rejected the nodes.'),
+              filter: text(
+                'The scheduler filter plugin that rejected this group of nodes for the pending task.',
+              ),
+              reason: text('Why the pending task cannot run on this group of nodes.'),
               count: count('The number of nodes rejected for this reason.'),
             }),
-            'The rejections, grouped by plugin and reason, with the most frequent first.',
+            'The nodes that the scheduler rejected for this task, counted by filter plugin and reason, with the largest group first.',
           ),
         },
         { description: 'How many nodes the scheduler evaluated, and why it rejected them.' },
@@ -233,7 +238,9 @@ const pendingShape = closedObject(
     closest: optional(
       closedObject(
         {
-          node: text('The node that comes closest to fitting the task.'),
+          node: text(
+            'The name of the node that comes closest to having enough free resources for the pending task.',
+          ),
           short: stringMap(
             'The additional amount of each resource that the node would need to fit the task.',
           ),
@@ -254,7 +261,7 @@ const usageShape = closedObject(
       'The time at which this usage summary was computed. It is not updated while the usage stays steady.',
     ),
     windowSeconds: count(
-      'The length in seconds of the window over which resource usage was measured, at most five minutes.',
+      'The length in seconds of the window over which the usage percentiles (p50, p95, p99) and the peak were measured. At most five minutes.',
     ),
     p50: quantities(
       'The median cpu and memory usage during the measurement window (windowSeconds). Memory is measured as the working set.',

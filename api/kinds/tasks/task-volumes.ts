@@ -156,7 +156,7 @@ export const volumeShape = closedObject({
   ),
   foreign: optional(
     text(
-      'The name of a Kubernetes volume type that Gantry does not support, such as nfs. Containers that mount the volume do not start.',
+      "Set by Gantry when a Pod's volume has a Kubernetes volume type that Gantry does not support. Holds the name of that type, such as nfs. Containers that mount the volume do not start.",
     ),
   ),
   projected: optional(

@@ -44,7 +44,7 @@ export const batchJobSpecShape = closedObject(
     parallelism: optional(count('The maximum number of pods that run at once. Defaults to 1.')),
     completions: optional(
       count(
-        'The number of pods that must succeed. Defaults to 1, unless parallelism is set; see completionMode.',
+        'The number of pods that must succeed. Defaults to 1 if parallelism is also unset. If only parallelism is set, the pods share a work queue: the Job is complete when one pod has succeeded and all pods have exited.',
       ),
     ),
     activeDeadlineSeconds: optional(

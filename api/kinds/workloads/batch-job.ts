@@ -39,7 +39,9 @@ const statusShape = closedObject({
   startTime: optional(time('When the Job started or was last resumed.')),
   completionTime: optional(time('When the Job completed.')),
   uncountedTerminatedPods: optional(
-    opaqueObject('Always empty, because pods are counted as soon as they terminate.'),
+    opaqueObject(
+      'In Kubernetes, the terminated pods that are not yet counted in `succeeded` or `failed`. Always empty in Gantry, which counts pods as soon as they terminate.',
+    ),
   ),
   conditions: optional(conditionsShape),
 });
@@ -56,7 +58,13 @@ export const batchJobKind = defineKind<BatchJob>({
   selectableFields: { 'status.successful': ({ status }) => String(status.succeeded ?? 0) },
   columns: [
     nameColumn,
-    { name: 'Status', type: 'string', description: 'The state of the job in one word.', cell: stateOf },
+    {
+      name: 'Status',
+      type: 'string',
+      description:
+        'The state of the job: Running, Suspended, SuccessCriteriaMet, FailureTarget, Complete, Failed or Terminating.',
+      cell: stateOf,
+    },
     {
       name: 'Completions',
       type: 'string',

@@ -26,7 +26,7 @@ export const conditionsOfWorkload = list(
     status: oneOf(['True', 'False', 'Unknown'], 'The status of the condition: True, False or Unknown.'),
     lastUpdateTime: optional(time('When the condition was last updated.')),
     lastTransitionTime: optional(time('When the status of the condition last changed.')),
-    reason: optional(text('A machine-readable reason for the status, as one CamelCase word.')),
+    reason: optional(text("A machine-readable reason for the condition's status, as one CamelCase word.")),
     message: optional(text('A human-readable explanation of the status.')),
   }),
   "The latest observations of the object's state.",

@@ -74,8 +74,8 @@ export function readJoinToken(text: string): JoinToken {
 
 function describeInvalidToken(given: string): string {
   if (given === '') return `the join token is empty; ${advice}`;
-  if (/^K10[0-9a-f]+::/.test(given)) return `this is a k3s token, not a join token; ${advice}`;
-  if (given.startsWith('SWMTKN-')) return `this is a Docker Swarm token, not a join token; ${advice}`;
+  if (/^K10[0-9a-f]+::/.test(given)) return `this is a k3s token, not a Gantry join token; ${advice}`;
+  if (given.startsWith('SWMTKN-')) return `this is a Docker Swarm token, not a Gantry join token; ${advice}`;
   if (given.startsWith('eyJ'))
     return `this is a service account token or another JWT, not a join token; ${advice}`;
   return `invalid join token: expected the form <id>.<secret>.<hash> (is its beginning missing?); ${advice}`;

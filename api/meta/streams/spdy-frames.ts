@@ -104,7 +104,8 @@ function decodeHead(bytes: Buffer): FrameHead {
   const control = first > maxStreamId;
   const head = { control, flags: bytes.readUInt8(4), bytes: bytes.readUIntBE(5, 3) };
   if (!control) return { ...head, number: first };
-  if (((first >>> 16) & 0x7fff) !== version) throw spdyProtocolError('the protocol version is not 3');
+  if (((first >>> 16) & 0x7fff) !== version)
+    throw spdyProtocolError(`received a frame that does not use SPDY version ${version}`);
   if (head.bytes > maxControlBytes)
     throw spdyProtocolError(`a control frame of ${head.bytes} bytes is too large`);
   return { ...head, number: first & 0xffff };

@@ -68,7 +68,10 @@ export function decodeFrame(message: Buffer, isBinary: boolean): Frame {
   if (!isBinary) throw new ApiError('BadRequest', 'streams accept only binary messages');
   const number = message[0];
   if (number === undefined)
-    throw new ApiError('BadRequest', 'received an empty message, which has no channel number');
+    throw new ApiError(
+      'BadRequest',
+      'received an empty WebSocket message; each message must start with a byte that identifies its channel',
+    );
   return { channel: number, payload: message.subarray(1) };
 }
 
@@ -124,7 +127,10 @@ export function exitCodeOf(payload: Buffer): number {
   const causes = Array.isArray(status.details?.causes) ? status.details.causes : [];
   const code = Number(causes.find((cause) => cause?.reason === 'ExitCode')?.message);
   if (status.reason === 'NonZeroExitCode' && Number.isInteger(code)) return code;
-  const { reason = 'InternalError', message = 'the stream ended without an exit status' } = status;
+  const {
+    reason = 'InternalError',
+    message = "the stream ended without an exit status, so the command's result is unknown",
+  } = status;
   throw ApiError.fromStatus({ reason: String(reason), message: String(message) }, 500);
 }
 

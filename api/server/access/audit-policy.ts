@@ -136,7 +136,14 @@ function matchesAs(
 
 const texts = (description: string) => optional(Type.Array(text(description)));
 const omissions = {
-  omitStages: optional(Type.Array(oneOf([...stages], 'A stage for which no audit record is written.'))),
+  omitStages: optional(
+    Type.Array(
+      oneOf(
+        [...stages],
+        'A stage of request handling, such as RequestReceived, for which no audit record is written.',
+      ),
+    ),
+  ),
   omitManagedFields: optional(flag('Whether to omit metadata.managedFields from recorded objects.')),
 };
 

@@ -63,7 +63,7 @@ export function nodeDenialReason(user: User, kind: AnyKind, change: Change): str
     case 'gantry.dev/jobs':
       return change.verb === 'create' && change.subresource === 'demand'
         ? undefined
-        : 'a node may access jobs only to report incoming traffic for them (verb "create" on jobs/demand)';
+        : 'a node may access a job only to report that traffic has arrived for it, so that the job can scale up (verb "create" on jobs/demand)';
     case '/persistentvolumes':
       return volumeDenialReason(node, change);
     case '/nodes':
@@ -78,7 +78,7 @@ export function nodeDenialReason(user: User, kind: AnyKind, change: Change): str
     case '/namespaces':
       return change.verb === 'get' && change.isReferenced?.(node)
         ? undefined
-        : 'a node may only read kube-system and the namespaces of tasks bound to it';
+        : 'a node may only read the Namespace objects of kube-system and of the tasks bound to it';
     case '/services':
     case 'discovery.k8s.io/endpointslices':
     case 'networking.k8s.io/networkpolicies':
@@ -138,11 +138,12 @@ function csrDenialReason(node: string, { verb, object, old }: Change): string | 
 function volumeDenialReason(node: string, { verb, object, old, subresource }: Change): string | undefined {
   const touched = [old, object].filter((volume) => volume !== undefined);
   const own = touched.every((volume) => nodeOfVolume(volume as PersistentVolume) === node);
-  if (!own || touched.length === 0) return 'the volume is not on this node';
+  if (!own || touched.length === 0)
+    return 'a node may only change PersistentVolumes that are located on that node';
   const [next, previous] = [object, old].map(withoutDataAnnotations);
   if (verb !== 'patch' || (subresource === undefined && onlyFinalizersDiffer(next, previous)))
     return undefined;
-  return `a node may only change the finalizers of its volumes, and the annotations ${hasDataAnnotation} and ${dataMissingAnnotation}`;
+  return `a node may only change the finalizers and the annotations ${hasDataAnnotation} and ${dataMissingAnnotation} of its PersistentVolumes`;
 }
 
 function withoutDataAnnotations(volume?: AnyObject): AnyObject | undefined {

@@ -68,7 +68,7 @@ function prunedFields(
   }
   if (keys.length === 0) return [];
   return [
-    `spec.versions: the new schema omits fields that stored objects use (${some([...fields])}); these objects lose those fields when they are next updated: ${some(keys)}`,
+    `spec.versions: the new schema omits fields that are still in use: ${some([...fields])}; the following objects lose those fields when they are next updated: ${some(keys)}`,
   ];
 }
 

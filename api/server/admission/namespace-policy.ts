@@ -113,6 +113,6 @@ export function admitPolicyLabels(call: Call, { metadata }: AnyObject, old?: Any
   if (!authorize(attributes, { of: (who: User) => backend.grants.of(who) }).allowed)
     throw forbidden(
       attributes,
-      `to change the label ${changed}, this permission must be granted by a ClusterRoleBinding`,
+      `changing the label ${changed} requires permission to ${verb} namespaces from a ClusterRoleBinding; a RoleBinding is not enough`,
     );
 }

@@ -138,8 +138,8 @@ export function admitResizeInQueue({ backend, served }: Call, next: Task, before
   const isAlone = isStandalone(before);
   const counted = isAlone ? had : (job?.fact(countedOf) ?? {});
   const advice = isAlone
-    ? 'for this task; replace it with a larger task'
-    : "for each task of this job; change the job's template instead";
+    ? 'for this task; to request more, delete the task and create a new one'
+    : "for each task of this job; to request more, change the job's template";
   const causes = Object.entries(taskRequests(next.spec)).flatMap(([resource, amount]): Cause[] => {
     const most = counted[resource] ?? 0;
     if (amount <= Math.max(had[resource] ?? 0, most)) return [];

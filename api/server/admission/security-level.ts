@@ -41,7 +41,7 @@ export function securityViolations(level: SecurityLevel, spec: Spec, path: strin
         ? [
             violation(
               `${path}.volumes[${index}].hostPath`,
-              "hostPath volumes are not allowed; containers without an image can access the host paths shared with 'gantry up --mount'",
+              "hostPath volumes are not allowed; host paths shared with 'gantry up --mount' are available to containers that specify no image",
             ),
           ]
         : [],

@@ -84,7 +84,10 @@ async function readText(stream: AsyncIterable<Buffer>): Promise<string> {
   for await (const chunk of stream) {
     bytes += chunk.length;
     if (bytes > maxBytes)
-      throw new ApiError('InternalError', "the node agent's usage summary exceeds the size limit");
+      throw new ApiError(
+        'InternalError',
+        `the node agent's resource usage response exceeds the limit of ${maxBytes} bytes`,
+      );
     chunks.push(chunk);
   }
   return Buffer.concat(chunks).toString();

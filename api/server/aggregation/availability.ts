@@ -133,7 +133,8 @@ async function bytesOf(body: Buffer | AsyncIterable<Buffer>): Promise<Buffer> {
   let size = 0;
   for await (const chunk of body) {
     size += chunk.length;
-    if (size > maxBodyBytes) throw new Error('the response is too large');
+    if (size > maxBodyBytes)
+      throw new Error(`the response of the aggregated API server exceeds the limit of ${maxBodyBytes} bytes`);
     chunks.push(chunk);
   }
   return Buffer.concat(chunks);

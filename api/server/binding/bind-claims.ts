@@ -208,7 +208,7 @@ export class ClaimPlan {
     if (accessModes.some((mode) => mode === 'ReadWriteMany' || mode === 'ReadOnlyMany'))
       return 'requests a multi-node access mode, which local volumes do not support';
     if (space.volumeDirectory === undefined)
-      return `cannot be provisioned on node ${node}, which has no volume directory`;
+      return `cannot be provisioned on node ${node}, which has no volume directory for persistent volumes (its status.volumeDirectory is not set)`;
     const volume = localVolume(claim, storageClass, { node, directory: space.volumeDirectory });
     stampObject(volume, { nowMs: clock.now(), random });
     return volume;
@@ -227,7 +227,8 @@ function claimProblem(
   if (metadata.deletionTimestamp !== undefined) return 'is being deleted';
   if (volume.spec.claimRef?.uid !== metadata.uid) return `is waiting for volume ${volume.metadata.name}`;
   const place = volume.spec.local && nodeOfVolume(volume);
-  if (place === undefined) return 'has a volume that no node can mount';
+  if (place === undefined)
+    return `is bound to volume ${volume.metadata.name}, which no node can mount; only local volumes with a nodeAffinity for exactly one node are supported`;
   if (place !== node) return `is on node ${place}`;
   if (!spec.accessModes.includes('ReadWriteOncePod')) return undefined;
   const holder = Object.entries(space.allocation.tasks).find(([, { claims = [] }]) => claims.includes(key));

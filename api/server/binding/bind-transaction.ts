@@ -144,7 +144,7 @@ export class BindTransaction {
         conflict(
           names.Task,
           request.name,
-          'the node or the task was modified concurrently too many times; please try again',
+          'cannot bind the task, because it or its node was modified concurrently too many times; please try again',
         ),
       );
   }
@@ -217,7 +217,7 @@ export class BindTransaction {
       return conflict(
         names.Node,
         name,
-        `the resources allocated on the node changed at revision ${record.modRevision}, after the scheduling plan was computed at revision ${revision}`,
+        `the resources allocated on the node changed at revision ${record.modRevision}, after the scheduler chose this node at revision ${revision}`,
       );
     const allocation = readAllocation(record);
     return { allocation, used: sumOf(allocation), ...node.fact(nodeSupplyOf) };
@@ -313,7 +313,7 @@ function abortedWithPlan({ name }: BindRequest, refused: ReadonlyMap<BindRequest
   return conflict(
     names.Task,
     name,
-    `the scheduling plan is all-or-nothing, and ${refused.size} of its task bindings were rejected: ${first?.message}`,
+    `its binding is part of an all-or-nothing batch, and ${refused.size} of the bindings in that batch were rejected: ${first?.message}`,
   );
 }
 
@@ -353,7 +353,7 @@ function taskBindError(
     return conflict(
       names.Task,
       name,
-      'it may not use reclaimed resources (requested by other tasks but unused), because its priority band forbids this, or spec.lentRoom is Never (the default for a task without a job)',
+      'it may not use reclaimed resources (requested by other tasks but unused); that requires the batch or best-effort priority band, and spec.lentRoom set to Allowed, which is the default only for tasks of a job',
     );
   if (Object.hasOwn(tasks, `${metadata.namespace}/${name}`))
     return conflict(
@@ -386,7 +386,7 @@ function fitOf(
   { space, claims }: { space: NodeSpace; claims: ClaimPlan },
 ): Fit | string {
   const placed = withAllocatedPorts(task, space.allocation, space.sharesPorts ? `/${node}` : undefined);
-  if (!placed) return 'all dynamic host ports are in use';
+  if (!placed) return 'all host ports that can be assigned automatically are in use';
   const claimed = claims.resolveClaims(placed, node, space);
   if (typeof claimed === 'string') return claimed;
   const own = taskAllocation(placed);
@@ -397,7 +397,7 @@ function fitOf(
     unit === undefined ? own.requests : takenWithUnit(space.allocation.tasks, unit, own.requests);
   const problem = whyNotFitting(space, requiredFromNode(asked, fromNode, claimed.bytes));
   const taken = unit === undefined ? takenBy(asked) : fromNode;
-  return problem ?? (wanted ? { placed, wanted, claimed, taken } : 'no device has enough free capacity');
+  return problem ?? (wanted ? { placed, wanted, claimed, taken } : 'no GPU has enough free capacity');
 }
 
 /**

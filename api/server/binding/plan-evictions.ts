@@ -91,7 +91,7 @@ async function commitWithRetries(guard: Guard, backend: BindBackend, requests: R
   throw conflict(
     names.Task,
     requests.binds[0]?.name ?? '',
-    'the tasks were modified concurrently too many times; please try again',
+    'the tasks to bind or evict were modified concurrently too many times; please try again',
   );
 }
 
@@ -181,7 +181,8 @@ function evicted(
   const { metadata, spec, status } = task;
   if ((uid !== undefined && uid !== metadata.uid) || isTerminal(status.phase)) return undefined;
   if (metadata.deletionTimestamp !== undefined) return undefined;
-  if (spec.nodeName === undefined) throw conflict(names.Task, name, 'it is not bound to a node yet');
+  if (spec.nodeName === undefined)
+    throw conflict(names.Task, name, 'it cannot be evicted, because it is not bound to a node yet');
   const graceSeconds = Math.max(1, spec.terminationGracePeriodSeconds);
   const condition = { type: 'DisruptionTarget', status: 'True', reason, message } as const;
   return {

@@ -203,7 +203,10 @@ export class EncryptedStore implements Store {
     }
     if (ids.size === 0) return undefined;
     return this.#keys.find([...ids]).catch((error: unknown) => {
-      this.#logger.error({ err: error }, 'failed to fetch Secret encryption keys from the other API servers');
+      this.#logger.error(
+        { err: error },
+        'failed to fetch missing encryption keys from the other API servers; Secrets encrypted with those keys cannot be read',
+      );
     });
   }
 

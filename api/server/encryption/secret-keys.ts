@@ -135,7 +135,7 @@ export class SecretKeys {
       throw new ApiError(
         'Conflict',
         this.problem ??
-          'cannot rotate the encryption key, because Secrets are not encrypted yet; try again in a few minutes',
+          'cannot rotate the encryption key, because Secret encryption is not enabled yet; it starts once no API server runs, or could be rolled back to, a release without encryption support; try again in a few minutes',
       );
     const made = await this.#parts.keys.make();
     this.#loop.wake();
@@ -247,7 +247,7 @@ export class SecretKeys {
     if (unreadable.length > 0 && unreadable.join() !== this.unreadable.join())
       logger.error(
         { secrets: unreadable.slice(0, 20) },
-        'cannot decrypt Secrets because their encryption key is missing',
+        "cannot decrypt Secrets because this API server does not have their encryption key; import a saved copy of the key with 'gantry key add'",
       );
     this.unreadable = unreadable;
   }

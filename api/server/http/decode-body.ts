@@ -68,7 +68,8 @@ function scan(body: Buffer): number {
       if (++depth > maxDepth) throw malformed(`it is nested deeper than ${maxDepth} levels`);
     } else if (byte === closeBrace || byte === closeBracket) depth--;
   }
-  if (values > maxValues) throw malformed(`it has more than ${maxValues} values`);
+  if (values > maxValues)
+    throw malformed(`it has more than ${maxValues} values, counting all fields and list items`);
   if (members > maxMembers) throw malformed(`it has more than ${maxMembers} fields`);
   return members;
 }

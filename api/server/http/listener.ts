@@ -252,7 +252,9 @@ function bodyOf(raw: IncomingMessage): Promise<Buffer> {
       if (bytes <= maxBodyBytes) chunks.push(chunk);
     });
     raw.once('end', () => resolve(chunks.length === 1 ? chunks[0]! : Buffer.concat(chunks)));
-    raw.once('error', () => reject(new ApiError('BadRequest', 'the request could not be read')));
+    raw.once('error', () =>
+      reject(new ApiError('BadRequest', 'the connection failed before the whole request body was received')),
+    );
   });
 }
 

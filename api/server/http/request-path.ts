@@ -75,7 +75,7 @@ function segmentProblem(written: string): string {
   const name = /%[c-f]/i.test(written) ? unescaped(written)?.slice(0, 80) : undefined;
   if (name !== undefined && /^[\p{L}\p{M}\p{N}\p{S}. _-]+$/u.test(name))
     return `the name ${JSON.stringify(name)} is not allowed: use only lowercase letters, digits, "-" and "."`;
-  return `path segment ${JSON.stringify(written.slice(0, 80))} is not allowed: it must not be empty, "." or "..", and may escape only characters that are valid in a name`;
+  return `path segment ${JSON.stringify(written.slice(0, 80))} is not allowed: it must not be empty, "." or "..", and may percent-encode only characters that are valid in an object name`;
 }
 
 function segmentOf(written: string): string {

@@ -90,7 +90,10 @@ export class Journal implements WriteObserver {
     } catch (error) {
       // Only log the error. The API write is already committed, so a failure to create its journal entry must
       // not fail the request.
-      logger.warn({ err: error, kind: write.kind.kind }, 'failed to create a journal entry for a write');
+      logger.warn(
+        { err: error, kind: write.kind.kind },
+        'a write succeeded, but could not be recorded in the cluster journal of changes and events',
+      );
     }
   }
 

@@ -249,7 +249,9 @@ function has(owner: Container, name: string): boolean {
 /** Parses a list index. Throws unless it consists of digits without leading zeros. */
 function indexOf(name: string): number {
   if (!/^(0|[1-9]\d{0,8})$/.test(name))
-    throw new InapplicableOperation('the path does not contain a valid list index');
+    throw new InapplicableOperation(
+      `${JSON.stringify(name.slice(0, 80))} in the path is not a valid list index`,
+    );
   return Number(name);
 }
 

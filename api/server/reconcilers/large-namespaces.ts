@@ -35,7 +35,7 @@ export async function raiseLimitsOfLargeNamespaces(backend: Backend): Promise<vo
       .catch(undefinedIfNotFound);
     logger.warn(
       { namespace, limit },
-      "raised this namespace's storage limit, because its objects already used more than half of the default limit",
+      "raised this namespace's size limit for API objects to twice their current size, so that the newly enforced default limit does not block writes",
     );
   }
   await store.transact({

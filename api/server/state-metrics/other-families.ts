@@ -73,7 +73,7 @@ export const probeFamilies: readonly Family<Probe>[] = [
   ),
   gauge(
     'gantry_probe_last_seconds',
-    'Time of the last check, in seconds since the Unix epoch.',
+    "Time of the Probe's last check, in seconds since the Unix epoch.",
     ({ status }) => seconds(status.lastProbeTime),
   ),
   gauge('gantry_probe_latency_seconds', 'Latency of the last successful check, in seconds.', ({ status }) =>
@@ -95,7 +95,7 @@ export const probeFamilies: readonly Family<Probe>[] = [
         ],
       ),
   ),
-  gauge('gantry_probe_budget_left', 'Fraction of the 30-day error budget that remains.', (probe) =>
+  gauge('gantry_probe_budget_left', "Fraction of the Probe's 30-day error budget that remains.", (probe) =>
     budgetLeft(probe.status.history ?? {}, probe.spec, Date.parse(probe.status.lastProbeTime ?? '')),
   ),
 ];

@@ -342,7 +342,7 @@ export const jobFamilies: readonly Family<Job>[] = [
   ]),
   gauge(
     'gantry_job_wanted_tasks',
-    'Desired number of tasks, or of completions for a batch job.',
+    'Desired number of tasks of a Gantry job; for a job of type Batch, the desired number of completions.',
     desiredTaskCount,
   ),
   gauge(

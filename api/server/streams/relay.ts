@@ -34,7 +34,7 @@ export async function relay(
   const end = (): void => {
     const word = {
       code: closeCode.goingAway,
-      reason: 'the stream was idle for too long',
+      reason: 'the API server closed the stream because it was idle for longer than --max-stream-idle',
       clock,
       timeoutMs: closeTimeoutMs,
     };
@@ -84,7 +84,7 @@ function passClose(
   { code, reason, clock, timeoutMs }: { code: number; reason: string; clock: Clock; timeoutMs: number },
 ): void {
   if (code === closeCode.broken)
-    to.close(closeCode.internalError, 'the connection to the other end of the stream was lost');
+    to.close(closeCode.internalError, 'the connection between the client and the node agent was lost');
   else if (code === closeCode.none) to.close();
   else to.close(code, reason);
   // Resume reading from the stream that is being closed, so that unread messages do not block its close

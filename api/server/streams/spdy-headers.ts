@@ -57,7 +57,9 @@ function unpack(block: Buffer, dictionary: Buffer): Buffer {
     const limits = { maxOutputLength: maxBlockBytes, finishFlush: constants.Z_SYNC_FLUSH };
     return inflateRawSync(block, { dictionary, ...limits });
   } catch {
-    throw spdyProtocolError('its headers cannot be read, or are too large');
+    throw spdyProtocolError(
+      `a header block cannot be decompressed, or is larger than ${maxBlockBytes} bytes`,
+    );
   }
 }
 

@@ -60,7 +60,7 @@ export class SpdyPortConnection implements MessageStream {
     // Newer kubectl versions reset the stream when a forwarded connection has finished. Do not report that
     // reset as an error, because kubectl would then stop forwarding all ports.
     if (code !== closeCode.normal && !this.isClosed)
-      this.#error.send(Buffer.from(reason || 'the connection was lost'), () => {});
+      this.#error.send(Buffer.from(reason || 'the connection to the forwarded port was lost'), () => {});
     this.#error.end();
     this.#data.end();
     this.#listeners.close(closeCode.normal, '');

@@ -138,7 +138,9 @@ export class SpdySession implements SpdyConnection {
         this.#open(frame);
         break;
       case 'syn-reply':
-        throw spdyProtocolError('the client sent SYN_REPLY, but the server opens no streams');
+        throw spdyProtocolError(
+          'the client sent an unexpected SYN_REPLY frame; only the server may send one',
+        );
       case 'headers':
         // The headers are unused, but must be decoded to keep the compression context in sync.
         this.#headers.read(frame.headerBlock);

@@ -56,7 +56,10 @@ export async function sendResponseMessages(
     }
     client.close(closeCode.normal);
   } catch {
-    client.close(closeCode.internalError, 'the response was interrupted');
+    client.close(
+      closeCode.internalError,
+      'the watch or log stream ended early because of an error; reconnect to continue',
+    );
   }
   if (client.readyState === client.CLOSED) return;
   const late = clock.after(sendTimeoutMs, () => client.terminate());

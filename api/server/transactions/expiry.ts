@@ -66,7 +66,7 @@ export class Expiry {
           this.#buckets.clear();
           throw new ApiError(
             'ServiceUnavailable',
-            'cannot write the object: the storage lease that implements its TTL no longer exists; please try again',
+            'cannot write the object, because the storage backend no longer has the lease that makes the object expire; please try again',
             {},
             error,
           );

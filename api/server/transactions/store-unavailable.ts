@@ -17,5 +17,8 @@ export function isStoreUnavailable(error: unknown): boolean {
 }
 
 export function notSentError(): ApiError {
-  return new ApiError('ServiceUnavailable', 'the store is not responding; the request was not sent to it');
+  return new ApiError(
+    'ServiceUnavailable',
+    "the API server's storage backend is not responding; the request was not sent to it and is safe to retry",
+  );
 }

@@ -65,14 +65,20 @@ function planOf(body: Fields): Plan {
   const binds = itemsOf(body, 'binds').map((item, at) => bindRequestOf(item, `binds[${at}].node`));
   const evictions = itemsOf(body, 'evictions').map(evictionOf);
   if (evictions.length > 0 && mode !== 'AllOrNothing')
-    throw new ApiError('BadRequest', 'mode: must be AllOrNothing if the plan has top-level evictions');
+    throw new ApiError(
+      'BadRequest',
+      'mode: must be AllOrNothing if the request has a top-level "evictions" list; otherwise, list each eviction under the bind that needs it',
+    );
   return { mode, revision: revisionOf(revision), binds, evictions };
 }
 
 function revisionOf(value: unknown): number | undefined {
   if (value === undefined) return undefined;
   if (typeof value === 'string' && /^[0-9]{1,15}$/.test(value)) return Number(value);
-  throw new ApiError('BadRequest', 'revision: Invalid value: must be a resourceVersion');
+  throw new ApiError(
+    'BadRequest',
+    'revision: Invalid value: must be a resourceVersion, written as a string of digits such as "1234"',
+  );
 }
 
 function itemsOf(body: Fields, field: string): Fields[] {
@@ -96,7 +102,11 @@ function bindRequestOf(item: Fields, nodeField: string): PlannedBind {
   const { node, lent = false } = item;
   if (typeof node !== 'string' || node === '')
     throw new ApiError('BadRequest', `${nodeField}: Required value: the name of a node`);
-  if (typeof lent !== 'boolean') throw new ApiError('BadRequest', 'lent: must be true or false');
+  if (typeof lent !== 'boolean')
+    throw new ApiError(
+      'BadRequest',
+      'lent: must be true or false (whether the task runs on resources that other tasks request but do not use)',
+    );
   return {
     ...taskOf(item),
     node,

@@ -198,7 +198,7 @@ function shortage(
       return {
         ...pending,
         reason: 'Deferred',
-        message: `${wants}, but only ${formatAmount(name, free)} of the ${formatAmount(name, total)} on its node is available to it`,
+        message: `${wants}, but the node currently has only ${formatAmount(name, free)} available for this task, out of ${formatAmount(name, total)} in total`,
       };
   }
   return undefined;

@@ -56,7 +56,10 @@ export async function sendMessage(call: Call): Promise<ApiResponse> {
   const { backend, request } = call;
   const { data } = Object(jsonBody(call)) as { data?: unknown };
   if (typeof data !== 'string')
-    throw new ApiError('BadRequest', 'the message must have a base64-encoded "data" field');
+    throw new ApiError(
+      'BadRequest',
+      'the request body must have a "data" field with the base64-encoded message for the Mesos executor',
+    );
   const url = messagesUrl(call, await taskOf(call));
   const answer = await agentClient(backend).stream(
     url,

@@ -240,7 +240,7 @@ export class WatchCache {
     } catch (error) {
       this.#logger.debug(
         { err: error },
-        'failed to write the progress key, which is used to bring watch caches up to the current store revision',
+        'failed to write to the store to bring the watch cache up to date; reads that wait for the latest revision may be delayed',
       );
     } finally {
       this.#nudging = false;
@@ -282,7 +282,11 @@ export class WatchCache {
       onEvents: (events, last) => this.#apply(events, last),
       onProgress: (last) => this.#apply([], last),
       onError: (error) => {
-        if (!signal.aborted) this.#logger.warn({ err: error }, 'the store watch ended; relisting');
+        if (!signal.aborted)
+          this.#logger.warn(
+            { err: error },
+            "the API server's watch on its data store ended; reloading all objects into the watch cache",
+          );
         this.#reportBreak();
       },
     });
@@ -297,7 +301,11 @@ export class WatchCache {
     const allocations: [string, KeyValue][] = [];
     const beganMs = this.#clock.monotonicMs();
     const revision = await this.#listAll((kv) => {
-      if (kv.key === restoringKey) throw new ApiError('ServiceUnavailable', 'a backup is being restored');
+      if (kv.key === restoringKey)
+        throw new ApiError(
+          'ServiceUnavailable',
+          'the cluster is being restored from a backup; try again when the restore has finished',
+        );
       const parsed = parseStoreKey(kv.key);
       if (parsed.type === 'allocation') allocations.push([parsed.node, kv]);
       if (parsed.type !== 'object') return;
@@ -422,7 +430,10 @@ export class WatchCache {
     drift += cached.size;
     if (drift === 0) return;
     this.driftTotal += drift;
-    this.#logger.error({ drift, revision: at }, 'the watch cache differs from the store; relisting');
+    this.#logger.error(
+      { drift, revision: at },
+      'the watch cache has objects that are missing, outdated or deleted compared with the data store; reloading all objects',
+    );
     this.#reportBreak();
   }
 }

@@ -68,7 +68,7 @@ export async function formerRevisionError(
   if (kv && revision >= kv.createRevision) return undefined;
   return new ApiError(
     'Expired',
-    `too old resource version: ${revision} is from before namespace ${JSON.stringify(namespace.key)} was created; read the current state instead`,
+    `too old resource version: ${revision} is from before namespace ${JSON.stringify(namespace.key)} was created; list again without a resourceVersion`,
   );
 }
 

@@ -231,7 +231,7 @@ export class ObjectStore {
     throw conflict(
       kind,
       object.metadata.name,
-      'its namespace was modified concurrently too many times; please try again',
+      'the Namespace kept changing while this object was being created in it; please try again',
     );
   }
 

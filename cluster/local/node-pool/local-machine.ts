@@ -130,7 +130,7 @@ async function planMachine(
   if (index === undefined)
     throw new ApiError(
       'ServiceUnavailable',
-      `this cluster already has the maximum of ${free.length} nodes from node pools`,
+      `this cluster already has ${free.length} nodes from node pools, which is the fixed maximum for a local cluster`,
     );
   const planned = await planNode({ home, ports, bridge }, index, name);
   const given = record.agentFlags?.find((flag) => flag.startsWith('labels='))?.slice('labels='.length);
@@ -161,7 +161,10 @@ function capacityFor(wanted: MachineRequest['resources'], args: readonly string[
 async function reloadSupervisor(home: ClusterHome): Promise<void> {
   const { supervisor } = await readComponents(home);
   if (supervisor && signal(supervisor, 'SIGHUP')) return;
-  throw new ApiError('ServiceUnavailable', `the supervisor of cluster ${home.name} is not running`);
+  throw new ApiError(
+    'ServiceUnavailable',
+    `the supervisor process that manages the components of cluster ${home.name} is not running; start it with 'gantry up --name ${home.name}'`,
+  );
 }
 
 async function waitForExit(

@@ -178,7 +178,10 @@ export class Driver {
     for (const line of linesOf(commands)) {
       const complaint = firstErrorLine(await sendCommand(this.#paths.worker, line));
       if (complaint === undefined) continue;
-      logger.warn({ complaint }, 'HAProxy rejected a runtime command; reloading it instead');
+      logger.warn(
+        { complaint },
+        'HAProxy rejected a runtime update of its routes; reloading HAProxy instead',
+      );
       return false;
     }
     return true;

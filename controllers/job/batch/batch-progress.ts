@@ -67,7 +67,9 @@ export function outcomeOf(
   const { backoffLimit = 6, activeDeadlineSeconds } = job.spec;
   const isQueue = isWorkQueue(job.spec);
   if (isQueue ? completed.size > 0 && !isActive : completed.size >= desiredTaskCount(job)) {
-    const message = isQueue ? 'A task succeeded and all tasks have terminated.' : 'All indexes succeeded.';
+    const message = isQueue
+      ? 'The job is complete: at least one task succeeded, and all tasks have terminated.'
+      : 'All indexes succeeded.';
     return { type: 'Complete', reason: 'CompletionsReached', message };
   }
   if (fatal !== undefined) return { type: 'Failed', reason: 'PodFailurePolicy', message: fatal };

@@ -67,7 +67,7 @@ async function tokenFor({ url, secret: name }: Webhook, client: Client): Promise
   if (secret.type !== secretType) throw new Error(`${where} must have type ${secretType}`);
   const { host } = new URL(url);
   if (read('host') !== host)
-    throw new Error(`${where} is for a different host: its "host" key must be ${host}`);
+    throw new Error(`${where} is for a different host than the webhook URL: its "host" key must be ${host}`);
   const token = read('token');
   if (!/^[\x21-\x7e]+$/.test(token)) throw new Error(`${where} has no valid "token" key`);
   return token;

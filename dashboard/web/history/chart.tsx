@@ -106,7 +106,7 @@ export function Chart(props: ChartProps) {
         // biome-ignore lint/a11y/noNoninteractiveTabindex: its keys move and zoom it
         tabIndex={0}
         onKeyDown={onKeyDown}
-        aria-label={`${title}: arrow keys pan, + and - zoom, 0 resets`}
+        aria-label={`${title} (chart): press the arrow keys to pan, + or - to zoom, and 0 to reset the time range`}
       />
       <Numbers {...props} />
     </figure>

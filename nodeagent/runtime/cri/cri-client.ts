@@ -91,7 +91,7 @@ function asApiError(error: ServiceError | null, method: Method): ApiError {
   const reason = reasonOf[error?.code ?? status.UNKNOWN] ?? 'InternalError';
   return new ApiError(
     reason,
-    error?.details ?? `the container engine did not respond to ${method}`,
+    error?.details ?? `the CRI call ${method} to containerd returned neither a result nor error details`,
     {},
     error,
   );

@@ -144,7 +144,7 @@ export class EngineImages {
       if (waitedMs > noticeTimeoutMs)
         throw new ApiError(
           'InternalError',
-          `image ${name} was imported, but the container engine does not list it`,
+          `image ${name} cannot be used yet: it was imported into containerd, but the agent timed out waiting for containerd to list it`,
         );
       await sleep(clock, pollMs);
     }

@@ -214,6 +214,6 @@ function lastMessage(log: string): string {
   try {
     return (JSON.parse(line) as { msg: string }).msg;
   } catch {
-    return 'the command could not be run';
+    return 'the container runtime could not start the command, and logged no reason';
   }
 }

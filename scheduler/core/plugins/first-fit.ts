@@ -30,11 +30,12 @@ export const firstFit = {
 
   explainScore(_packed, snapshot, slot) {
     const joinedMs = snapshot.machines.joinedMs(slot);
-    if (joinedMs === undefined) return 'permanent node, never removed by the autoscaler';
+    if (joinedMs === undefined) return 'permanent node; preferred, because the autoscaler never removes it';
     const starts = jobStarts(snapshot, slot, joinedMs);
-    if (starts.length === 0) return `empty autoscaled node, joined at ${timestamp(joinedMs)}`;
+    if (starts.length === 0)
+      return `empty autoscaled node, joined at ${timestamp(joinedMs)}; empty nodes rank last so that they can be removed, and the oldest is used first`;
     const jobs = starts.length === 1 ? '1 job,' : `${starts.length} jobs, the oldest`;
-    return `autoscaled node with ${jobs} running since ${timestamp(Math.min(...starts))}`;
+    return `autoscaled node that has ${jobs} running since ${timestamp(Math.min(...starts))}; nodes with more and older jobs are preferred`;
   },
 
   scoreSlot: scoreAt,

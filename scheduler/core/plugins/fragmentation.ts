@@ -73,8 +73,9 @@ export const fragmentation = {
     const free = snapshot.deviceFree(slot);
     const left = leftOf(free, state.milli) ?? free;
     const grown = Math.round(grownAt(state, snapshot, { slot, free, left }));
-    if (grown === 0) return 'expected GPU fragmentation is unchanged';
-    return `expected GPU fragmentation ${grown > 0 ? 'increases' : 'decreases'} by ${Math.abs(grown)} thousandths of a GPU`;
+    if (grown === 0)
+      return 'placing the task here does not change GPU fragmentation (free GPU capacity that typical tasks cannot use)';
+    return `placing the task here ${grown > 0 ? 'increases' : 'decreases'} GPU fragmentation (free GPU capacity that typical tasks cannot use) by ${Math.abs(grown)} thousandths of a GPU`;
   },
 
   scoreSlot: scoreAt,

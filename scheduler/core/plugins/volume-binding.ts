@@ -97,7 +97,8 @@ function rejectionOf(
   const elsewhere = places.find(({ node }) => node !== names[slot]);
   if (elsewhere) return { reason: `without the volume of PersistentVolumeClaim "${elsewhere.claim}"` };
   if (!needsProvisioning) return undefined;
-  if (provisionsVolumes[slot] !== 1) return { reason: 'unable to provision local volumes' };
+  if (provisionsVolumes[slot] !== 1)
+    return { reason: 'without a volume directory in which to provision local volumes' };
   const missing = requested + bytes - Math.max(0, disk?.free[slot] ?? 0);
   if (missing <= 0) return undefined;
   const allocatable = disk?.allocatable[slot] ?? 0;

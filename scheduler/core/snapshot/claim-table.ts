@@ -75,7 +75,11 @@ export class ClaimTable {
     const volume = this.#bound.get(boundKey(key, metadata.uid));
     const node = volume ? placeOf(volume) : use?.node;
     if (node !== undefined) return { node };
-    if (volume) return { problem: 'is bound to a volume that no node can mount' };
+    if (volume)
+      return {
+        problem:
+          'is bound to a volume that no node can mount; only local PersistentVolumes on a single node are supported',
+      };
     if (spec.volumeName !== undefined)
       return { problem: 'is waiting to be bound to the volume in spec.volumeName' };
     const more = unsupportedClaimReason(claim);

@@ -83,19 +83,19 @@ describe('an autoscaled job', () => {
     const asleep = decide(job, { metricResults: [asks(1, 0)], idleMs: 300_000 }).scale;
     expect(asleep).toEqual({
       replicas: 0,
-      reason: 'no client connected for 5m',
+      reason: "no client connected to the job's Service for 5m",
       lastScaleTime: '2030-01-01T00:00:00Z',
     });
     expect(decide(jobOf({ min: 0, max: 9 }, { scale: asleep })).scale).toMatchObject(asleep);
     const demanded = { ...asleep, lastDemandTime: '2030-01-01T01:00:00Z' };
     expect(decide(jobOf({ min: 0, max: 9 }, { scale: demanded })).scale).toMatchObject({
       replicas: 1,
-      reason: 'a client connected to its Service',
+      reason: "a client connected to the job's Service",
     });
   });
 
   it('reports when a change of min or max rescaled it', () => {
-    const scale = { replicas: 0, reason: 'no client connected for 5m' };
+    const scale = { replicas: 0, reason: "no client connected to the job's Service for 5m" };
     expect(decide(jobOf({ min: 2, max: 2 }, { scale }), { metricResults: [asks(2)] }).scale).toMatchObject({
       replicas: 2,
       reason: 'spec.scale.min or spec.scale.max changed',

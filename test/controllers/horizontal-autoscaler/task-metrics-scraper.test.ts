@@ -89,8 +89,8 @@ test('a negative or infinite gauge is an error and does not count as an idle tas
   const answers = ['load{a="1"} 3\nload{a="2"} 4', 'load -1', 'load{a="1"} 1e308\nload{a="2"} 1e308'];
   expect(await valuesOf('load', answers)).toEqual([
     7,
-    'task web-0-0 reports the invalid value -1',
-    'task web-0-0 reports the invalid value Infinity',
+    'task web-0-0 reports the invalid value -1; metric load must be finite and not negative',
+    'task web-0-0 reports the invalid value Infinity; metric load must be finite and not negative',
   ]);
 });
 

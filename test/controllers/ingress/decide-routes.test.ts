@@ -289,7 +289,11 @@ describe('TLS', () => {
   const mixed = { data: { 'tls.crt': shop.data!['tls.crt'], 'tls.key': other.data!['tls.key'] } } as never;
   it.each([
     ['is missing', undefined, 'does not exist'],
-    ['has a short key', weak, 'has a key that is too short, or a signature that is too weak'],
+    [
+      'has a short key',
+      weak,
+      'has a key or signature that is too weak for OpenSSL security level 2, such as RSA below 2048 bits or SHA-1',
+    ],
     ['has another key', mixed, 'has a private key that does not match its certificate'],
     [
       'has nonsense',

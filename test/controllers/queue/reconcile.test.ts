@@ -176,7 +176,8 @@ test('a job reports that its queue does not exist, and starts once it is created
   plane.startControllers();
   await createJob('a', 'late');
   await vi.waitFor(async () => {
-    const message = 'Queue late does not exist or has not processed this job yet.';
+    const message =
+      'Queue late has not processed this job yet. If this persists, check that the Queue exists.';
     expect((await jobNamed('a')).status.conditions).toContainEqual(expect.objectContaining({ message }));
   }, patience);
   await createQueue('late', {});

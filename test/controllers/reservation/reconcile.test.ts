@@ -186,7 +186,7 @@ describe('a reservation with a future start', () => {
     const from = inMs(600_000);
     await reserve({ count: 1, from });
     expect(messageOf(await untilReason('NoRoom'))).toBe(
-      `there will be capacity for only 0 of 1 requested tasks at ${from}; there is no known time at which the cluster will have capacity for the whole reservation`,
+      `there will be capacity for only 0 of 1 requested tasks at ${from}; Gantry cannot predict when, or whether, the cluster will have capacity for the whole reservation`,
     );
   });
 });

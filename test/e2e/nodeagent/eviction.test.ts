@@ -113,6 +113,6 @@ describe('a node that runs out of', () => {
     await agent.watchOver('1Gi', {});
     const { status } = await agent.over('writer');
     expect(status).toMatchObject({ phase: 'Failed', reason: 'Evicted' });
-    expect(status.message).toMatch(/exceeds the total limit of containers 2Mi: 4\d*[KM]i$/);
+    expect(status.message).toMatch(/exceeds the total limit of its containers: limit 2Mi, used 4\d*[KM]i$/);
   });
 });

@@ -46,7 +46,7 @@ describe('a task', () => {
     [
       'above its total limit is evicted',
       { containers: limited, volume: 5, rootfs: 5, logs: 1 },
-      'Task ephemeral local storage usage exceeds the total limit of containers 10Mi: 11Mi',
+      'Task ephemeral local storage usage exceeds the total limit of its containers: limit 10Mi, used 11Mi',
     ],
     [
       'with one container above its limit is evicted',

@@ -44,7 +44,7 @@ test('an overcommitted task is evicted before a growing owner exhausts the memor
     reserveBytes,
   });
   expect(decided).toMatchObject({ uid: 'a', graceSeconds: 5 });
-  expect(decided?.message).toContain('300Mi was left on the node, and the task used 200Mi');
+  expect(decided?.message).toContain('the node had 300Mi of memory left, and the task used 200Mi');
 });
 
 test("growth beyond the owners' requests does not cause an early eviction", () => {

@@ -88,7 +88,9 @@ describe('an ephemeral container', () => {
     const refusal = await processHook(start);
     expect(start.spec).toMatchObject(spec);
     expect(refusal?.message).toBe(
-      main === waiting ? 'waiting for target container main, which is not running' : undefined,
+      main === waiting
+        ? "waiting for container main to run, because it is this ephemeral container's targetContainerName"
+        : undefined,
     );
   });
 });

@@ -55,14 +55,14 @@ it('a drain plan names the PodDisruptionBudgets that would delay it', async () =
     return said;
   };
   expect(await planned('drain')).toContain(
-    'poddisruptionbudget/db covers 2 tasks on these nodes, and allows no evictions now',
+    'poddisruptionbudget/db limits the disruption of 2 tasks on these nodes, and allows no evictions now',
   );
   await client.updateStatus(PodDisruptionBudget, {
     ...budget,
     status: { ...budget.status, disruptionsAllowed: 1 },
   });
   expect(await planned('drain')).toContain(
-    'poddisruptionbudget/db covers 2 tasks on these nodes, and allows evicting 1 at a time',
+    'poddisruptionbudget/db limits the disruption of 2 tasks on these nodes, and allows evicting 1 at a time',
   );
   expect(await planned('lose')).not.toContain('poddisruptionbudget');
 });

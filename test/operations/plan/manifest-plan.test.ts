@@ -254,7 +254,9 @@ spec: {type: Service, ${spec}, template: {spec: {containers: ${containers}}}}
   expect(await line.gantry('plan -f -', { user, stdin: job('replicas: 2') })).toEqual({
     code: 0,
     out: 'the manifest is valid; 2 tasks would be created, 0 left unchanged and 0 terminated\n',
-    err: expect.stringMatching(/^warning: the plan omits task placement.* requires permission to list nodes/),
+    err: expect.stringMatching(
+      /^warning: the plan does not show where tasks would run.* requires permission to list nodes/,
+    ),
   });
   const { out } = await line.gantry('plan -o json -f -', { user, stdin: job('replicas: 1') });
   expect(JSON.parse(out)).toEqual({

@@ -106,7 +106,7 @@ it('spreads a service while keeping all its replicas ready, and finds no moves o
   expect({ code, fewest }).toEqual({ code: 0, fewest: 2 });
   expect(await run()).toMatchObject({
     code: 0,
-    out: 'no task moves would improve placement (objectives: room, spread)\n',
+    out: 'nothing to move: moving tasks would not improve placement for the objectives room, spread (see --for)\n',
   });
 });
 
@@ -114,7 +114,9 @@ it('abandons and reports a move whose replacement never becomes ready', async ()
   await serveTogether();
   const { code, out, err, fewest } = await run('n2');
   expect(out).toBe('0 moves (room, spread)\n');
-  expect(err).toContain('default/web-0-0 stays on n1: its replacement did not become ready in time\n');
+  expect(err).toContain(
+    "default/web-0-0 stays on n1: its replacement did not become ready within --timeout or the job's progress deadline\n",
+  );
   expect({ code, fewest }).toEqual({ code: 1, fewest: 2 });
 });
 
@@ -123,7 +125,7 @@ it('finds no moves if the only other node has been deleted', async () => {
   await cell.cluster.client.delete(Node, { name: 'n2' });
   expect(await run()).toMatchObject({
     code: 0,
-    out: 'no task moves would improve placement (objectives: room, spread)\n',
+    out: 'nothing to move: moving tasks would not improve placement for the objectives room, spread (see --for)\n',
   });
 });
 
@@ -133,6 +135,6 @@ it('reports a service that would benefit from a move but has maxSurge 0', async 
     code: 0,
     out:
       '0 moves (room, spread)\n' +
-      'the tasks of job default/web can be moved only with --allow-gaps, because spec.update.maxSurge is 0; benefit of moving them: job/web has 2 of its 2 tasks on n1; the move reduces this to 1\n',
+      'moving the tasks of job default/web causes downtime, because spec.update.maxSurge is 0; pass --allow-gaps to move them anyway. Benefit of moving them: job/web has 2 of its 2 tasks on n1; the move reduces this to 1\n',
   });
 });

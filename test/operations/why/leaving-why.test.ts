@@ -53,7 +53,7 @@ test("why reports the reason for a task's move and the state of its replacement"
 
 test('why reports that a task stays after an abandoned move, and nothing for a task that is not being moved', () => {
   expect(why([], 700)).toBe(
-    'stays on n2: it was being moved, because node n2 is drained, but no replacement became ready in time',
+    "stays on n2: it was being moved, because node n2 is drained, but the move was abandoned when no replacement became ready within the job's progress deadline",
   );
   const still = taskOf('web-0-0', { node: 'n2', status: {} });
   expect(whyLeaving(still, { jobs: [], tasks: [] } as unknown as ClusterSnapshot, startMs)).toBeUndefined();

@@ -47,7 +47,7 @@ it('the latest decision overrides the status, and a failed provider is not used 
   expect(poolOf(failing, { nodes: [], lastDecision, nowMs, monotonicMs: 0 })).toMatchObject({
     wanted: 7,
     leaving: [],
-    outage: "the node pool's machines cannot be provisioned",
+    outage: "the pool's machine provider failed, and no cause was recorded",
   });
   expect(
     poolOf(failing, { nodes: [], lastDecision, nowMs: nowMs + 61_000, monotonicMs: 0 }).outage,

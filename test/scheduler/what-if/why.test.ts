@@ -58,11 +58,11 @@ describe('why', () => {
     const [little, much] = [lending({ cpu: '1200m', memory: '0' }), lending({ cpu: '1', memory: '2Gi' })];
     const added = 'if one more node like n1 were added: n1-more';
     expect(texts(ask(little, batch))).toEqual([
-      'if node n1 reclaimed more unused resources from production tasks (currently reclaimable: cpu 1200m, memory 0): n1',
+      'if production tasks on node n1 left more of their requests unused (available for overcommit now: cpu 1200m, memory 0): n1',
       added,
     ]);
     expect(texts(ask(much, { ...batch, lentRoom: 'Never' }))).toEqual([
-      'if the task were allowed to use resources that other tasks request but do not use (lentRoom: Allowed): n1',
+      'if the task were allowed to use resources that other tasks request but do not use (set lentRoom: Allowed in the task spec): n1',
       added,
     ]);
     expect(texts(ask(little, { ...batch, priority: 200_000 }))).toEqual([added]);
@@ -256,7 +256,7 @@ it.each<[string, Record<string, string>, string | undefined]>([
   [
     'night',
     { cpu: '2' },
-    'reservation default/night holds its capacity in placeholder tasks, and none of them has enough unused capacity for this task',
+    'the capacity of Reservation default/night is split into units, and no single unit has enough left for this task',
   ],
   [
     'night',
@@ -266,7 +266,7 @@ it.each<[string, Record<string, string>, string | undefined]>([
   [
     'nihgt',
     { cpu: '1' },
-    "the task's label refers to Reservation default/nihgt, which does not exist or has not reserved any capacity",
+    "the task's gantry.dev/reservation label refers to Reservation default/nihgt, which does not exist or has not reserved any capacity",
   ],
 ])('explains why no unit fits a task with the label %s that requests %j', (name, requests, said) => {
   const labelsOf = (reservation: string) => ({ 'gantry.dev/reservation': reservation });

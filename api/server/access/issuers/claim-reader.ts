@@ -83,18 +83,28 @@ export function claimReader(
       if (resultOf(message, () => holds(claims)) !== true) throw tokenRejected(message);
     if (claimMappings.username.claim === 'email' && claims['email_verified'] === false)
       throw tokenRejected('the email address is not verified');
-    const name = resultOf('cannot evaluate the username mapping', () => username(claims));
+    const name = resultOf('cannot evaluate claimMappings.username of the authentication configuration', () =>
+      username(claims),
+    );
     if (typeof name !== 'string' || !nameShape.test(name))
-      throw tokenRejected('the claims contain no valid user name');
+      throw tokenRejected(
+        'its username claim is missing or invalid; a user name must be a string of 1 to 253 printable characters',
+      );
     if (name.startsWith(reserved)) throw tokenRejected(`user names must not start with "${reserved}"`);
-    const id = resultOf('cannot evaluate the uid mapping', () => uid(claims));
+    const id = resultOf('cannot evaluate claimMappings.uid of the authentication configuration', () =>
+      uid(claims),
+    );
     const extraEntries = extra.map(
       ({ key, read }) => [key, textsOf(resultOf(key, () => read(claims)))] as const,
     );
     const user: User = {
       name,
       groups: [
-        ...textsOf(resultOf('cannot evaluate the groups mapping', () => groups(claims)))
+        ...textsOf(
+          resultOf('cannot evaluate claimMappings.groups of the authentication configuration', () =>
+            groups(claims),
+          ),
+        )
           .filter((group) => nameShape.test(group) && !group.startsWith(reserved))
           .slice(0, maxGroups),
         groupNames.authenticated,

@@ -52,7 +52,9 @@ export class Evaluation {
       const value = this.run(program);
       const { members, text } = sizeOf(value);
       if (members > maxMembers || text > maxText)
-        throw new Error('the value of a policy variable exceeds the size limit');
+        throw new Error(
+          `the value of a policy variable exceeds the size limit of ${maxMembers} items or ${maxText} characters`,
+        );
       this.#size = { members: Math.max(members, this.#size.members), text: Math.max(text, this.#size.text) };
       return () => value;
     } catch (error) {

@@ -66,11 +66,11 @@ describe('the bandwidth limit of a task', () => {
     expect(bandwidthCauses(spec, 'spec')).toEqual([
       {
         field: 'spec.containers[0].resources.limits[gantry.dev/network-bandwidth]',
-        message: 'must be between 1k and 1P',
+        message: 'must be between 1k and 1P (bits per second for network, bytes per second for disk)',
       },
       {
         field: 'spec.containers[0].resources.limits[gantry.dev/disk-bandwidth]',
-        message: 'must be between 1k and 1P',
+        message: 'must be between 1k and 1P (bits per second for network, bytes per second for disk)',
       },
     ]);
   });

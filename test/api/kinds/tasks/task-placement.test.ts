@@ -60,7 +60,7 @@ describe('topologySpreadConstraints', () => {
     [
       'a key the selector has already',
       { matchLabelKeys: ['app'] },
-      /matchLabelKeys\[0\]: is already in labelSelector/,
+      /matchLabelKeys\[0\]: key "app" is already in labelSelector/,
     ],
     [
       'matchLabelKeys without a selector',

@@ -310,7 +310,7 @@ describe('binding a task that shares GPUs', () => {
     expect((await share('b', 600)).status).toBe(201);
     const refused = await share('c', 600);
     expect(refused.status).toBe(409);
-    expect(refused.body.message).toContain('no device has enough free capacity');
+    expect(refused.body.message).toContain('no GPU has enough free capacity');
     expect((await share('d', 400)).status).toBe(201);
     const devices = async (name: string) => (await server.get(`${tasks}/${name}`)).body.spec.devices;
     expect([await devices('a'), await devices('b'), await devices('d')]).toEqual([

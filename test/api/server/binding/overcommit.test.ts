@@ -83,7 +83,8 @@ describe('a task on reclaimed resources', () => {
     const { status, body } = await bind(server, 'late', 'n1', 'yes');
     expect({ status, message: body.message }).toEqual({
       status: 400,
-      message: 'lent: must be true or false',
+      message:
+        'lent: must be true or false (whether the task runs on resources that other tasks request but do not use)',
     });
   });
 });

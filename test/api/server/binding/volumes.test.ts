@@ -106,7 +106,12 @@ describe('a claim', () => {
       { storageClassName: 'fast' },
       'StorageClass "fast" does not provision one',
     ],
-    ['of a node unable to provision local volumes', 'plain', {}, 'node plain, which has no volume directory'],
+    [
+      'of a node without a volume directory in which to provision local volumes',
+      'plain',
+      {},
+      'node plain, which has no volume directory',
+    ],
     ['that names a nonexistent volume', 'n1', { volumeName: 'kept' }, 'is waiting for volume kept'],
   ] as const)('%s prevents its task from binding', async (_case, node, spec, message) => {
     const name = `c${message.length}`;

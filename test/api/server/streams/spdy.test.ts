@@ -264,12 +264,12 @@ describe("a command's streams", () => {
       `${channel.close} \u0000`,
     ]);
     expect(client.control(type.reset)).toHaveLength(1);
-    channels.close(1011, 'the connection to the other end of the stream was lost');
+    channels.close(1011, 'the connection between the client and the node agent was lost');
     await eventually('the error stream is closed', () => client.isEnded(error));
     client.socket.end();
     await served;
     expect(JSON.parse(client.data(error))).toMatchObject({
-      message: 'the connection to the other end of the stream was lost',
+      message: 'the connection between the client and the node agent was lost',
     });
     expect(messages.at(-1)).toBe('closed 1000');
   });

@@ -326,7 +326,7 @@ describe('a changed storage version', () => {
   it('warns without a webhook that objects will lose fields, and reverting it restores them', async () => {
     const { v1, url, versions, changed } = await upgraded('None');
     expect(String(changed.headers['warning'])).toContain(
-      'stored objects use (spec.length); these objects lose those fields when they are next updated: default/a',
+      'are still in use: spec.length; the following objects lose those fields when they are next updated: default/a',
     );
     await change(url, {
       spec: { versions: versions.map((each: Json) => ({ ...each, storage: !each.storage })) },

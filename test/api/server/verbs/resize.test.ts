@@ -75,7 +75,8 @@ describe('resize', () => {
     const { body } = await resize({ cpu: '1500m', memory: '64Mi' });
     expect(condition(body, 'PodResizePending')).toMatchObject({
       reason: 'Deferred',
-      message: 'the task requests cpu 1500m, but only 1 of the 2 on its node is available to it',
+      message:
+        'the task requests cpu 1500m, but the node currently has only 1 available for this task, out of 2 in total',
     });
     expect(await setAside()).toBe(1500);
     const agent = { user: nodeUser(`n${serial}`) };

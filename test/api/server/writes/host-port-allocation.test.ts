@@ -98,6 +98,6 @@ describe('a dynamic host port', () => {
     const binding = { metadata: { name: 'late' }, target: { kind: 'Node', name: 'full' } };
     const { status, body } = await server.post(`${tasks}/late/binding`, binding);
     expect(status).toBe(409);
-    expect(body.message).toContain('all dynamic host ports are in use');
+    expect(body.message).toContain('all host ports that can be assigned automatically are in use');
   });
 });

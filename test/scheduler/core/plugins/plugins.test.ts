@@ -129,7 +129,7 @@ describe('score explanations', () => {
       gpu,
     );
     expect(whyOn(cell, 'n2', 'Fragmentation', gpu)).toBe(
-      'expected GPU fragmentation increases by 400 thousandths of a GPU',
+      'placing the task here increases GPU fragmentation (free GPU capacity that typical tasks cannot use) by 400 thousandths of a GPU',
     );
   });
 
