@@ -33,8 +33,9 @@ const waiting = {
 };
 
 /**
- * Lets test files share a process. Reloading the modules for each file would add about 50% to the test time.
- * The V8 flag enlarges the young generation of the heap, which reduces garbage collections.
+ * Settings that speed up the tests. Test files share a process, because reloading the modules for each file
+ * would add about 50% to the test time. `--max-semi-space-size` gives V8 more memory for short-lived objects,
+ * so that it collects garbage less often.
  */
 const sharedProcess = { isolate: false, execArgv: ['--max-semi-space-size=64'] };
 

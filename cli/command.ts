@@ -14,7 +14,10 @@ export interface CommandContext {
   io: Output;
   clock: Clock;
   env: Readonly<Record<string, string | undefined>>;
-  /** Aborts on Ctrl-C. */
+  /**
+   * An AbortSignal that fires when the user presses Ctrl-C. Pass it to requests and waits so that they are
+   * cancelled.
+   */
   signal: AbortSignal;
   stdin(): Promise<Buffer>;
   /** The standard streams as raw byte streams. */

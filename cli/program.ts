@@ -157,8 +157,9 @@ function optionOf({ flags, description, default: value, choices, repeatable }: C
 
 /**
  * Rewrites kubectl-style flags that the `commander` library cannot parse. For example, `--watch=true` becomes
- * `--watch`, `--wait=false` becomes `--no-wait`, and `-o=yaml` loses its `=`. If the command has no such
- * plain or `--no-…` flag, the boolean flag is removed.
+ * `--watch`, `--wait=false` becomes `--no-wait`, and `-o=yaml` becomes `-oyaml`. An argument that only
+ * restates the default is dropped: `--watch=false` disappears if the command has `--watch` but no
+ * `--no-watch`.
  */
 function plainFlags(words: readonly string[], rows: readonly CommandRow[]): string[] {
   const flags = rows.flatMap((row) => row.flags ?? []).map((flag) => flag.flags);

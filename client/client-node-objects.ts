@@ -7,9 +7,10 @@ import type { Resource } from '../api/kinds/resources.ts';
 import type { KubeObject } from '../api/meta/object-meta.ts';
 
 /**
- * Resolves to `Model` if it is a type from @kubernetes/client-node, and to `never` otherwise. A client-node
- * type is recognized by its `metadata.creationTimestamp`, which is a Date. Objects of other types do not
- * match, so they still get the normal type checks.
+ * Lets client methods such as `create` and `update` accept objects typed with @kubernetes/client-node, such
+ * as V1Pod, besides Gantry's own types. This type equals its argument if that is a client-node type, and
+ * `never` otherwise. Any other object must therefore still match Gantry's type. A client-node type is
+ * recognized by its `metadata.creationTimestamp`, which is a Date instead of a string.
  */
 export type ClientNodeObject<Model> = Model extends { metadata?: infer Metadata }
   ? 'creationTimestamp' extends keyof NonNullable<Metadata>
@@ -63,8 +64,9 @@ function withWireNames(value: unknown, parent?: string): unknown {
   if (typeof value !== 'object' || value === null || value instanceof Date) return value;
   return Object.fromEntries(
     Object.entries(value).map(([key, child]) => {
-      // Do not rename the keys under a JSON schema's `properties`, because they are field names that the user
-      // chose.
+      // @kubernetes/client-node renames some API fields, for example `default` to `_default`, and the code
+      // below restores the API names. Leave the keys under a CRD schema's `properties` alone: the user chose
+      // them, and may really have a field named `_default`.
       if (parent === 'properties') return [key, withWireNames(child)];
       const name = wireName(key);
       return [name, userData.has(name) ? child : withWireNames(child, name)];

@@ -28,7 +28,8 @@ export interface GetParameters {
    */
   at?: number | undefined;
   /**
-   * Reads the contents of a ConfigMap or Secret at this revision, even if the object has since been deleted.
+   * If set, the request returns a ConfigMap or Secret as it was at this cluster-wide resourceVersion, even if
+   * the object has since been changed or deleted.
    */
   asOf?: string | undefined;
   signal?: AbortSignal | undefined;
@@ -59,8 +60,9 @@ export interface WatchParameters
    */
   resourceVersion?: string | undefined;
   /**
-   * How long ago the caller received `resourceVersion`. The server uses this to detect and reject a
-   * resourceVersion from before the store was restored from a backup.
+   * How many milliseconds ago the caller received `resourceVersion`. This lets the server detect a restore
+   * from backup. If the store was at a lower revision at some later time, its revisions have gone backward,
+   * and the server rejects the watch.
    */
   heldMs?: number | undefined;
   /**
@@ -134,7 +136,10 @@ export interface Eviction {
   namespace: string;
   name: string;
   uid?: string;
-  /** A machine-readable CamelCase reason. `message` is the human-readable explanation. */
+  /**
+   * Why the task is evicted, as a CamelCase identifier. It becomes the reason of the task's DisruptionTarget
+   * condition.
+   */
   reason: string;
   message: string;
   /**
@@ -162,16 +167,19 @@ export interface Plan {
   revision?: string;
   binds: readonly Bind[];
   /**
-   * The tasks to preempt for this plan of binds as a whole, rather than for a single bind. Allowed only in an
-   * AllOrNothing plan. If such a plan preempts any task, the tasks in `binds` are not bound yet. They are
-   * only nominated for their nodes.
+   * The tasks to preempt in order to make room for all the tasks in `binds` together. Allowed only if `mode`
+   * is AllOrNothing.
+   *
+   * Preempted tasks take time to terminate. So if anything is preempted, the tasks in `binds` are not bound
+   * yet. Each one only gets a nominated node, as in Kubernetes preemption.
    */
   evictions?: readonly Eviction[];
 }
 
 /**
- * The result of binding one task, in an API call that binds many tasks at once (a scheduler's plan). It is an
- * Error on failure. It is `undefined` if the task was bound to its node or nominated for it.
+ * The outcome for one task when a scheduler binds many tasks in one API call: an Error on failure, or
+ * `undefined` on success. A task that must first wait for preempted tasks to terminate also counts as a
+ * success. Such a task only gets a nominated node for now.
  */
 export type BindResult = Error | undefined;
 

@@ -66,7 +66,8 @@ export interface ReconcileContext extends Caches {
    */
   client: Client;
   /**
-   * Aborts when the reconcile exceeds `timeoutMs`, leadership is lost, or the runtime is stopped forcibly.
+   * An AbortSignal that tells the reconcile to stop. It fires when the reconcile times out, when this process
+   * loses leadership, or when the controllers are stopped forcibly.
    */
   signal: AbortSignal;
   events: EventRecorder;

@@ -202,9 +202,11 @@ export class EventRecorder {
   }
 
   /**
-   * Creates several Events in one transaction. Events in `ids` that were already written to the server are
-   * skipped. Returns the entries that were written, or an empty list if the transaction fails. The caller
-   * writes the remaining Events one by one.
+   * Saves API requests by creating several Events in one transaction. `ids` identifies the Events that are
+   * waiting to be sent. Only those that do not exist on the server yet go into the transaction.
+   *
+   * Returns the Events that were created, which is none if the transaction fails. The caller sends the rest
+   * one by one.
    */
   async #createBatch(ids: readonly string[]): Promise<readonly Entry[]> {
     const entries = ids.flatMap((id) => this.#entries.get(id) ?? []).filter(({ written }) => written === 0);
@@ -251,7 +253,8 @@ export class EventRecorder {
   }
 
   /**
-   * Creates the Event and returns its `count` on the server. The recorder's own count may already be higher.
+   * Creates the Event on the API server, and returns the number of occurrences (`count`) that was saved. The
+   * event may occur again while the request is in flight. Such occurrences are not included.
    */
   async #create(entry: Entry): Promise<number> {
     const { count } = entry;

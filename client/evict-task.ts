@@ -19,10 +19,10 @@ export interface EvictionOptions extends Pick<DeleteParameters, 'gracePeriodSeco
 }
 
 /**
- * Evicts a task, and returns one of two results:
- * - `ending`: the task is terminating.
- * - `leaving`: the task keeps running while its replacement starts. It runs until the replacement is ready,
- *   or until the wait for the replacement times out. The caller may then evict the task again.
+ * Evicts a task. The result says whether the task is already shutting down:
+ * - `'ending'`: yes, the task is terminating.
+ * - `'leaving'`: not yet. The task keeps running until its replacement is ready on another node. If the
+ *   replacement is not ready in time, the eviction is abandoned, and the caller may try again.
  *
  * Throws ApiError TooManyRequests if a disruption budget forbids the eviction. May also throw NotFound or
  * Conflict.

@@ -47,9 +47,11 @@ export interface LeaderElectionOptions {
   /** Called after leadership has ended and `onStarted` has returned. */
   onStopped?: () => void;
   /**
-   * How long candidates wait before they take over a lease that has not been renewed. Defaults to 15 s.
-   *
-   * The defaults of the next two options are 10 s (`renewDeadlineMs`) and 2 s (`retryPeriodMs`).
+   * The timing of the election, with the same meanings as in client-go:
+   * - `leaseDurationMs`: how long other candidates wait before they take over a Lease that is not being
+   *   renewed. Defaults to 15 s.
+   * - `renewDeadlineMs`: how long the leader keeps leading without a successful renewal. Defaults to 10 s.
+   * - `retryPeriodMs`: the pause between attempts to acquire or renew the Lease. Defaults to 2 s.
    */
   leaseDurationMs?: number;
   renewDeadlineMs?: number;
@@ -96,7 +98,10 @@ export class LeaderElection {
   #observed: Lease | undefined;
   /** The last observed resourceVersion of the Lease, or undefined if the Lease does not exist. */
   #observedVersion: string | undefined;
-  /** The monotonic time at which `#observedVersion` was first observed. */
+  /**
+   * When this candidate last saw the Lease change, on the local monotonic clock. The Lease counts as expired
+   * one lease duration after this time.
+   */
   #observedMs = 0;
 
   constructor(options: LeaderElectionOptions) {

@@ -82,15 +82,16 @@ export class Reflector<T extends KubeObject> {
   readonly #random: Random;
   readonly #loop: Loop;
   /**
-   * The resourceVersion of the last list or event that was delivered, or undefined if a new list is needed.
-   * The next field, `#versionMs`, is the monotonic time at which that version was received.
+   * The resourceVersion from which the next watch resumes: that of the last list or watch event delivered.
+   * Undefined if the reflector must list again first.
    */
   #version: string | undefined;
   #versionMs = 0;
   #isRestored = false;
   /**
-   * The number of failed requests to the API server that each took at least `slowFailureMs`. The count is
-   * reset whenever the server sends data.
+   * Makes the reflector back off further and further from an overloaded API server. Counts the requests that
+   * took seconds to fail, which suggests overload, because requests to a stopped server fail at once. Resets
+   * to 0 when the server sends data.
    */
   #slowFailures = 0;
 

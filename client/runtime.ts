@@ -1,12 +1,14 @@
 /**
- * Runs controllers in one process, with one shared informer per kind and one work queue and worker loop per
- * controller.
+ * Runs several controllers in one process, like the Manager of controller-runtime. The controllers share one
+ * informer per kind. Each controller has its own work queue and worker loop.
+ *
+ * Invariant: no reconcile runs before every cache has synced, or after `stop` has resolved.
+ *
+ * This example runs two controllers until the caller aborts them, such as on shutdown or loss of leadership:
  *
  *   const runtime = new ControllerRuntime({ client, component: 'gantry-controllers', logger });
  *   runtime.add(jobController).add(nodeController);
- *   await runtime.run(signal);        // until the signal aborts: SIGTERM, or leadership lost
- *
- * Invariant: no reconcile runs before every cache has synced, or after `stop` has resolved.
+ *   await runtime.run(abortSignal);
  */
 import { setMaxListeners } from 'node:events';
 import type { Resource } from '../api/kinds/resources.ts';

@@ -1,4 +1,7 @@
-/** The environment that the CLI passes to the commands that start and stop clusters. */
+/**
+ * What the commands that start and stop clusters need from the CLI process that calls them, such as terminal
+ * output, environment variables and kubeconfig paths.
+ */
 import { homedir } from 'node:os';
 import type { Clock } from '../lib/clock.ts';
 import type { Output } from './output.ts';

@@ -1,6 +1,9 @@
 /**
- * Derives three things from a local cluster's `--name`: the cluster's directory, a name that is unique on
- * this machine, and the name of the kubeconfig context.
+ * Turns a local cluster's `--name` into:
+ * - the directory that holds the cluster's state
+ * - a unique ID for naming the cluster's cgroups and network namespaces, so that clusters on one host do not
+ *   collide
+ * - the name of the cluster's kubeconfig context
  */
 import { createHash } from 'node:crypto';
 import { join, resolve } from 'node:path';

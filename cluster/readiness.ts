@@ -57,7 +57,11 @@ export async function waitForApiServer(
   }
 }
 
-/** Describes the node agent that `gantry server` and `gantry join` wait for until it is ready. */
+/**
+ * After starting a node agent, `gantry server` and `gantry join` wait for its Node to become Ready. These
+ * details let them tell the new agent's status from a stale one: the address that the Node must report, and
+ * the old agent process.
+ */
 export interface ExpectedAgent {
   address: string;
   /**
@@ -79,9 +83,10 @@ export function isReadyNow(
 ): boolean {
   const ready = conditionOf(status.conditions, 'Ready');
   if (ready?.status !== 'True') return false;
-  // No agent process for this node runs on this machine. If the caller is waiting for one to start
-  // (`expected`), the node is not ready yet. Otherwise, assume that the node is simulated, and trust its
-  // Ready condition.
+  // If this machine has no agent process for the node, there are two cases. A caller that passed `expected`
+  // is waiting for an agent to start here, so the node is not ready yet. Other callers ask only about the
+  // nodes of a local cluster, where a node without an agent is assumed to be simulated. For those, the Ready
+  // condition is enough.
   if (!agent) return expected === undefined;
   if (!isAlive(agent) || agent.pid === expected?.replaces?.pid) return false;
   if (expected && !status.addresses?.some(({ address }) => address === expected.address)) return false;
@@ -169,8 +174,10 @@ function isSettled({ metadata, status }: Job): boolean {
 }
 
 /**
- * Polls `check` until the components are ready. `check` returns the name of a component that is not ready
- * yet, or undefined once all are ready. If `check` throws, the component named by `part` counts as not ready.
+ * Waits for Gantry components, such as the API server, to become ready. Polls `check`, which gives the name
+ * of a component that is not ready yet, or undefined once all are ready.
+ *
+ * `part` is the component name to show in the timeout error if `check` only throws and never names one.
  */
 export async function waitFor(
   part: string,

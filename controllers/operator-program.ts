@@ -130,7 +130,8 @@ function kill({ pid }: { pid?: number | undefined }, signal: 'SIGTERM' | 'SIGKIL
   try {
     process.kill(-pid, signal);
   } catch {
-    // The process group has already exited.
+    // Ignore the error: kill fails if the process group has already exited, and then there is nothing to
+    // stop.
   }
 }
 

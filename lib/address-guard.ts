@@ -45,8 +45,9 @@ export interface AddressGuardOptions {
    */
   own?: () => Iterable<string>;
   /**
-   * Defines exceptions to the `own` option, which lists additional addresses to block. Return true to allow
-   * requests to such an address anyway.
+   * An optional callback that can allow requests to an address that the `own` option above would block. For
+   * example, a node's address can be allowed when the request goes to the ingress proxy's public port. The
+   * callback cannot unblock the built-in ranges.
    */
   isOffered?: (address: string) => boolean;
   /** The DNS resolver. Defaults to the system's resolver. */

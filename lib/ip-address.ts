@@ -15,8 +15,9 @@ export const familyNames: Readonly<Record<Family, FamilyName>> = { 4: 'IPv4', 6:
 const addressBits: Readonly<Record<Family, number>> = { 4: 32, 6: 128 };
 
 /**
- * Addresses of both IP families are represented as bigints, and IPv4 addresses start at this value (0.0.0.0).
- * It is well above the last IPv6 address, so that an IPv6 range and an IPv4 range are never adjacent.
+ * IPv6 and IPv4 addresses are stored as bigints on one number line. An IPv6 address is its own 128-bit value.
+ * An IPv4 address is its 32-bit value plus this offset. The offset leaves a gap between the two families, so
+ * that code that merges adjacent ranges never joins an IPv6 range with an IPv4 range.
  */
 const firstIpv4 = 1n << 129n;
 
@@ -118,8 +119,8 @@ export function parseRanges(text: string): AddressRange[] {
 }
 
 /**
- * Returns the network of an address with a prefix length: `10.0.0.7/24` is in 10.0.0.0/24. Returns undefined
- * if the text is invalid.
+ * Parses CIDR notation and ignores the host bits. For example, `10.0.0.7/24` gives the range 10.0.0.0/24.
+ * Returns undefined if the text is invalid.
  */
 export function networkOf(text: string): AddressRange | undefined {
   const [, address = '', bits = ''] = /^([^/]+)\/(\d{1,3})$/.exec(text) ?? [];

@@ -27,8 +27,9 @@ export class Memo<K, V> {
 const maxTextLength = 10_000;
 
 /**
- * Caches computed results like `Memo`, using the JSON text of a value as the key. This is useful because
- * thousands of tasks often have identical specs.
+ * A bounded cache for the results of a pure function whose input is an object. Two inputs share a result if
+ * they serialize to the same JSON. For example, thousands of tasks with identical specs need only one
+ * computation.
  */
 export class JsonMemo<V> {
   readonly #results: Memo<string, V>;

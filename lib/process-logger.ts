@@ -10,8 +10,9 @@ import { ignore } from './logger.ts';
 
 export function processLogger(name: string, fd = 1): Logger {
   if (!fstatSync(fd).isFile()) return pino({ name }, pino.destination(fd).on('error', ignore));
-  // Ignore write errors on stderr too. The supervisor redirects stderr to the same log file as stdout, so
-  // writes to both can fail. Node.js and libraries write their warnings to stderr.
+  // Node.js and libraries write warnings to stderr. Gantry's process supervisor redirects stderr to the same
+  // log file as stdout, so those writes fail when the disk is full. Ignore such errors, so that a warning
+  // cannot crash the process.
   if (fd === 1) process.stderr.on('error', ignore);
   return pino({ name }, fileDestination(name, fd));
 }

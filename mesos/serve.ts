@@ -31,8 +31,9 @@ export interface MesosFlags {
    */
   trustLoopback?: boolean;
   /**
-   * The path of the ACL file that specifies which principals may use which roles. If unset, all roles are
-   * allowed.
+   * The path of a Mesos ACL file. It says which principals (authenticated framework identities) may use which
+   * Mesos roles (the groups among which resources are shared). If unset, any principal may use any Mesos
+   * role.
    */
   acls?: string;
   /** Comma-separated principals that may see all frameworks and change agents. */

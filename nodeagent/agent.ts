@@ -335,8 +335,9 @@ export class NodeAgent {
   }
 
   /**
-   * Retries in-place task resizes that were deferred. To do so, it sends an empty resize patch, which makes
-   * the API server check again whether the node has enough free resources.
+   * Retries in-place resizes that were deferred because the node had no room. In Gantry, the API server
+   * decides whether a resize fits, and it does so on each request to the `resize` subresource. The desired
+   * resources are already in the task's spec, so an empty patch is enough to trigger a new check.
    */
   async #retryResizes(): Promise<void> {
     for (const { uid } of this.records) {

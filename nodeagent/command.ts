@@ -1,7 +1,7 @@
 /**
  * Runs system tools (runc, mount, umoci, …) with argument arrays, never through a shell. The tools get a
- * fixed environment, so that the agent's variables do not leak into them. The commands that start a task are
- * run by start-command.ts instead.
+ * fixed environment, so that the agent's variables do not leak into them. For the tool calls that are made at
+ * every task start, use start-command.ts, which costs the agent less CPU per call.
  */
 import { ApiError } from '../api/meta/api-error.ts';
 import { systemClock } from '../lib/clock.ts';

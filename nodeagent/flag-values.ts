@@ -142,7 +142,10 @@ export function amounts(given: string, name: string): Record<string, string> {
   return Object.fromEntries(pairs(given, name).map(([key, amount]) => [key, canonicalQuantity(amount)]));
 }
 
-/** Parses a per-second rate, such as `10G`. */
+/**
+ * Parses a bandwidth, such as `10G`. The unit depends on the flag: bits per second for the network, and bytes
+ * per second for the disk.
+ */
 export function rate(given: string, name: string): string {
   const problem = rateProblem(given);
   if (problem) throw invalidFlag(name, `${problem}, not ${JSON.stringify(given)}`);

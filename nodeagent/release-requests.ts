@@ -110,8 +110,8 @@ export async function takeRelease(
       `cannot unpack the uploaded Gantry release, because the archive is incomplete or corrupt: ${stderr.trim()}`,
     );
   }
-  // If this version has already been unpacked, keep the existing directory. That directory has the same
-  // content as the new copy, and may be in use.
+  // If the same Gantry build was uploaded before, keep its directory and discard the files just unpacked.
+  // They are identical, and processes may be running from the existing directory.
   const isThere = (await readdir(directory)).includes(version);
   await (isThere ? rm(draft, { recursive: true }) : rename(draft, release));
   return release;

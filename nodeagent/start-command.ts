@@ -43,7 +43,11 @@ export function tryStartCommand(
   });
 }
 
-/** Like `runCommand` in command.ts: returns the tool's stdout, and throws if it fails. */
+/**
+ * Runs a system command that is needed to start a task, such as `mount`, and returns its stdout. Throws if
+ * the command fails. It costs the agent less CPU time than `runCommand` in command.ts, and otherwise behaves
+ * the same.
+ */
 export async function runStartCommand(
   command: string,
   args: readonly string[],

@@ -109,14 +109,15 @@ export class TaskReports {
 
   async #report(task: Task, record: TaskRecord): Promise<void> {
     const { client, node, usageOf, logger } = this.#options;
-    // Compute the new status from two inputs: the task's spec as the agent stored it, and the task's current
-    // status on the API server.
+    // Use the agent's copy of the spec, which leaves out a resize that has not been admitted yet. Use the API
+    // server's copy of the status, so that conditions set by other components are preserved.
     const seen = { ...record.task, status: task.status };
     const status = taskStatus({ ...record, task: seen }, node, this.#clock.now());
     const usage = usageOf?.(record.uid);
     const isLast = isTerminal(status.phase);
     if (usage && shouldReportUsage(task.status.usage, usage, isLast)) status.usage = usage;
-    // Do not report a terminal phase for a task that is being deleted, because being stopped is not a
+    // A task that is being deleted keeps its last reported phase until the agent removes the object. Unlike
+    // the kubelet, the agent reports no terminal phase for it, because being stopped would look like a
     // failure. Also never change a terminal phase that was already reported.
     if (task.metadata.deletionTimestamp && isLast) return;
     if (isTerminal(task.status.phase) && task.status.phase !== status.phase) return;

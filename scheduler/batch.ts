@@ -24,8 +24,8 @@ export interface UnschedulableTask {
 }
 
 /**
- * A preemption that the scheduler has decided on but not carried out. Capacity is already held for the
- * preempting task. The receiver of the scheduling decisions (`Batch`) must still evict the victims.
+ * A preemption that the scheduler has planned but not carried out. Capacity on the node is already set aside
+ * for the preempting task, but the victims have not been evicted yet.
  */
 export interface Displacement {
   queued: QueuedTask;

@@ -62,10 +62,11 @@ export class ClusterState {
   readonly #onHoldChange: (key: string) => void;
 
   /**
-   * `onEvent` is called for every change that may let a pending task fit.
-   *
-   * The scheduler can hold capacity on a node for a pending task. `onHoldChange` is called with the task's
-   * key when that capacity becomes usable or is lost.
+   * Both callbacks tell the scheduler when to retry pending tasks:
+   * - `onEvent` reports each cluster change that may let some pending task fit.
+   * - `onHoldChange` names one pending task that is waiting for capacity set aside for it on a node. It is
+   *   called when the wait may be over: the capacity is now free, it will not become free after all, or the
+   *   node was changed or removed.
    */
   constructor(
     onEvent: (event: ClusterEvent) => void,

@@ -2,12 +2,13 @@
  * Schedules a batch of tasks from the queue, one at a time. Each decision takes the earlier placements into
  * account. A batch runs synchronously, so nothing else can change the cluster state between its decisions.
  *
- * If a task fits on no node, that result is reused for equivalent tasks until something frees capacity
- * (`snapshot.reliefs`). A backlog of a million identical tasks therefore needs only one scan of the nodes.
+ * If a task fits on no node, that result is reused for equivalent tasks until something frees capacity. A
+ * backlog of a million identical tasks therefore needs only one scan of the nodes.
  *
- * An unschedulable task may preempt other tasks. Capacity is held for it while the victims terminate, and it
- * is scheduled again once the capacity is free. The members of a gang are scheduled together
- * (gang-placement.ts, gang-preemption.ts).
+ * A task that fits on no node may preempt other tasks. While the victims terminate, the scheduler sets their
+ * capacity aside for the task. Once the capacity is free, it makes another attempt to place the task.
+ *
+ * The members of a gang are scheduled together (gang-placement.ts, gang-preemption.ts).
  */
 import { timestamp } from '../api/meta/object-meta.ts';
 import type { CapacityHold } from './backfill/capacity-holds.ts';
@@ -47,8 +48,12 @@ interface ParkRequest {
   /** If the unschedulable tasks form a gang, this field identifies the gang's job. */
   gang?: string;
   /**
-   * An optional value that splits up a group of equivalent unschedulable tasks. The scheduling queue retries
-   * the tasks of a group together. Tasks with different values are put in separate groups.
+   * For a gang, the number of members that must still be placed together. If too few members exist yet, the
+   * value is the name of the gang's job instead.
+   *
+   * The queue groups identical unschedulable tasks, and assumes that if one does not fit, none does. But a
+   * gang of 2 may fit where a gang of 100 identical tasks does not. The queue therefore groups tasks only if
+   * this value is equal too.
    */
   need?: string | number;
   /**
@@ -228,9 +233,13 @@ export class Decider {
   }
 
   /**
-   * Marks the tasks as unschedulable in the scheduling queue. An earlier attempt may have earmarked capacity
-   * for these tasks that running tasks still occupy. If that capacity can still become free, the tasks keep
-   * waiting for it. Otherwise this method calls `tryPreemption`.
+   * Decides what happens to a task, or a gang of tasks, that does not fit right now.
+   *
+   * An earlier attempt may have set capacity aside for the tasks, for example by starting a preemption. If
+   * the tasks will still fit there once the current occupants terminate, they keep that capacity. Otherwise
+   * they lose it, and try a new preemption if they are allowed to.
+   *
+   * In both cases, the tasks go back to the queue as unschedulable and wait for a retry.
    */
   #parkUnschedulable(
     together: readonly QueuedTask[],
@@ -354,9 +363,11 @@ export class Decider {
   }
 
   /**
-   * The scheduler can hold capacity on a node for a pending task. This method releases the task's own hold,
-   * so that the task can be placed on that node. If the task then fits only without the holds of
-   * lower-priority pending tasks, those holds are released too.
+   * Prepares for another attempt to place a pending task. An earlier attempt may have set capacity aside for
+   * the task on a node (a "hold"). Held capacity counts as used and would block the task itself, so this
+   * method releases the hold and returns it.
+   *
+   * If the only remaining obstacles on that node are holds for lower-priority tasks, they are released too.
    */
   #takeHold({ uid }: SchedulingTask): CapacityHold | undefined {
     const inTheWay = this.#state.holds.isReady(uid) ? this.#state.holds.lowerPriorityThan(uid) : [];

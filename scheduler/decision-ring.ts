@@ -12,7 +12,10 @@ export interface DecisionRecord {
   node: string;
   /** The task's job, if the task was placed as a member of a gang. */
   gang?: string;
-  /** The node's weighted total score. `scores` holds each plugin's score. Both are unset for gang members. */
+  /**
+   * The total score of the node on which the task was placed. Scores are not recorded for gang members, which
+   * are placed as a group.
+   */
   score?: number;
   scores?: readonly { plugin: string; score: number }[];
 }

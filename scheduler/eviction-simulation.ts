@@ -27,8 +27,12 @@ interface Trial {
 }
 
 /**
- * Simulates removing the `leaving` tasks from a node. Returns true if the scheduler would then place `task`
- * on that node, and would find another node for every task in `moving`.
+ * Checks whether removing some tasks from a node would make room for the pending `task`. The check is a
+ * simulation, and leaves the cluster state unchanged.
+ *
+ * `leaving` lists all the tasks to remove. `moving` is the subset of them that must keep running elsewhere.
+ * The result is true if the scheduler would place the pending task on that node, and would find another node
+ * for every task in the subset.
  */
 export function fitsWithout(
   { state, schedule }: SimulationContext,

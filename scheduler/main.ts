@@ -58,7 +58,8 @@ async function main(): Promise<void> {
 }
 
 /**
- * Opens the recording file, renaming the previous recording to `.old`. A write error, such as a full disk,
+ * Opens the file given by `--record`. The scheduler writes all of its inputs there, so that its decisions can
+ * be replayed later. An existing file is first renamed to `<file>.old`. A write error, such as a full disk,
  * stops the recording but not the scheduler.
  */
 async function openRecording(file: string, logger: Logger): Promise<WriteStream> {

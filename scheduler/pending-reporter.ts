@@ -45,9 +45,10 @@ interface Report {
 const workers = 8;
 const refreshMs = 30_000;
 /**
- * How long to wait before writing a pending status for a task that is preempting other tasks. If the task is
- * bound within this time, the write is skipped. The task's nominated node is visible in its status even
- * during the delay.
+ * How long to wait before writing to a preempting task's status why the task is not scheduled yet. If the
+ * victims terminate quickly and the task is bound within this time, the delay saves that write.
+ *
+ * `status.nominatedNodeName` is not delayed, because the API server sets it when it evicts the victims.
  */
 const preemptionReportDelayMs = 1_000;
 /**
@@ -90,8 +91,10 @@ export class PendingReporter {
   }
 
   /**
-   * Records that the API server has set the task's `status.nominatedNodeName` to this node. If the cached
-   * copy of the task does not have that value yet, the copy is marked as stale.
+   * Tells the reporter that a preemption has set the task's `status.nominatedNodeName` to `node`. The
+   * informer cache may not show that update yet, and a status write based on the older version would fail
+   * with a conflict. In that case, the reporter postpones its next write for the task until the cache catches
+   * up.
    */
   nominated(key: string, node: string): void {
     const report = this.#reports.get(key);

@@ -23,8 +23,9 @@ export interface PlacedTask extends Resident {
   /** The latest version of the task from the API server. Undefined until the bind is confirmed. */
   task: Task | undefined;
   /**
-   * The version of the task's spec (see `specVersionOf`) on which the scheduler's resource accounting is
-   * based. Undefined until the API server confirms the bind.
+   * Identifies the revision of the task's spec for which the scheduler last checked the task's resources. It
+   * is derived from `metadata.generation`. While it stays the same, the task has not been resized, and
+   * updates to the task need no recount. Undefined until the API server confirms the bind.
    */
   specVersion: string | undefined;
   /** Whether the scheduler has placed the task but the API server has not confirmed the bind yet. */
@@ -114,12 +115,15 @@ export function holdEntryFor({
 }
 
 /**
- * Returns the resources that terminating a task would free on its node. A Reservation holds capacity with
- * placeholder tasks, and other tasks can run inside that capacity. `left` is the unused capacity of the
- * placeholder, or undefined if there is no placeholder.
- * - Without a placeholder, the task frees everything that it requests.
- * - A placeholder frees only its unused capacity.
- * - A task inside a placeholder frees only its `pods` resource. The rest stays reserved.
+ * Returns the resources that would become free on a node if the given task terminated. Normally, that is
+ * everything the task requests.
+ *
+ * Reservations are the exception. A Reservation holds capacity through a placeholder task, and other tasks
+ * run in that capacity. `left` is the unused part of that capacity, or undefined if no placeholder is
+ * involved.
+ * - If the given task is the placeholder, only the unused part becomes free.
+ * - If the given task runs in reserved capacity, its resources stay reserved. It only stops counting toward
+ *   the node's pod limit.
  */
 export function freedBy({ requests, unitUse }: Footprint, left: Footprint['requests'] | undefined) {
   if (!left) return requests;
@@ -140,9 +144,11 @@ export function specVersionOf(task: Task): string {
 }
 
 /**
- * Reports whether two records of a task's resources, ports and PersistentVolumeClaims are equal. `counted` is
- * what the scheduler has already charged to the task's node, and `reported` is what the task now reports. If
- * `reported` lists no GPU devices, the devices are not compared.
+ * Reports whether an updated task still uses the same resources, ports and PersistentVolumeClaims, and has
+ * the same labels. If so, the scheduler does not have to redo its accounting for the task's node. `counted`
+ * is what the scheduler has on record, and `reported` comes from the updated task.
+ *
+ * If the updated task names no GPU devices, it is assumed to still use the ones on record.
  */
 export function areAlike(counted: Footprint, reported: Footprint): boolean {
   const compared = ({ requests, ports, claims, identity, devices, unitUse }: Footprint): unknown[] => [

@@ -47,8 +47,8 @@ export interface PlanCommitterOptions {
 /** The maximum number of requests that the plan committer sends to the API server concurrently. */
 const maxInFlight = 4;
 /**
- * The minimum interval between two batches of task bindings. The fixed overhead of one API request costs as
- * much as many bindings, so the delay lets tasks that arrive close together share a request.
+ * The minimum interval between two requests that bind tasks to nodes. An API request is expensive compared
+ * with one more binding in it. Waiting briefly lets tasks that arrive close together share a request.
  */
 const gatherMs = 10;
 const evictionsPerCall = 250;
@@ -95,7 +95,10 @@ export class PlanCommitter {
     }
   }
 
-  /** Starts a request and tracks it as in flight. `act` must never reject. */
+  /**
+   * Runs a function that sends an API request, and counts the request as in flight until it finishes. The
+   * function must handle its own errors, because nothing here catches a rejected promise.
+   */
   #start(act: () => Promise<void>): void {
     this.#metrics.plans++;
     this.#startedMs = this.#clock.monotonicMs();

@@ -31,8 +31,9 @@ export interface QueuedTask {
   /** The number of failed scheduling attempts. */
   attempts: number;
   /**
-   * `sinceMs` is when the task entered the queue. A task that stays pending for a long time is retried
-   * periodically, and `longTurnMs` is the time of its last such retry. Both are monotonic times.
+   * When the task entered the queue, on the monotonic clock. After a long wait, the scheduler may move other
+   * tasks to make room for this one, so the queue retries it periodically. The field below is the time of the
+   * last such retry.
    */
   sinceMs: number;
   longTurnMs: number;
@@ -81,9 +82,9 @@ export interface QueueOptions {
 const maxBackoffMs = 10_000;
 const parkedForMs = 5 * 60_000;
 /**
- * The queue retries a group of equivalent unschedulable tasks gradually. When a cluster event may make the
- * tasks schedulable, the queue first retries `wokenAtFirst` of them. For each task that is then placed, the
- * queue retries `wokenByOne` more tasks.
+ * How many of a group of equivalent unschedulable tasks to retry when a cluster event may have made room for
+ * them. An event may make room for only a few tasks, so retrying a huge group at once would waste work.
+ * Instead, each task that gets placed triggers the retry of two more.
  */
 const wokenAtFirst = 32;
 const wokenByOne = 2;
@@ -214,17 +215,19 @@ export class SchedulingQueue {
   }
 
   /**
-   * Marks a task as unschedulable, which the code calls parking it. Equivalent tasks are parked in one group,
-   * identified by `key`. The task's count of failed attempts increases, unless `alike` is true. `alike` means
-   * that the scheduler did not try this task, but reused the result of an equivalent task.
+   * Sets an unschedulable task aside until a cluster event may help it. Tasks with the same `key` have the
+   * same scheduling requirements, and wait as one group.
+   *
+   * Each failed attempt lengthens the task's backoff. Pass `alike: true` if the scheduler made no attempt,
+   * and only reused the result of an equivalent task. The backoff then does not grow.
    */
   park(queued: QueuedTask, { key, filters }: ParkingReason, { alike = false } = {}): void {
     if (queued.place !== 'deciding') return;
     if (!alike) this.#countFailure(queued);
     queued.refusedMs = this.#clock.monotonicMs();
-    // Unschedulable tasks are grouped by equivalence class. If this task's class has changed since its last
-    // failed attempt, the classes of the other tasks in its old group may have changed too. Retry all tasks
-    // in that group.
+    // Unschedulable tasks are grouped by a key that depends partly on the cluster, such as on the state of
+    // their PersistentVolumeClaims. If this task's key has changed since its last attempt, the same cluster
+    // change may affect the other tasks with the old key. Retry them all, so that they are regrouped too.
     if (queued.parkedAs !== undefined && queued.parkedAs !== key)
       this.#wakeClass(queued.parkedAs, Number.POSITIVE_INFINITY);
     const parked = this.#parked.get(key) ?? { filters: new Set(), tasks: new Set() };
@@ -266,11 +269,12 @@ export class SchedulingQueue {
   }
 
   /**
-   * Retries a few unschedulable tasks that have the same scheduling requirements as the given task. Call this
-   * method in these cases:
-   * - The given task has been placed.
-   * - It has started a preemption.
-   * - It leaves the scheduling queue before the scheduler could retry it.
+   * Retries two more unschedulable tasks that have the same scheduling requirements as the given task. The
+   * queue retries such tasks a few at a time, so that it wastes little work if none of them fits.
+   *
+   * Call this method when the given task is placed or starts a preemption, because the next tasks may then
+   * succeed too. Also call it when the task is removed while its own retry is still queued, so that other
+   * tasks get that turn.
    */
   wakeEquivalent({ parkedAs }: QueuedTask): void {
     if (parkedAs !== undefined) this.#wakeClass(parkedAs, wokenByOne);

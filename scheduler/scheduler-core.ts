@@ -47,7 +47,10 @@ export interface SchedulerCoreOptions {
   onWork?: () => void;
 }
 
-/** Identifies a task when the outcome of its bind or preemption is reported. */
+/**
+ * The `namespace/name` and UID of a task. The UID keeps a late API response from being applied to a newer
+ * task with the same name.
+ */
 export interface TaskReference {
   key: string;
   uid: string;
@@ -105,7 +108,10 @@ export class SchedulerCore {
     this.#decider = new Decider({ profile, state: this.state, queue: this.queue, mayPreempt, lends });
   }
 
-  /** Returns a rolling hash of all decisions so far. */
+  /**
+   * Returns a hash of all placement and preemption decisions so far. Comparing the hashes of two runs on the
+   * same input is a cheap way to check that the scheduler is deterministic.
+   */
   get decisionHash(): string {
     return this.#decider.hash.toString();
   }
@@ -142,8 +148,9 @@ export class SchedulerCore {
   }
 
   /**
-   * Handles a pending task that belongs to another scheduler. If the task has a nominated node, this
-   * scheduler holds capacity for the task on that node.
+   * Tracks a pending task that another scheduler is responsible for. That scheduler may have preempted tasks
+   * on a node to make room for it, which shows as `status.nominatedNodeName`. Set the task's capacity aside
+   * on that node, so that this scheduler does not fill the room with its own tasks.
    */
   #setForeign(task: Task): void {
     const { nominatedNodeName: node } = task.status;

@@ -1,14 +1,12 @@
 /**
- * The scheduler. Informers update its model of the cluster (the cluster state) and its queue of pending
- * tasks. While this process is the leader, a loop takes batches of tasks from the queue and chooses their
- * nodes (decider.ts). The loop submits the decisions for each batch to the API server in one request, called
- * a plan.
- *
- *   watch → cluster state, queue → decideBatch → plan → watch
+ * The scheduler. Informers keep its model of the cluster and its queue of pending tasks up to date. While
+ * this process is the leader, a loop takes batches of tasks from the queue and chooses their nodes
+ * (decider.ts). The loop submits the decisions for each batch to the API server in one request, called a
+ * plan. The informers then report the bound tasks back to the scheduler.
  *
  * Invariants:
- * - Every decision is applied to the cluster state before the next decision is made.
- * - If a bind fails, it is undone in the cluster state, and the task is tried again.
+ * - Every decision is applied to the model before the next decision is made.
+ * - If a bind fails, it is undone in the model, and the task is tried again.
  * - Only the API server knows for certain whether a task is bound.
  */
 import { defaultScheduler, names, systemNamespace } from '../api/kinds/names.ts';

@@ -398,8 +398,9 @@ export const followAnnotation = 'gantry.dev/follow';
 export const runPolicyAnnotation = 'gantry.dev/run-policy';
 
 /**
- * A task's run policy determines what happens to the task when its node is lost (tasks/run-policy.ts). This
- * is the default policy.
+ * The default for what happens to a task whose node becomes unreachable. With AtLeastOnce, the task is
+ * replaced even though it may still be running, so two copies can run until the node reconnects. See
+ * tasks/run-policy.ts.
  */
 export const defaultRunPolicy = 'AtLeastOnce';
 

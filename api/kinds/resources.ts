@@ -1,8 +1,11 @@
 /**
- * Typed handles that clients use for each kind: its names at run time and its object type at compile time.
- * Loads no schemas, so that API clients start quickly.
+ * Exports one constant for each API kind, such as `Job`. Pass the constant to the API client to say which
+ * kind to read or write. The client builds the URL from the constant, and TypeScript infers the type of the
+ * result. For example, this call returns an object of type `Job`:
  *
- *   const web = await client.get(Job, { namespace: 'default', name: 'web' }); // web: Job
+ *   const web = await client.get(Job, { namespace: 'default', name: 'web' });
+ *
+ * This file loads no schemas, so that API clients start quickly.
  */
 import type { KubeObject } from '../meta/object-meta.ts';
 import { apiVersionOf, type KindNames, names } from './names.ts';
@@ -213,7 +216,11 @@ const foreignResources = [
   names.PriorityLevelConfiguration,
 ].map((kindNames) => resource<KubeObject>(kindNames));
 
-/** All built-in kinds, with owners before the objects that they create. Bulk deletion follows this order. */
+/**
+ * All built-in kinds. When a namespace is deleted, its objects are deleted in this order. Owners, such as
+ * Deployments, come before the objects that they create, so that they do not recreate objects that were just
+ * deleted.
+ */
 export const builtinResources: readonly Resource<KubeObject>[] = [
   HorizontalPodAutoscaler,
   Workflow,

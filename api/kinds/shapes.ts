@@ -148,8 +148,9 @@ interface ListOptions {
   /** The fields that identify an item, so that server-side apply can track ownership per item. */
   mapKeys?: string[];
   /**
-   * The field that identifies an item in a strategic merge patch. If false, such a patch replaces the whole
-   * list.
+   * The name of the field by which a strategic merge patch matches up list items, such as `name` for
+   * containers. Defaults to the first of `mapKeys`. Pass `false` instead of a name to make a patch replace
+   * the whole list.
    */
   mergeKey?: string | false;
 }

@@ -51,8 +51,12 @@ export const kubernetesYaml: ParseOptions & DocumentOptions & SchemaOptions = {
 };
 
 /**
- * Reports whether YAML 1.2 reads this unquoted word as a string. Call it only for words that kubectl reads as
- * a boolean or a number. For example, `yes` is a boolean to kubectl, but a string in YAML 1.2.
+ * kubectl parses some unquoted YAML words, such as `yes` and `1_000`, as booleans or numbers, although YAML
+ * 1.2 defines them as strings. Gantry keeps such a word as a string if it appears in a string field. This
+ * function recognizes those words.
+ *
+ * `word` must be something that kubectl parses as a boolean or a number. Ordinary strings, such as `hello`,
+ * are not recognized.
  */
 export function isStringInYaml12(word: string): boolean {
   return /^(?:y|yes|on|n|no|off)$/i.test(word) || /_|^[-+]?0[bB]/.test(word);

@@ -68,7 +68,10 @@ export interface Backend {
   metrics: Metrics;
   certificates: CertificateExpiryTracker;
   tokens: ServiceAccountTokens;
-  /** The permissions granted by RBAC roles. Gantry's own components do not need roles. */
+  /**
+   * Looks up the permissions that a user has through RBAC role bindings. The built-in permissions of Gantry's
+   * own components, such as the scheduler, are not included. Those are hard-coded in access/authorize.ts.
+   */
   grants: Grants;
   /** The HTTP client for servers that extend the API, such as webhooks. */
   extensions: ExtensionClient;

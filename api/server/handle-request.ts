@@ -123,9 +123,12 @@ async function runPipeline(pipeline: Pipeline, facts: RequestFacts, rawPath: str
   if (!verb) throw methodNotAllowed(request.method);
   authorizeResource(pipeline, { user, verb, path, query });
   if (remote) return proxyWithinLimits(pipeline, remote, { request, path, user });
-  // Check whether the request creates a review object, such as a TokenReview. The lookup includes the
-  // request's namespace, so that a namespaced URL never matches a cluster-scoped review kind. Otherwise a
-  // RoleBinding in one namespace could grant permission to create a cluster-scoped review.
+  // Review kinds, such as TokenReview, are answered directly and never stored, so they have their own
+  // handler.
+  //
+  // A cluster-scoped review kind must be recognized only if the URL has no namespace. The request was
+  // authorized above for the namespace in its URL. A user with only a RoleBinding could otherwise create a
+  // cluster-scoped review by adding that namespace to the URL.
   const review = reviewKindOf(path.group, path.version, path.resource, path.namespace);
   requireServable(request.headers['accept'], Boolean(review) || plainSubresources.has(path.subresource));
   const handle = review

@@ -92,8 +92,9 @@ function readOnly(paths: readonly string[], handle: ProtectedRoute['handle']): P
 const metricsHeaders = { 'content-type': 'text/plain; version=0.0.4; charset=utf-8' };
 
 /**
- * The discovery route. It is also the fallback for unlisted paths, because API groups are added and removed
- * at run time.
+ * Serves API discovery and the OpenAPI documents. This route also gets every path that no other route
+ * matches. Discovery paths such as `/apis/example.com/v1` cannot be listed in advance, because API groups are
+ * added and removed at run time.
  */
 const discovery = readOnly(['/', '/api', '/apis', '/openapi/v2', '/openapi/v3'], handleDiscovery);
 

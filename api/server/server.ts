@@ -126,8 +126,9 @@ export interface ApiServer {
    */
   advertise(own: ApiServerAddress, authority?: () => string): void;
   /**
-   * Reconciles APIServices until the server is closed. `clientCa` is the PEM certificate of the CA that signs
-   * client certificates.
+   * Starts the aggregation layer, which reconciles APIServices until the server is closed. `clientCa` is the
+   * CA certificate (PEM) that signs client certificates. It is published in a ConfigMap, so that aggregated
+   * API servers can authenticate the same clients.
    */
   aggregate(clientCa: string): void;
   /**
@@ -243,8 +244,9 @@ function setServersHeader({ headers }: ApiRequest, response: ApiResponse, server
 }
 
 /**
- * Authenticates service account and bootstrap tokens. Bootstrap tokens are valid only for the API server's
- * own audience.
+ * Builds the function that maps a service account token or bootstrap token to its user. The caller of that
+ * function can name the audience that the token must be valid for, as a TokenReview does. The default
+ * audience is the API server itself. Bootstrap tokens are rejected for any other audience.
  */
 function tokenUsers(backend: Backend): Parameters<typeof withTokens>[1] {
   return (token, audience = tokenAudience) =>

@@ -53,8 +53,9 @@ interface Member {
 
 const defaultDeadlineMs = 2000;
 /**
- * If nothing arrives on the streams from an etcd member for this long, the client checks that the member is
- * alive. gRPC keepalive pings cannot replace this check, because they may not be sent often enough.
+ * If an etcd member sends nothing on its streams for this long, the client checks that the member is alive
+ * with a status request. gRPC keepalive pings would detect a dead member too slowly, because they are sent
+ * only every 10 seconds.
  */
 const quietMs = 1000;
 /**

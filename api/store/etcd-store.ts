@@ -143,8 +143,9 @@ export class EtcdStore implements Store {
   async transact(transaction: Transaction): Promise<TransactionResult> {
     checkTransaction(transaction);
     const diskFull = diskShortage(this.#dataDirectory);
-    // Use ServiceUnavailable (503) rather than InsufficientStorage, because other servers may have space and
-    // clients fail over only after a 503.
+    // Reject puts while the disk of this machine's etcd member is full. Use ServiceUnavailable (503) rather
+    // than InsufficientStorage, because clients try another API server only after a 503, and that server's
+    // machine may have free space.
     if (diskFull && transaction.operations.some(({ type }) => type === 'put'))
       throw new ApiError('ServiceUnavailable', diskFull);
     const keys = transaction.compares.map(({ key }) => this.#keys.key(key));

@@ -1,19 +1,16 @@
 /**
- * An etcd watch that survives reconnects without losing or repeating events. The field `next` holds the first
- * revision that has not been delivered yet.
+ * An etcd watch that survives reconnects without losing or repeating events. Each rule below avoids a fault
+ * that was observed in the etcd3 package's own watcher or in etcd 3.4.23.
  *
- * Each of the following rules avoids a fault that was observed in the etcd3 package's own watcher or in etcd
- * 3.4.23:
- * - `next` advances only when events are delivered, never because of a response header. Events older than
- *   `next` are dropped.
- * - etcd may split a response into fragments. The fragments are joined before any event is delivered.
- * - The watch fails with Expired if its start revision was compacted. It also fails if etcd's revision has
- *   gone backward, or if a different etcd cluster responds.
- * - After a reconnect, the watch resumes one revision before `next`. Resuming at `next` would be unsafe if
- *   etcd had compacted exactly that revision. etcd would accept the watch, although that revision's delete
- *   events may already be lost.
- * - Because the watch resumes one revision early, etcd must send the last delivered event again. If it does
- *   not, etcd was restored from a backup and has since reached the same revision number.
+ * - The watch's position advances only when it delivers events, never because of the revision in a response
+ *   header. Events that were already delivered are dropped.
+ * - etcd may split a response into fragments. They are joined before any event is delivered.
+ * - The watch fails with Expired if its start revision was compacted, if etcd's revision has gone backward,
+ *   or if a different etcd cluster responds.
+ * - After delivering revision 100, the watch reconnects at 100, not at 101. If etcd had compacted at exactly
+ *   101, it would accept a watch from 101 but could omit that revision's delete events.
+ * - Reconnecting at 100 also makes etcd resend the last delivered event. If newer events arrive without it,
+ *   etcd was restored from a backup and is reusing revision numbers. The watch then fails with Expired.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Etcd3, IDuplexStream, IWatchRequest, IWatchResponse } from 'etcd3';
@@ -53,15 +50,17 @@ export class EtcdWatch implements Watch {
   /** The next revision that this watch has to deliver to its handler. */
   #next: Revision;
   /**
-   * `#seen` is the last revision that this watch delivered to its handler, and `#last` is the last event in
-   * that revision. The current revision that etcd reports must never be lower than `#seen`.
+   * The last revision that this watch delivered, used to detect data loss. If etcd keeps reporting a lower
+   * revision after a reconnect, it has lost writes, for example in a restore from backup. The watch then
+   * fails with Expired.
    */
   #seen: Revision = 0;
   #last: StoreEvent | undefined;
   /**
-   * Whether etcd's history is known to match the events that this watch has already delivered. After a
-   * reconnect, the watch confirms the match when etcd resends the last delivered event. Also true if the
-   * watch has not delivered any event yet.
+   * False after a reconnect, until the watch has ruled out that etcd was restored from a backup in the
+   * meantime. A restored etcd reuses revision numbers for different writes. The watch rules this out when
+   * etcd resends the last delivered event unchanged. If no event was delivered yet, there is nothing to check
+   * and this stays true.
    */
   #isSameHistory = true;
   #clusterId: string | undefined;

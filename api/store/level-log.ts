@@ -53,8 +53,8 @@ export interface LevelLogOptions {
   /** The disk space to keep free for LevelDB's own compaction. */
   reserveBytes: number;
   /**
-   * Called after a write has failed, to tell the owner that the LevelDB database must be reopened. The call
-   * is delayed until the disk has enough free space for reopening. It may happen more than once.
+   * Asks the code that opened the LevelDB database to reopen it, which is necessary after a failed write. The
+   * log calls this on every later write attempt, but only once the disk has enough free space for reopening.
    */
   onBroken: () => void;
 }
@@ -173,9 +173,9 @@ export class LevelLog implements RevisionLog {
     { sync, reserveBytes }: { sync: boolean; reserveBytes: number },
   ): Promise<void> {
     if (this.#failure) {
-      // After a failed write, the on-disk log must be closed and reopened, which `#onBroken` requests.
-      // Reopening can fail on a full disk, so wait until there is free space. Until then, the log stays open
-      // for reads.
+      // An earlier write failed, so LevelDB must be reopened before it can take writes again. Ask the code
+      // that opened the database to do that, but only once the disk has free space. Reopening can fail on a
+      // full disk, whereas the open database still serves reads.
       if (this.#freeBytes() >= fullBytes) this.#onBroken();
       throw this.#failure;
     }

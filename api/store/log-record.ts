@@ -1,11 +1,15 @@
 /**
- * How the embedded store's log looks on disk (format 1).
+ * Defines how the embedded store lays out its data in LevelDB (format 1). The first byte of a LevelDB key
+ * gives the record type:
  *
- *   'L' u64 revision, u16 sub  ->  u8 type, u64 createRevision, u64 version, u64 lease, u32 key length, key, value
- *   'E' u64 lease id           ->  f64 ttl seconds
- *   'M/…'                      ->  text
+ * - 'L' is one put or delete. The LevelDB key continues with the revision (u64) and the operation's index
+ *   within that revision (u16). The record holds the operation type (u8), createRevision (u64), version
+ *   (u64), lease ID (u64), the length of the changed key (u32), that key, and its value.
+ * - 'E' is a lease. The LevelDB key continues with the lease ID (u64). The record holds the TTL in seconds
+ *   (f64).
+ * - 'M' is metadata stored as text, such as the format number under `M/format`.
  *
- * All integers are big endian, so that the order of the keys is the order of the revisions.
+ * All integers are big-endian, so that LevelDB's key order is also revision order.
  */
 import type { LogPosition } from './key-index.ts';
 import type { LeaseRecord, LogEntry } from './revision-log.ts';

@@ -30,8 +30,9 @@ import { expired, RevisionError } from './store-errors.ts';
 export const migrationRecordKey = 'moved';
 
 /**
- * The progress of a data migration from one store to another. The destination store contains this record as
- * soon as the first key has been copied.
+ * The record that `gantry store move` writes to the destination store before it copies any data. It lets the
+ * API server refuse a partly copied store. It also holds the revision from which the destination continues
+ * counting.
  */
 export interface MigrationRecord {
   /** The last revision of the store from which the data is migrated. */
@@ -63,8 +64,9 @@ export class MigratedStore implements Store {
   #pendingOffset: Promise<Revision> | undefined;
 
   /**
-   * `read` loads the revision offset: the number to add to every revision of the wrapped store. The first
-   * store operation calls `read`. If that call fails, the next operation tries again.
+   * Wraps `store` and adds an offset to all of its revisions, so that resourceVersions keep increasing after
+   * a migration from another store. The `read` callback loads that offset during the first store operation.
+   * If loading fails, the next operation tries again.
    */
   constructor(store: Store, read: () => Promise<Revision> = () => continuedFrom(store)) {
     this.#store = store;

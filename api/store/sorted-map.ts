@@ -22,8 +22,9 @@ export function byteOrder(key: string): string {
 }
 
 /**
- * Returns the exclusive upper bound for the keys that begin with `prefix`, or undefined if there is no bound.
- * Both `prefix` and the result use the encoding that `byteOrder` produces.
+ * Returns the exclusive upper bound of the keys that begin with `prefix`. For example, `jobs/` gives `jobs0`.
+ * Returns undefined for the empty prefix, which has no bound. A non-ASCII prefix must first be converted with
+ * `byteOrder`, which makes one character of each UTF-8 byte. The result has that form too.
  */
 export function endOfPrefix(prefix: string): string | undefined {
   if (prefix === '') return undefined;

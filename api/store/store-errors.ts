@@ -17,7 +17,11 @@ export class RevisionError extends ApiError {
     this.#formatMessage = words;
   }
 
-  /** Returns a copy of the error in which each store revision number is increased by `offset`. */
+  /**
+   * Returns a copy of this error with `offset` added to the revisions in its message, such as "revision 5 was
+   * compacted". After a store migration, clients see all revisions shifted by an offset, and error messages
+   * must show the same numbers.
+   */
   later(offset: Revision): RevisionError {
     const { revision, bound } = this.#numbers;
     return new RevisionError(

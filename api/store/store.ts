@@ -107,8 +107,9 @@ export interface WatchHandler {
    */
   onEvents(events: StoreEvent[], revision: Revision): void;
   /**
-   * Reports that the watched keys have had no further changes up to `revision`. Not every store calls this: a
-   * store that would have to poll for this information never does.
+   * The store calls this callback to say that the handler has received every event up to `revision`, even if
+   * none of the watched keys changed. Do not rely on it: a store that would have to poll for this information
+   * never calls it.
    */
   onProgress?(revision: Revision): void;
   /**

@@ -57,8 +57,12 @@ export const patch: CommandFunction<PatchOptions> = async (context, args, option
 };
 
 /**
- * Dry-runs the patch as a JSON merge patch (--type=merge) and returns the resulting object. Returns undefined
- * in three cases: the user set --type, the patch is not a strategic merge patch, or the dry run fails.
+ * Previews what the patch would do if it replaced lists (--type=merge), as `gantry patch` did by default in
+ * earlier releases. The default is now a strategic merge, which merges lists by key. The caller compares the
+ * two results and warns if they differ.
+ *
+ * Returns undefined if the preview, a dry run, fails. Also returns undefined if no warning is needed, because
+ * the user passed --type or the patch is not being sent as a strategic merge.
  */
 async function withListsReplaced(
   client: Client,

@@ -21,8 +21,8 @@ export function section(key: string, entries: readonly Entry[]): Entry[] {
 }
 
 /**
- * Returns a heading with its entries, like the `section` function. If there are no entries, omits the heading
- * too.
+ * Builds a section of `describe` output: the heading `key` with the entries under it. If there are no
+ * entries, returns an empty list, so that nothing is printed.
  */
 export function optionalSection(key: string, entries: readonly Entry[]): Entry[] {
   return entries.length === 0 ? [] : [{ key, entries }];

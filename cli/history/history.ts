@@ -80,7 +80,10 @@ function asMade(object: AnyObject, { labels = {}, annotations = {} }: Edit): Any
   return { ...object, metadata: { ...object.metadata, labels, annotations } };
 }
 
-/** Returns the object's generation as a version such as `v3`, the form that `undo --to` accepts. */
+/**
+ * Formats `metadata.generation` as the label that `gantry history` shows and `gantry undo --to` accepts. For
+ * example, generation 3 becomes `v3`.
+ */
 function versionOf({ metadata: { generation } }: AnyObject): string {
   return generation === undefined ? '' : `v${generation}`;
 }
@@ -106,12 +109,11 @@ function outcomeNotes(object: AnyObject): string[] {
 }
 
 /**
- * Finds out who changed `before` into `after`, by comparing their managedFields. Returns the first of these
- * that applies:
- * - The newest entry that only `after` has.
- * - An entry that names the cluster itself as the manager, if managedFields has shrunk. A write by one of
- *   Gantry's own components adds no entry, but can remove fields from existing entries.
- * - The newest entry of `after`.
+ * Infers who made a change by comparing the object's managedFields before and after it:
+ * - If the change added entries, the newest of them names the author.
+ * - If it added none, but the JSON of managedFields got shorter, the author is reported as "the cluster".
+ *   Gantry's own components never add an entry, but their writes can remove fields from existing entries.
+ * - Otherwise, the newest existing entry is the best guess.
  */
 function editOf(
   after: AnyObject,

@@ -20,8 +20,8 @@ export interface KubeconfigOptions {
 /** The minimum certificate lifetime that signers accept. */
 const shortestSeconds = 600;
 /**
- * How much earlier than requested an issued certificate may expire before the difference is reported. Some
- * tolerance is needed because the signer's clock may be behind.
+ * The command prints a warning if the issued certificate's lifetime is shorter than requested by more than
+ * this margin. The margin prevents a false warning when the signer's clock is behind.
  */
 const tolerableMs = 10 * 60_000;
 

@@ -9,15 +9,16 @@ import type { CommandContext } from '../command.ts';
 
 export interface NodeWork<T> {
   /**
-   * The nodes to contact, grouped so that the nodes in a group share an image directory. The request is sent
-   * only to the first node of each group.
+   * The nodes on which to perform an image operation, such as a pull. Nodes that store their images in the
+   * same directory form one group. Only the first node of each group is contacted, because the others then
+   * see the same images.
    */
   groups: readonly (readonly Node[])[];
   /** The subject of the request, such as an image name, for progress and error messages. */
   what: string;
   /**
-   * Creates the request to send to a node. A request body can be sent only once, so this function is called
-   * again for each group of nodes.
+   * Builds the HTTP request, such as an image upload. It is called once for every node that is contacted,
+   * because a streamed request body can be sent only once.
    */
   request: () => NodeRequest;
   onDone: (answer: T, nodes: readonly Node[]) => void;

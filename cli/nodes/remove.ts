@@ -52,8 +52,11 @@ export const remove: CommandFunction<DrainOptions> = async (context, args, optio
 };
 
 /**
- * Removes the etcd member of a control plane server that is down. If the server is still running, returns the
- * Conflict error instead of throwing it. Returns undefined if the machine is not a control plane server.
+ * If the machine is a control plane server that is down, removes its etcd member. The result is one of:
+ * - 'removed': the etcd member was removed.
+ * - A Conflict error: the API server refused, because the machine is still running. The error is not thrown,
+ *   because the caller can still remove the machine's Node.
+ * - undefined: the machine is not a control plane server, or the user may not remove etcd members.
  */
 async function removeDeadServer(client: Client, name: string): Promise<'removed' | ApiError | undefined> {
   try {

@@ -22,8 +22,9 @@ export interface LogView {
   query: LogQuery;
   printer: LinePrinter;
   /**
-   * Whether this log is shown together with other logs. If so, a container that has not started produces no
-   * message or error.
+   * True if the command shows the logs of several containers together. The command then silently skips a
+   * container that will never start, instead of reporting an error among the other logs. Without --follow, it
+   * also skips a container that has not started yet.
    */
   oneOfMany: boolean;
 }

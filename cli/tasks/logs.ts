@@ -137,8 +137,9 @@ async function guessScope(name: string, session: Session, isPast: boolean): Prom
 }
 
 /**
- * Returns the label selector for a job's tasks, after checking that the job exists. If `isPast` is true, the
- * check is skipped. The job may have been deleted while the logs of its tasks still exist.
+ * Returns the label selector for a job's tasks. Throws NotFound if the job does not exist, unless `isPast` is
+ * set. `isPast` means that the user asked for earlier logs (--since or --since-time, without --follow), which
+ * can still be available after the job was deleted.
  */
 async function jobScope(name: string, { client, namespace }: Session, isPast = false): Promise<LogScope> {
   if (!isPast) await client.get(Job, { namespace, name });

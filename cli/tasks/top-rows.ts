@@ -1,4 +1,4 @@
-/** Defines the `gantry top` commands and their flags. Each command is a row in the CLI's command table. */
+/** Declares the subcommands of `gantry top`, with their arguments, flags and help text. */
 import type { CommandRow } from '../command.ts';
 import { allNamespaces, type CommandFlag, selector } from '../command-flags.ts';
 

@@ -99,10 +99,11 @@ async function tasksByNode(
 }
 
 /**
- * Returns three table cells for a node, each with a CPU and a memory amount:
- * - RESERVED: what the node's tasks have reserved.
- * - FORECAST: what those tasks are expected to use.
- * - RECLAIMED: reserved but unused resources that have been allocated to other tasks.
+ * Returns the overcommit columns of `gantry top nodes` for one node. Each shows a CPU and a memory amount:
+ * - RESERVED: the total requests of the node's regular tasks.
+ * - FORECAST: how much those tasks are expected to actually use.
+ * - RECLAIMED: the total requests of the extra tasks that run on capacity that the regular tasks requested
+ *   but do not use.
  */
 function reserveCells(status: Node['status'], tasks: readonly Task[]): string[] {
   const taken = sumAllocatedResources(tasks);

@@ -13,7 +13,10 @@ export interface ClusterConfig {
    * used.
    */
   servers?: readonly string[];
-  /** The kubeconfig file that stores `servers`, and the name of the cluster entry in that file. */
+  /**
+   * Where the client saves an updated list of API server URLs, so that later runs can fail over to them: a
+   * kubeconfig file, and the name of the cluster entry in it.
+   */
   serversFile?: { path: string; cluster: string };
   /** The PEM-encoded CA certificates. Defaults to the system's CAs. */
   ca?: string;

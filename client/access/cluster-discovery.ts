@@ -26,8 +26,9 @@ export function serverUrlOf(text: string): string {
       `${JSON.stringify(text)} is not a valid server address: expected HOST, HOST:PORT or an https URL`,
     );
   const path = pathname === '/' ? '' : (pathname ?? '');
-  // The URL parser omits the default HTTPS port, so check whether the original text ends in `:443`. Also use
-  // port 443 if the text is a full URL that has no port.
+  // An address without a port, such as `api.example.com`, gets the API server's default port, 6443. A full
+  // URL without a port gets 443. The URL parser reports an explicit `:443` as no port, so look for that in
+  // the unparsed address.
   const given = port || (text.includes('://') || text.endsWith(':443') ? '443' : String(defaultServerPort));
   return `https://${hostname}:${given}${path}`;
 }

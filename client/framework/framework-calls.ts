@@ -14,8 +14,8 @@ export interface CallsOptions {
   id: string | undefined;
   onError: (error: unknown) => void;
   /**
-   * Called when the framework's code calls `finish`. The returned promise resolves when all pending event
-   * handlers have returned.
+   * Lets a Mesos framework's pending event handlers complete before the framework shuts down. The shutdown
+   * calls this function first, and waits for its promise before it sends TEARDOWN to the Mesos master.
    */
   onFinish: () => Promise<void>;
   /** Called after the TEARDOWN call has been sent to the master. */

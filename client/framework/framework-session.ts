@@ -159,8 +159,11 @@ export class FrameworkSession {
   }
 
   /**
-   * Passes resource offers to the framework's offer handler. That handler may wait for other events, so it
-   * runs concurrently with the handlers of those events.
+   * Passes Mesos resource offers to the framework's offer handler, then declines the offers that it did not
+   * use.
+   *
+   * The offer handler runs outside the queue that delivers other Mesos events one at a time. Otherwise an
+   * offer handler that waits for a task status update, for example, would block that update and deadlock.
    */
   async #offer(offers: readonly FrameworkOffer[]): Promise<void> {
     this.#calls.offered(offers);

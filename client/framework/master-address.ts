@@ -12,8 +12,8 @@ export const masterLease = { namespace: systemNamespace, name: 'gantry-mesos' };
 export const masterAddressAnnotation = 'gantry.dev/address';
 
 /**
- * Returns the URL of the leading master in the current kubeconfig context's cluster. Throws ApiError NotFound
- * if no master has ever run there.
+ * Returns the URL of the Mesos master that is currently the leader, in the cluster that the current
+ * kubeconfig context points to. Throws ApiError NotFound if that cluster has never run a Mesos master.
  */
 export async function leadingMaster(): Promise<string> {
   const client = connect(await loadClusterConfig());
@@ -30,7 +30,7 @@ export async function leadingMaster(): Promise<string> {
   }
 }
 
-/** Returns the master's URL. Only a master on a loopback address uses plain HTTP. */
+/** Turns a Mesos master's `host:port` into a URL: `http://` for a loopback address, otherwise `https://`. */
 function urlOf(address: string): string {
   return `${isLoopback(new URL(`http://${address}`).host) ? 'http' : 'https'}://${address}`;
 }

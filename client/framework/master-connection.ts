@@ -22,8 +22,8 @@ export interface MasterAccess {
 const path = '/api/v1/scheduler';
 const maxRedirects = 5;
 /**
- * How long to wait for a response from the master. The same timeout applies between events, until the master
- * has reported its heartbeat interval.
+ * How long to wait for the Mesos master to respond to a request. This is also how long a new event stream
+ * from the Mesos master may stay silent, until the master announces its heartbeat interval.
  */
 const deadlineMs = 30_000;
 const missedHeartbeats = 4;

@@ -1,6 +1,9 @@
 /**
- * The path of the sandbox (working directory) inside a Mesos task. If a volume is mounted at this path, the
- * node agent writes the container's output to files in that volume. A task that runs as a plain process,
- * without a container, cannot have mounts. The agent still makes this volume available to such a task.
+ * The path of a Mesos task's working directory, which Mesos calls the sandbox. If a container mounts an
+ * emptyDir volume here, the node agent copies the container's output to files in that volume.
+ *
+ * Nothing can be mounted for a task that runs as a plain process, without a container. For such a task, the
+ * agent replaces this path with the volume's directory on the host, in the working directory and in
+ * environment variables.
  */
 export const sandboxPath = '/mnt/mesos/sandbox';

@@ -35,8 +35,8 @@ export interface FaultRule {
   verb?: Verb;
   kind?: string;
   /**
-   * `nth` selects the first call to fail: the nth call that matches this rule, counting from 1. `times` is
-   * how many matching calls fail in a row. Both default to 1.
+   * Which of the calls that match this rule get the fault. For example, with `nth: 3, times: 2`, the third
+   * and fourth matching calls fail. Both values default to 1.
    */
   nth?: number;
   times?: number;

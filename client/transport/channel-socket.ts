@@ -47,7 +47,7 @@ export class ChannelSocket {
     socket.resume();
   }
 
-  /** Aborts when either side closes the connection. */
+  /** An AbortSignal that fires when the connection closes, whichever side closed it. */
   get gone(): AbortSignal {
     return this.#gone.signal;
   }

@@ -18,7 +18,10 @@ export class DeadConnection extends ApiError {}
 /** The error for a request that was sent but whose response was lost. The request may have taken effect. */
 export class ResponseLost extends ApiError {}
 
-/** When a server fails a liveness probe, the client aborts its requests to that server with this error. */
+/**
+ * The error for requests that the client gave up on because their API server seems to be frozen. The client
+ * detects this by sending `GET /livez` to a silent server and getting no response in time.
+ */
 export class ServerUnresponsive extends Error {}
 
 export interface ExchangeOptions {

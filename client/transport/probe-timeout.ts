@@ -12,7 +12,10 @@
 import type { Random } from '../../lib/random.ts';
 
 const shortestMs = 2_000;
-/** The maximum probe timeout, which must stay below the 30 s request timeout. */
+/**
+ * The longest that the client waits for an API server to answer a health check (`GET /livez`). This must stay
+ * below the 30 s timeout of ordinary requests.
+ */
 const longestMs = 28_000;
 const promptMs = 1_000;
 
@@ -20,8 +23,9 @@ export class ProbeTimeout {
   readonly #serverCount: () => number;
   readonly #random: Random;
   /**
-   * How many of this client's API server health checks have timed out, counted across all servers. A fast
-   * response from any server resets the count to 0.
+   * Detects that all API servers are slow, so that the client waits longer instead of switching between them.
+   * Counts the health checks that timed out, on any server. The health check timeout starts to double once
+   * the count reaches the number of servers. Any response that arrives within 1 s resets the count.
    */
   #misses = 0;
 

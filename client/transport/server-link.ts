@@ -14,18 +14,21 @@ import type { Transport, TransportAnswer, TransportRequest, TransportStream } fr
 
 const quietMs = 1_000;
 /**
- * The client sends a liveness probe to the API server after a connection has been idle this long. This value
- * applies when only streams, such as watches, are open. It is longer than the one for ordinary requests,
- * because streams are usually quiet. Even so, a hung stream fails over to another server within 5 s,
- * including the probe's timeout.
+ * How long an API server may stay silent before the client checks its health, if only streams such as watches
+ * are open. Silence is normal on a stream, so this is longer than the 1 s that applies while a request awaits
+ * its response.
+ *
+ * The delay is still short enough that a hung stream moves to another server within 5 s, including the time
+ * for the health check.
  */
 const quietStreamMs = 2_000;
 
 export interface ServerLinkOptions extends HttpsTransportOptions {
   server: string;
   /**
-   * The timeout for the liveness probes that the client sends to the API server. The client has one
-   * ServerLink per API server, and passes the same timeout object to all of them.
+   * Decides how long to wait for the API server to answer a health check (`GET /livez`). A client uses one
+   * instance for all of its API servers. That lets the instance notice when every server is slow, and
+   * lengthen the wait so that the client stops switching between servers.
    */
   probeTimeout: ProbeTimeout;
   /** Creates the underlying transport. Defaults to HttpsTransport. */
@@ -46,8 +49,8 @@ export class ServerLink {
   readonly #liveness: LivenessMonitor;
   readonly #exchanges = new Set<LinkedAbort>();
   /**
-   * The number of requests that are still waiting for a response. Unlike `#exchanges`, this excludes
-   * established streams such as watches.
+   * The number of requests that are waiting for a response. A watch or other stream stops counting once it is
+   * established. While this is above 0, the client checks the health of a silent server sooner.
    */
   #waiting = 0;
 

@@ -1,4 +1,7 @@
-/** The `gantry certificate` commands that change the credentials of a cluster. */
+/**
+ * Entry points for the CLI commands that rotate the cluster CA, rotate the service account signing keys, and
+ * renew the administrator's certificate.
+ */
 import type { Caller } from '../caller.ts';
 import { type DirectoryFlags, homeOfFlags } from '../install/machine-home.ts';
 import { existingHome } from '../local/commands.ts';

@@ -59,17 +59,19 @@ async function renewLocal(home: ClusterHome): Promise<string[] | undefined> {
 }
 
 /**
- * Deletes the saved request for the administrator's certificate. This forces the next call of `ensureKeyPair`
- * to issue a new certificate instead of reusing the existing one.
+ * Forces a new administrator certificate to be issued the next time that certificates are checked.
+ * `admin.request.json` records the parameters with which the current certificate was issued. Gantry reuses a
+ * certificate only if those match the parameters that it wants now, so deleting the file prevents reuse.
  */
 function forgetAdmin(pki: string): Promise<void> {
   return rm(join(pki, 'admin.request.json'), { force: true });
 }
 
 /**
- * Refreshes the cluster's credentials in the user's kubeconfig files. `source` is the kubeconfig with the
- * current credentials. `copies` lists the files into which it was merged earlier. Returns the path of
- * `source` and the paths of the updated files.
+ * Copies the credentials from the kubeconfig file `source` into the kubeconfig files in `copies`, such as
+ * ~/.kube/config, which hold older credentials for the same cluster. `source` itself is only read.
+ *
+ * Returns the paths of all files that now have the current credentials, including `source`.
  */
 export async function refreshCopies(source: string, copies: readonly string[] = []): Promise<string[]> {
   const config = await loadClusterConfig([source]);

@@ -1,14 +1,14 @@
 /**
  * Implements `gantry certificate rotate-ca`, which replaces the cluster CA while the cluster runs
- * (docs/design/0055). A rotation goes through several phases. The current phase is stored in a ConfigMap, so
- * running the command again resumes an interrupted rotation.
+ * (docs/design/0055). A rotation has several phases. Progress is stored in a ConfigMap, so running the
+ * command again resumes an interrupted rotation.
  *
- * Invariant: the private key of the new root CA exists only in this process, and is lost when the command
- * exits. The command therefore finishes using the key before any machine trusts the new root. It uses the key
- * to sign an intermediate CA for every server.
+ * Invariant: the private key of the new root CA is never saved, so an interruption loses it. The key is
+ * therefore needed only in the first phase, to sign an intermediate CA for each server. Machines start to
+ * trust the new root only after that, and the remaining phases can resume without the key.
  *
- * A rotation can be restarted in any phase. This is safe because machines keep trusting all root CAs until
- * the last phase, Finish.
+ * Instead of resuming, a rotation can also start over with another new root CA (`--restart`), from any phase.
+ * This is safe because machines keep trusting all earlier root CAs until the last phase, Finish.
  */
 import { bootstrapSecretType } from '../../api/kinds/access/bootstrap-secret.ts';
 import { clusterInfo, publicNamespace } from '../../api/kinds/access/cluster-info.ts';
@@ -44,9 +44,9 @@ import { patchTokenSecrets } from './token-secrets.ts';
 const command = 'gantry certificate rotate-ca';
 const isServer = (machine: Machine): boolean => machine.isServer;
 /**
- * Requires every machine to report that it has completed a CA rotation phase. A machine that is both a server
- * and a node reports only once, as a server. That is enough, because the supervisor process on such a machine
- * also replaces the node's certificate files.
+ * Selects whose confirmation to wait for in the CA rotation phases that affect all machines. Each machine
+ * confirms once. A machine that is both a server and a node confirms only as a server, because one process
+ * there replaces the certificate files of both roles.
  */
 const everyMachine: Reporters = { server: isServer, node: (machine) => !machine.isServer };
 
@@ -156,9 +156,9 @@ async function enter(context: RotationContext, rotation: CaRotation): Promise<Ca
 }
 
 /**
- * Returns whether any server lacks an intermediate CA signed by the new root CA. A CA rotation signs one
- * intermediate CA per server and then discards the root's private key. A server that joins or comes back
- * online later therefore cannot get one.
+ * Returns whether the CA rotation must start over because it missed a server. At its start, a rotation signs
+ * an intermediate CA for each server, and then discards the new root's private key. If a server joins or
+ * comes back online after that, no key is left to sign its intermediate CA.
  */
 async function serverLeftOut(context: RotationContext, { authorities = {} }: CaRotation): Promise<boolean> {
   return (await machinesOf(context)).some((machine) => machine.isServer && !authorities[machine.address]);

@@ -124,8 +124,8 @@ export function nextRotationId(clock: Clock, previous: Rotation<string> | undefi
 }
 
 /**
- * During a credential rotation, each server reports its progress in a ConfigMap. Returns a patch that deletes
- * those reports, to be passed to `writeCredentialsRecord`.
+ * Returns a patch that removes the servers' progress reports from the ConfigMap that tracks credential
+ * rotations. It is used to clean up after a finished rotation, or before a new one starts.
  */
 export function withoutReports(data: RecordData, { reportPrefix }: RotationNames): Record<string, null> {
   return Object.fromEntries(

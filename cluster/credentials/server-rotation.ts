@@ -48,8 +48,9 @@ import { refreshCopies } from './renew-admin.ts';
 export interface ServerFollower {
   home: MachineHome;
   /**
-   * Makes the supervisor rebuild the command lines of the components that it runs. This is needed because the
-   * controllers' command line contains the paths of the signing CA's files.
+   * Restarts the Gantry components on this machine whose command-line flags have changed. A CA rotation can
+   * move a server's signing CA from `ca.crt` to `authority.crt`, and the controllers receive that path as a
+   * flag.
    */
   reload: () => Promise<void>;
   clock: Clock;

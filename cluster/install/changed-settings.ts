@@ -13,12 +13,12 @@ import type { MachineHome, MachineRecord } from './machine-home.ts';
 const graceMs = 5000;
 
 /**
- * Terminates the controllers, the scheduler and the node agent, so that the supervisor restarts them. Call
- * this after the API server's URL has changed.
+ * Restarts the controllers, the scheduler and the node agent, so that they pick up a new API server URL. This
+ * function only terminates them. The supervisor, Gantry's process manager, then starts them again.
  *
- * The supervisor restarts a component by itself only if its command-line flags change. These components read
- * the URL from a kubeconfig, so their flags stay the same. `parts` lists the components that were running
- * when the current CLI command started.
+ * The supervisor would not notice the new URL by itself: it compares command-line flags, and the URL is in a
+ * kubeconfig. Only the processes in `parts` are terminated. These are the ones that predate the current CLI
+ * command, and so still use the old URL.
  */
 export async function restartClients({ parts }: ComponentsRecord, clock: Clock): Promise<void> {
   const clients = Object.entries(parts).filter(

@@ -1,6 +1,6 @@
 /**
- * Connects the server commands and the supervisor to etcd, authenticating with the local member's
- * certificate.
+ * Opens direct connections to etcd from a control plane machine, for example to add or remove an etcd member.
+ * The connections authenticate with the certificate of this machine's own etcd member.
  */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -24,9 +24,11 @@ export interface ForegroundSetting {
 }
 
 /**
- * Runs this machine's components in the foreground until `signal` aborts. `body` must write machine.json and
- * then call its `start` argument, which starts the components. The components are also stopped if `body`
- * fails.
+ * Implements `--foreground`: this CLI process supervises the machine's components itself, until the user
+ * interrupts it or the setup fails. The components are then stopped.
+ *
+ * `body` performs the setup, such as that of `gantry server`. It is given a function that starts the
+ * components, and must write machine.json before calling that function.
  */
 export async function inForeground(
   home: MachineHome,

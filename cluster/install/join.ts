@@ -156,8 +156,9 @@ async function prepare(
   { home, isRoot, installPackages }: MachineContext,
 ): Promise<MachineRecord> {
   const facts = await machineFacts();
-  // Keep the node's existing address if it is a loopback address. Such an address is valid when the control
-  // plane runs on the same machine. It must be added here, because `machineFacts` omits loopback addresses.
+  // A node that already uses a loopback address goes on using it. That works when the control plane runs on
+  // the same machine. The addresses detected on the machine never include loopback ones, so add the node's
+  // address to that list explicitly.
   const isLoopback = known && (known.address.startsWith('127.') || known.address === '::1');
   const address = isLoopback ? known.address : url && (await addressTowards(url));
   const addresses = [...new Set([...(address ? [address] : []), ...facts.addresses])];

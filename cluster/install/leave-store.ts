@@ -29,8 +29,8 @@ export async function otherMembers(
   }
   return asAdmin(home, async (client) => {
     const { members } = await storeDirectory(client).catch((error: unknown) => {
-      // A Conflict error means that the list of etcd members was never published. That happens if this is the
-      // only server and its setup was interrupted.
+      // Conflict means that the ConfigMap that lists the etcd members does not exist. That happens if this is
+      // the only server and its setup was interrupted, so report no other members.
       if (hasReason(error, 'Conflict')) return { members: [] };
       throw error;
     });
@@ -43,8 +43,8 @@ export async function leaveStore(
   others: readonly StoreMember[],
   { home, clock }: Pick<MachineContext, 'home' | 'clock'>,
 ): Promise<void> {
-  // Do nothing if this server was already removed from etcd. Any etcd member that has the same name now
-  // belongs to a different server, which replaced this one.
+  // Do nothing if this server was already removed from etcd. Members are removed by name, so a second removal
+  // could hit a replacement server that reuses this server's name.
   if (server?.member?.isRemoved) return;
   // Remove this server from the cluster's list of servers before removing its etcd member. The list is
   // updated through the local API server, which stops responding once its etcd member is removed.

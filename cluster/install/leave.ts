@@ -39,8 +39,8 @@ import { removeUnit, usesSystemd } from './start-supervisor.ts';
 const deadlineMs = 5000;
 const pollMs = 200;
 /**
- * The termination grace period for containers that are still running when the machine leaves. Containers get
- * this grace period only if the machine's volume data is kept.
+ * How long containers get to shut down cleanly when the machine leaves the cluster, so that they can finish
+ * writing to their volumes. If there is no volume data to keep, containers are killed immediately instead.
  */
 const containerGraceMs = 5000;
 const ownKubeconfig = /^(admin|controllers|scheduler|node)\.kubeconfig(\.\w+\.tmp)?$/;
@@ -190,8 +190,8 @@ async function removeMachineFiles(
         .map((name) => join(home.nodeRoot, name))
         .filter((path) => !volumeDirectories(home).includes(path))
     : [home.nodeRoot];
-  // The `ownKubeconfig` file name pattern also matches the temporary files that an interrupted kubeconfig
-  // write leaves behind.
+  // Find the kubeconfigs that Gantry wrote, in order to delete them. This deliberately includes temporary
+  // files left by an interrupted write.
   const kubeconfigs = (await readdir(home.config)).filter((name) => ownKubeconfig.test(name));
   const own = [home.store, ...ofNode, home.logs, home.nodeRun, home.partsFile, home.pki];
   await Promise.all([...own, ...kubeconfigs.map((name) => join(home.config, name))].map(removeFiles));

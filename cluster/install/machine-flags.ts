@@ -45,10 +45,7 @@ export interface JoinFlags extends MachineFlags, ApiServerOptions {
   tokenFile?: string;
   /** Whether the machine joins as a server instead of only as a node. */
   server?: boolean;
-  /**
-   * Whether a machine that joins as a server also runs a node agent. This option and the next one, `port`,
-   * apply only with `--server`.
-   */
+  /** With `--server`: whether the new control plane server also runs a node agent. */
   agent?: boolean;
   port?: string;
 }

@@ -1,9 +1,8 @@
 /**
- * The directory layout and saved configuration of one machine in a multi-machine cluster.
- *
- *   /etc/gantry       machine.json (MachineRecord), pki/, pki/store/, admin.kubeconfig, component kubeconfigs
- *   /var/lib/gantry   store/, node/ (images, volumes, task records), logs/
- *   /run/gantry       parts.json, node/
+ * Defines where Gantry keeps its files on each machine of a multi-machine cluster. By default:
+ * - /etc/gantry holds the machine's configuration (machine.json), certificates and kubeconfigs.
+ * - /var/lib/gantry holds the API server's data, logs, and the node's images, volumes and task records.
+ * - /run/gantry holds the list of running Gantry processes (parts.json) and the node agent's temporary state.
  */
 
 import { mkdir } from 'node:fs/promises';
@@ -40,8 +39,8 @@ export interface MachineRecord {
 
 export interface ServerRecord extends ApiServerSettings {
   /**
-   * The URL of the API server's store, which is either etcd or the embedded store. If Gantry itself runs
-   * etcd, the URL does not include the certificate settings.
+   * Where the API server keeps its data. This is the value of its `--store` flag, such as an `etcd://` URL,
+   * or `embedded:<directory>` for Gantry's built-in store.
    */
   store: string;
   port: number;
@@ -129,8 +128,8 @@ export const kubeconfigIn = ({ config }: MachineHome, user: string): string =>
   join(config, `${user}.kubeconfig`);
 
 /**
- * Creates the machine's directories if they are missing. Key directories are accessible only to their owner.
- * The node agent creates its own directories.
+ * Creates the machine's directories if they are missing. The directories that hold private keys get mode
+ * 0700. The node agent creates its own directories.
  */
 export async function createMachineHome(home: MachineHome): Promise<void> {
   await mkdir(home.storePki, { recursive: true, mode: 0o700 });

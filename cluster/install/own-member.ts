@@ -1,6 +1,6 @@
 /**
- * Manages this machine's etcd membership for the `gantry server` command. Some of these functions run before
- * the command starts the machine's components, and others run afterwards.
+ * Helps `gantry server` keep this machine's etcd member in step with the rest of the cluster. Updates the
+ * etcd endpoints that the API server uses, registers this server's address, and diagnoses a failed start.
  */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';

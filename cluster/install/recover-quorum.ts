@@ -113,8 +113,8 @@ async function checkQuorumIsLost(
     examine(local, context),
     Promise.all(members.map((member) => examinePeer(member, context))),
   ]);
-  // If an earlier quorum recovery was interrupted, resume it, because it may already have changed etcd's
-  // data. Do not resume it if this etcd member has other members and a quorum again.
+  // Resume an interrupted quorum recovery, because it may already have changed etcd's data. The exception is
+  // an etcd cluster that is healthy again: it has a quorum, and more members than just this one.
   if (begun && !(own.hasQuorum && peers.length > 0)) return begun.lost;
   const refusal = recoveryRefusal(own, peers);
   if (refusal === undefined) return peers.map(({ name }) => name);

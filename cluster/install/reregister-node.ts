@@ -14,9 +14,11 @@ import type { MachineRecord } from './machine-home.ts';
 const graceMs = 10_000;
 
 /**
- * Terminates the node agent if its Node object no longer exists. The supervisor then restarts the agent,
- * which registers the node again. `before` lists the Gantry components that were running on this machine when
- * the current CLI command started.
+ * Brings back this machine's Node object if it was deleted. The node agent registers its Node at startup, so
+ * this function terminates the agent, and the supervisor starts it again.
+ *
+ * Only an agent that was running before the current CLI command (`before`) is terminated. A newer one may
+ * simply not have registered yet.
  */
 export async function reregisterNode(
   client: Pick<Client, 'get'>,

@@ -60,8 +60,9 @@ export function superviseMachine(home: MachineHome, supervision: Supervision): S
     return machine ? machineComponents(home, machine, supervision) : [];
   };
   /**
-   * Returns whether this machine runs no node agent and its supervisor runs as root. Such a machine is only a
-   * control plane server. It has no service proxy, so nothing on it handles traffic to Service IPs.
+   * Returns whether the supervisor must manage an `unreachable` route for the Service CIDR on this machine.
+   * Without a node agent, nothing here handles Service IPs. The route makes connections to them fail at once
+   * instead of leaving through the default route. Only root can change routes.
    */
   const isWithoutAgent = (machine: MachineRecord | undefined): machine is MachineRecord =>
     supervision.isRoot && machine !== undefined && !machine.agent;

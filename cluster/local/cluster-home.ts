@@ -43,7 +43,7 @@ export interface NodeRecord {
   taskCidr?: string;
   /** The node's IPv6 range for task addresses. It is the counterpart of the IPv4 range in `taskCidr`. */
   secondTaskCidr?: string;
-  /** Set only for a node that a NodePool provisioned. */
+  /** The extra settings of a node that a NodePool provisioned. Unset for nodes that `gantry up` created. */
   machine?: MachineRecord;
 }
 
@@ -70,8 +70,9 @@ export interface EtcdMember {
 export interface ClusterRecord extends ApiServerSettings {
   name: string;
   /**
-   * The URL of the store (etcd or the embedded store). For an etcd that Gantry runs itself, the URL omits the
-   * certificate settings.
+   * Where the API server keeps its data: the URL of etcd or of Gantry's built-in store. For an etcd that
+   * Gantry runs itself, only the addresses are saved here. The paths of the TLS files are appended as query
+   * parameters when the API server's `--store` flag is built.
    */
   store: string;
   etcd: EtcdMember[];
@@ -168,8 +169,8 @@ export async function createHome(home: ClusterHome): Promise<void> {
   for (const directory of [home.pki, home.kubeconfigs])
     await mkdir(directory, { recursive: true, mode: 0o700 });
   for (const directory of [home.logs, home.images]) await mkdir(directory, { recursive: true });
-  // Make the log directory accessible only to its owner, because the logs mention objects from all
-  // namespaces. Earlier Gantry versions left the directory world-readable.
+  // Only the owner may read the logs, because they mention objects from all namespaces. Use chmod, which also
+  // fixes an existing directory that an older Gantry version created as world-readable.
   await chmod(home.logs, 0o700);
 }
 

@@ -189,8 +189,9 @@ export function agentArgs(home: ClusterHome, record: ClusterRecord, node: NodeRe
     ...['--driver', record.driver],
     '--shared-machine',
     ...['--network-bandwidth', nominalBandwidth.network, '--disk-bandwidth', nominalBandwidth.disk],
-    // Normally, a node that cannot run containers is tainted. This flag turns that off. All nodes of a local
-    // cluster are identical, so every node would get the taint, and no task could be scheduled.
+    // If the host cannot run containers, nodes run tasks as plain processes. Such nodes normally get the
+    // gantry.dev/unconfined taint, which this flag disables. All nodes of a local cluster share one host, so
+    // they would all be tainted, and ordinary tasks could not be scheduled anywhere.
     '--plain-for-all',
     ...(record.mounts?.length ? ['--mount', record.mounts.join(',')] : []),
     ...[...(record.agentFlags ?? []), ...(node.machine?.agentFlags ?? [])].map((flag) => `--${flag}`),

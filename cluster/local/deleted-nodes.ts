@@ -12,9 +12,11 @@ import { type ClusterRecord, ownNodes } from './cluster-home.ts';
 const graceMs = 10_000;
 
 /**
- * Terminates each node agent whose Node object no longer exists, so that the supervisor restarts the agent.
- * `before` lists the components that were running when the command started. Agents that started later are
- * left alone, because they may not have registered their Node yet.
+ * Lets `gantry up` bring back Node objects that were deleted. A node agent registers its Node at startup, so
+ * this function terminates the agents of the missing Nodes, and the supervisor starts them again.
+ *
+ * Only agents that were running before `gantry up` began (`before`) are terminated. Newer ones may simply not
+ * have registered yet.
  */
 export async function reregisterNodes(
   client: Client,

@@ -13,8 +13,8 @@ import { clusterCgroup } from './components.ts';
 import { hasLink, namespacePath } from './network.ts';
 
 /**
- * Throws ApiError Conflict if the planned cluster needs a host resource that already exists and does not
- * belong to this cluster.
+ * Keeps a local cluster from taking over something on the host that is not its own. Throws ApiError Conflict
+ * if the name of its bridge, cgroup, run directory or one of its network namespaces is already taken.
  */
 export async function refuseTakenNames(
   home: ClusterHome,

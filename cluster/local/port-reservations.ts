@@ -50,10 +50,11 @@ export function machinePorts({
 }
 
 /**
- * Returns whether the port belongs to the named component. This is true in two cases:
- * - The component is listening on the port.
- * - The port is free, but the component or its supervisor is running, so the component may be about to listen
- *   on it.
+ * Returns whether a rerun of `gantry up` can keep the port that the named component had before. It can in two
+ * cases:
+ * - That component is the process that listens on the port.
+ * - Nothing listens on the port, but the component or its supervisor is running. The component may just be
+ *   starting.
  */
 export async function componentHasPort(
   { supervisor, parts }: ComponentsRecord,

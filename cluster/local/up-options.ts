@@ -20,8 +20,9 @@ export interface UpOptions extends ApiServerOptions {
   driver?: Driver;
   port?: string;
   /**
-   * Schedulers to run, as `name=profile` pairs. A pair that names the default scheduler sets its profile. Any
-   * other pair adds a scheduler.
+   * The schedulers to run, as `name=profile` pairs. A profile is a scheduler configuration: a built-in one
+   * such as `spread`, or a YAML file. The name `default-scheduler` reconfigures the default scheduler. Any
+   * other name starts an additional scheduler.
    */
   scheduler?: string[];
   /** Extra flags for every node agent, without the leading dashes, such as `cpu-policy=static`. */

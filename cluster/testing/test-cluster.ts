@@ -96,8 +96,10 @@ export async function testCluster(options: TestClusterOptions = {}): Promise<Tes
 }
 
 /**
- * Advances the virtual clock until the promise settles, and returns its result. The first virtual minute
- * passes as fast as possible. The second passes in real time, in case the promise is waiting for I/O.
+ * Advances the virtual clock until `work` settles, and returns its result. Fails after 120 s of virtual time.
+ *
+ * The first 60 s pass as fast as possible. After that, the clock slows to real speed, in case `work` is
+ * waiting for real I/O.
  */
 export async function onClock<T>(clock: VirtualClock, work: Promise<T>): Promise<T> {
   let over = false;

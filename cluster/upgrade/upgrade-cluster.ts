@@ -40,8 +40,9 @@ export interface UpgradeContext {
   client: Client;
   requestAgent: (node: Node, request: Parameters<typeof requestNode>[2]) => ReturnType<typeof requestNode>;
   /**
-   * Gantry's directories on the machine that runs this command. That machine may be a control plane server
-   * without a node agent.
+   * The paths of Gantry's configuration and data on the machine that runs this command. They are needed to
+   * upgrade this machine directly if it is a server without a node agent. Other machines are upgraded through
+   * their agents.
    */
   home: MachineHome;
   /** The directory of the Gantry build that is running this command. */

@@ -148,9 +148,9 @@ function withFewUnsent(all: readonly Notification[]): Notification[] {
 
 function withoutOld(all: readonly Notification[], receivers: readonly string[]): Notification[] {
   /**
-   * Returns whether this notification's alert is resolved and the Recovered notification for it is still
-   * pending. The Recovered notification lists the resolved alerts, so the original notification must stay in
-   * the status until then.
+   * Returns whether an old notification must be kept because its receiver has not yet been told that the
+   * problem is over. That follow-up message (`Recovered`) says which alerts ended, and it gets that list from
+   * the old notifications.
    */
   const awaitsRecoveryMessage = ({ receiver, endTime }: Notification): boolean =>
     all.some(

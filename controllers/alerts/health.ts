@@ -30,7 +30,11 @@ export interface ObjectHealth {
   changesAtMs?: number | undefined;
 }
 
-/** Checks deadlines against the current time, and remembers the earliest one that is still in the future. */
+/**
+ * Works out when an object's health must be checked again. Health can change through time alone, for example
+ * when a job runs past its progress deadline. Health checks test all their deadlines through this class, and
+ * the earliest one still ahead becomes the time of the next check.
+ */
 export class NextDeadline {
   #firstMs = Number.POSITIVE_INFINITY;
   readonly #nowMs: number;
@@ -40,8 +44,8 @@ export class NextDeadline {
   }
 
   /**
-   * Returns whether `deadlineMs` has passed. Also remembers the earliest deadline that has not passed yet,
-   * which the `ms` getter returns.
+   * Returns whether `deadlineMs` has passed. If it has not, notes it, so that the object's health is checked
+   * again no later than that time.
    */
   hasPassed(deadlineMs: number): boolean {
     if (deadlineMs <= this.#nowMs) return true;

@@ -49,9 +49,9 @@ export interface IssueOptions {
 }
 
 /**
- * The maximum lifetime of a short-lived certificate. The signer backdates the start time of every
- * certificate. For a longer-lived certificate, it moves the expiry earlier by the same amount. It leaves the
- * expiry of a short-lived certificate alone, so that backdating does not use up any of its lifetime.
+ * The threshold up to which a certificate counts as short-lived. Every certificate's start time is backdated
+ * by 5 minutes, to tolerate clock skew. Above the threshold, the expiry moves back by 5 minutes too. A
+ * short-lived certificate keeps its expiry, because it would lose too much of its usable lifetime.
  */
 const shortMs = 8 * 3_600_000;
 

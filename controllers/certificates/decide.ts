@@ -26,8 +26,8 @@ export type CertificateDecision =
   | { type: 'theirs'; untilMs?: number }
   | { type: 'good'; untilMs: number; renewMs: number; signedBy: string }
   /**
-   * Wait before trying again to obtain the certificate. `tryMs` is the time of the next attempt. `untilMs` is
-   * the expiry time of the current certificate, if there is one.
+   * A new certificate is needed, but the next attempt to obtain it is not due until `tryMs`. If an older
+   * certificate exists, `untilMs` is its expiry, so that the status can show how long it remains valid.
    */
   | { type: 'wait'; tryMs: number; message: string; untilMs?: number }
   | { type: 'obtain'; untilMs?: number };

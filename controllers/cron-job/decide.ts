@@ -26,7 +26,10 @@ export interface CronJobFailure {
   message: string;
 }
 
-/** The reason reported for a job that missed its starting deadline. */
+/**
+ * The `reason` string of the Warning event that a CronJob gets when one of its jobs could not start within
+ * startingDeadlineSeconds.
+ */
 export const missReason = 'MissSchedule';
 
 /** A job that a CronJob created. */

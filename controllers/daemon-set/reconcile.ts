@@ -27,8 +27,8 @@ async function reconcileDaemonSet(
   const revisions = cache(ControllerRevision).ownedBy(set);
   const numbering = { resource: DaemonSet, revisions, hashLabel: revisionLabel };
   const current = await newestRevision(set, numbering, client);
-  // If `newestRevision` returned nothing, it has just made a write, such as creating a ControllerRevision.
-  // The watch event for that write triggers another reconcile.
+  // The newest ControllerRevision did not match the DaemonSet's template, so the call above made a write to
+  // fix that. Stop here. The watch event for that write triggers another reconcile.
   if (!current) return undefined;
   const hash = current.metadata.labels?.[revisionLabel] ?? '';
   const spec = desiredJobSpec(set, hash, { job, haveNetworks });

@@ -25,10 +25,13 @@ function controllerFor<T extends Replicated>(resource: Resource<T>, name: string
 }
 
 /**
- * Gantry runs a Deployment's pods through a Gantry Job. If the Deployment is deleted with propagationPolicy
- * Orphan, that Job keeps running, and a new Deployment with the same name can adopt it.
+ * Helps an orphaned ReplicaSet avoid starting duplicate pods. In Gantry, a Deployment's pods are run by a
+ * Gantry Job, not by its ReplicaSets. Deleting the Deployment with propagationPolicy Orphan leaves both the
+ * ReplicaSets and the Job behind. The Job keeps running the pods, and a new Deployment with the same name can
+ * adopt it.
  *
- * Returns a predicate that matches the Job left behind by this ReplicaSet's former Deployment.
+ * Returns a predicate that tests whether a Job is such a leftover, with the same pod template as this
+ * ReplicaSet.
  */
 function isOrphanedDeploymentJob({ metadata }: Replicated): (job: Job) => boolean {
   const hash = metadata.labels?.[podHashLabel];

@@ -76,8 +76,9 @@ function desiredReplicaSet(
     const annotations = { ...metadata.annotations, ...size };
     return { ...version, metadata: { ...metadata, annotations }, spec: { ...spec, replicas: pods } };
   }
-  // Set spec.replicas of the Deployment's current ReplicaSet. While older ReplicaSets still have pods, use
-  // the current ReplicaSet's actual number of pods. Otherwise use the Deployment's spec.replicas.
+  // In Gantry, a Deployment's ReplicaSets create no pods. They only mirror the rollout for Kubernetes
+  // clients. So during a rollout, the new ReplicaSet's spec.replicas follows the number of new pods that
+  // exist. Once the old pods are gone, it equals the Deployment's spec.replicas.
   const isAlone = [...counts].every(([other, { replicas }]) => other === hash || replicas === 0);
   const replicas = isAlone ? deployment.spec.replicas : pods;
   const annotations = annotationsFor(deployment, revision, version);

@@ -127,8 +127,9 @@ function historyOf(version: ReplicaSet | undefined, revision: bigint): string {
 }
 
 /**
- * Returns the old ReplicaSets to delete. A ReplicaSet is deleted if it is beyond revisionHistoryLimit, or if
- * it duplicates the current pod template. A ReplicaSet that still has pods is never deleted.
+ * Returns the old ReplicaSets to delete: those beyond revisionHistoryLimit, and redundant ones. If several
+ * ReplicaSets have the Deployment's current pod template, only one serves as the new ReplicaSet, and the
+ * others are redundant. A ReplicaSet that still has pods is never deleted.
  */
 export function outdatedVersions(
   { spec }: Deployment,

@@ -21,7 +21,11 @@ export type Action =
   | { do: 'update'; slice: EndpointSlice; endpoints: Endpoint[] }
   | { do: 'delete'; slice: EndpointSlice };
 
-/** The owner of a set of EndpointSlices: a Service, a job, or a peer selector of a NetworkPolicy. */
+/**
+ * Identifies what a set of EndpointSlices is maintained for. This is usually a Service or a job. It can also
+ * be a label selector in a NetworkPolicy rule: Gantry publishes the addresses of the matching pods as
+ * EndpointSlices, so that node agents can enforce the policy.
+ */
 export interface SliceOwner {
   /** The UID of the object that owns the EndpointSlices. Unset if no API object owns them. */
   uid?: string;

@@ -27,8 +27,10 @@ export interface EndpointGroup {
 
 /**
  * Returns the Service's endpoints, sorted by task name and grouped by port numbers. Each task appears once
- * for each IP family of the Service. A port is left out of a task's endpoint if `mayPublish` returns false
- * for it. Callers use this to omit a port that belongs to another task.
+ * for each IP family of the Service.
+ *
+ * `mayPublish` can exclude a port from a task's endpoint. This matters on the host network, where tasks share
+ * the node's IP address, so the Service's target port could reach a task in another namespace.
  */
 export function desiredEndpointGroups(
   service: Service,

@@ -19,8 +19,9 @@ export function sharedNodeOf(task: Task): string[] {
 }
 
 /**
- * Returns whether the given port on this task's node belongs to a running task in another namespace. The
- * `neighbours` callback returns the tasks on that node.
+ * Returns whether traffic to `task` on this port would really reach a task in another namespace, so that a
+ * Service must not publish the port. This can happen if `task` uses the host network, and the other task
+ * declares the port as a host port on the same node. `neighbours` lists the tasks on that node.
  */
 export function isForeignPort(
   task: Task,
@@ -32,9 +33,8 @@ export function isForeignPort(
   const declares = ({ spec }: Task): boolean =>
     taskHostPorts(spec).some((declared) => keys.some((key) => hostPortsConflict(declared, key)));
   if (declares(task)) return false;
-  // A host port is left out of a task's endpoints if a task in another namespace declares it. Ignore pending
-  // tasks in this check. Such a task may be pending precisely because the port is in use, and it must not cut
-  // off traffic to the task that listens on the port.
+  // Only neighbors that are running count. A neighbor may be Pending precisely because `task` already listens
+  // on the port. Counting that neighbor would cut off legitimate traffic to `task`.
   const hasStarted = ({ status }: Task): boolean => status.phase !== 'Pending' && !isTerminal(status.phase);
   return neighbours().some(
     (other) => other.metadata.namespace !== task.metadata.namespace && hasStarted(other) && declares(other),

@@ -13,10 +13,7 @@ type Mirror = NonNullable<HttpFilter['requestMirror']>;
 
 export interface ResolvedBackendRef {
   share: WeightedBackend;
-  /**
-   * `service` is the referenced Service port, as `namespace/name:port`. `isReady` is true if that port has at
-   * least one endpoint.
-   */
+  /** The Service port that the route's backendRef points to, as `namespace/name:port`. */
   service: string;
   isReady: boolean;
   problem?: Problem;

@@ -48,8 +48,8 @@ export interface RouteParentResult {
    */
   ignoredSettings?: Problem;
   /**
-   * Set if the route references an object that does not exist, or an object that the route is not allowed to
-   * reference.
+   * The reason and message for the route's ResolvedRefs=False condition. Set if the route references an
+   * object that does not exist, or one that it is not allowed to reference.
    */
   unresolved?: Problem;
 }
@@ -100,15 +100,15 @@ interface VirtualHost {
    */
   target?: string;
   /**
-   * The time at which a TLSRoute or TCPRoute first listed this host name. It refers to the route whose
-   * backends serve the host (`target`).
+   * Decides between several TLSRoutes or TCPRoutes that want this host name: the route that listed the name
+   * first gets the traffic. Holds the time at which the current winner first listed the name.
    */
   claimedMs?: number;
 }
 
 /**
- * A route's request to serve one host name on a Gateway listener. `claimedMs` is the time at which the route
- * first listed that host name.
+ * Records that a route wants to serve one host name on a Gateway listener. If routes compete for a host name,
+ * the one that listed the name first wins. `claimedMs` is the time at which this route first listed it.
  */
 interface VirtualHostClaim {
   site: VirtualHost;
@@ -148,9 +148,9 @@ class GatewayRoutesBuilder {
   readonly #sites = new Map<string, VirtualHost>();
   readonly #rules = new Map<object, ParsedRules>();
   /**
-   * If an HTTPRoute and a GRPCRoute claim the same host, the route that claimed it first wins. This map has
-   * an entry for each such conflict. The key is the losing route's attachment to this Gateway, and the value
-   * is the winning route.
+   * An HTTPRoute and a GRPCRoute cannot share a host name. The route that listed the name first wins, and the
+   * other is rejected. This map supplies the winner for the rejection message. It has one entry for each
+   * rejected parentRef of a losing route.
    */
   readonly #conflicts = new Map<Attachment, Route>();
   /** The backends that each route references, keyed by route object. */

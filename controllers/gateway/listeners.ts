@@ -36,13 +36,14 @@ export interface ValidatedListener {
   kinds: readonly Route['kind'][];
   certificates: readonly ServedCertificate[];
   /**
-   * `conflict` is set if the listener conflicts with another listener. `refusal` is set if the listener has
-   * an unsupported setting. In either case, the proxy does not serve the listener.
+   * The reason and message for the listener's Conflicted condition, if it clashes with another listener. The
+   * proxy does not serve a conflicted listener.
    */
   conflict: Problem | undefined;
   refusal: Problem | undefined;
   /**
-   * Set if one of the listener's route kinds or certificate references is invalid, missing or not permitted.
+   * The reason and message for the listener's ResolvedRefs=False condition. Set if one of its route kinds or
+   * certificate references is invalid, missing or not permitted.
    */
   unresolved: Problem | undefined;
   hasOverlap: boolean;

@@ -20,7 +20,10 @@ export interface MatchCandidate {
   route: Route;
   rule: Rule;
   match: Match;
-  /** The index of the rule within its route, and the index of the match within that rule. */
+  /**
+   * The position of this match in its route, as in `spec.rules[rule].matches[match]`. If two matches of one
+   * route fit a request equally well, the earlier one wins.
+   */
   at: readonly [rule: number, match: number];
   listenerPort: ListenerPort;
   /**
@@ -38,9 +41,11 @@ export interface PathMaps {
 }
 
 /**
- * The destination of an HAProxy map entry. `name` is the name of a backend or of a plan. A plan describes
- * handling that is more complex than forwarding to one backend (see ../ingress/plans.ts). For a backend,
- * `rule` names the route rule that selected it.
+ * Where HAProxy sends the requests for one URL path.
+ *
+ * For plain forwarding, `name` is an HAProxy backend, and `rule` is the name of the route rule to show in
+ * logs and metrics. If the route rule needs more, such as header matches, weights or redirects, `name` refers
+ * to a stored set of such instructions, called a plan (see ../ingress/plans.ts).
  */
 interface Target {
   name: string;

@@ -39,7 +39,10 @@ export interface Rule {
   /** The rule's name, if the route specifies one. */
   name?: string | undefined;
   matches: readonly Match[];
-  /** Returns how the proxy handles requests that satisfy `match` (see ../ingress/plans.ts). */
+  /**
+   * Builds the proxy's instructions for one of this rule's matches: what to check besides the path, which
+   * backends get the request with what weights, and which filters apply.
+   */
   plan: (match: Match, entrance: ListenerPort) => Plan;
 }
 
@@ -117,9 +120,12 @@ export function denyingRuleOf(route: Route, rule: AnyRule): Rule | undefined {
 const denial = ({ when }: Match): Plan => ({ ...(Object.keys(when).length > 0 ? { when } : {}), shares: [] });
 
 /**
- * Returns the request matches of a route rule, as parsed by the `read` callback. If the matches use an
- * unsupported feature, falls back to one broader path prefix match. The prefix is the literal path segments
- * at the start of `pattern`, the rule's path pattern.
+ * Chooses which requests to deny when a route rule has a filter that may enforce access control, and Gantry
+ * cannot apply it. Normally these are the rule's own matches, which `read` parses.
+ *
+ * If a match is unsupported too, denying too much is safer than denying too little. The result is then the
+ * fixed prefix of the match's path, `pattern`. For example, the regular expression `/admin/[0-9]+` becomes
+ * `/admin/`.
  */
 function orWider(pattern: string, read: () => Match[]): Match[] {
   try {

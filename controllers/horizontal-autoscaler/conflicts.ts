@@ -1,8 +1,9 @@
 /**
- * Detects HorizontalPodAutoscalers that target the same workload. To keep them from overriding each other's
- * replica counts, all of them stop scaling and report the conflict.
+ * Detects HorizontalPodAutoscalers that would override each other's replica counts, because they have the
+ * same target or their targets select the same pods. All of them then stop scaling and report the conflict.
  *
- * The pod selector of an autoscaler's target is unknown until that autoscaler has been reconciled once.
+ * Overlapping pod selectors are detected only after both autoscalers have been reconciled once, because that
+ * is when their targets' selectors are read.
  */
 import type { HorizontalPodAutoscaler, Job, Task } from '../../api/kinds/resources.ts';
 import { matchesLabels, parseLabelSelector } from '../../api/meta/label-selector.ts';

@@ -37,8 +37,8 @@ export interface SizeInput {
    */
   canWake: boolean;
   /**
-   * `atMs` is the current time on the monotonic clock, which the timestamps in `history` also use. `nowMs` is
-   * the current wall-clock time.
+   * The current time on the monotonic clock, for comparing with the timestamps in `history`. Timestamps that
+   * go into the job's status use the wall-clock time, `nowMs`, instead.
    */
   atMs: number;
   nowMs: number;
@@ -96,9 +96,9 @@ function withinLimits(
   current: number,
 ): ScalingDecision {
   const { min, max, behavior } = job.spec.scale!;
-  // Apply the default scaling `behavior` even if the job specifies none. Gantry uses the Kubernetes HPA
-  // algorithm. If `behavior` is unset, that algorithm responds to a single metric spike by doubling the
-  // replicas repeatedly for five minutes.
+  // Always pass a `behavior`, filled in with the defaults, because the HPA algorithm treats "unset"
+  // differently from "all defaults". When it is unset, the algorithm uses the highest recommendation of the
+  // last five minutes. A single metric spike would then keep doubling the replicas for that long.
   const limits = {
     minReplicas: Math.max(1, min),
     maxReplicas: max,
@@ -111,8 +111,9 @@ function withinLimits(
 function scaledToZero(question: SizeInput, reason?: string): Size {
   const message = 'the job is scaled to zero; the next connection to its Service starts a task';
   const { scale } = sized(question, { replicas: 0, reason });
-  // Clear lastDemandTime, which records when a client last connected to the job's Service. The next
-  // connection sets this field again, which makes the autoscaler scale the job up from zero.
+  // The job is at zero replicas from here on, so clear lastDemandTime, the time of the last client
+  // connection. At zero replicas, any value in that field means "a client is waiting", and an old value would
+  // scale the job straight back up. The next connection to the job's Service sets the field again.
   const { lastDemandTime: _answered, metrics: _old, ...left } = scale;
   return {
     scale: left,

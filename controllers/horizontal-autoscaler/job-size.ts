@@ -28,9 +28,11 @@ class AutoscalingState {
   readonly #demands = new Map<string, { time: string | undefined; sinceMs: number }>();
 
   /**
-   * Returns how long the job has been idle. `time` is the job's lastDemandTime, which records its last client
-   * connection. The idle time starts when this process first sees that value, and is measured with the local
-   * clock. Clock skew between nodes therefore has no effect.
+   * Returns how long the job has had no client connections, for deciding when to scale it to zero.
+   *
+   * `time` is the job's lastDemandTime, the timestamp of the last connection. It comes from another machine's
+   * clock, which may be skewed, so it serves only to detect a change. The result is the time since this
+   * process last saw it change.
    */
   idleMs(key: string, time: string | undefined, atMs: number): number {
     const known = this.#demands.get(key);
@@ -124,9 +126,11 @@ function evaluateJobMetrics(job: Job, context: ReconcileContext, { scraper }: Au
 }
 
 /**
- * Writes the job's `status.scale`. Throws ApiError Conflict if the job has changed since it was read, and the
- * reconcile is then retried. For example, the job's status changes when a client connects to the job's
- * Service.
+ * Saves the scaling decision in the job's `status.scale`. Throws ApiError Conflict if the job has changed
+ * since it was read, so that the reconcile runs again with fresh data.
+ *
+ * This matters for scaling to zero. The API server records new client connections in the same status field,
+ * and a stale decision must not overwrite that record.
  */
 async function write(
   job: Job,

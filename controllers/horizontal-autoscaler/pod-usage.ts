@@ -51,10 +51,7 @@ export interface UsageInput {
 
 export interface UsageResult {
   replicas: number;
-  /**
-   * The current average value per pod. `utilization` is the current usage as a percentage of the pods'
-   * requests.
-   */
+  /** The metric's current value, such as CPU usage, averaged over the ready pods. */
   average: number;
   utilization?: number;
 }

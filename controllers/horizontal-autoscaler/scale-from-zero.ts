@@ -31,9 +31,11 @@ export const scaleFromZeroController = controller(Service)
   });
 
 /**
- * Returns the Services to reconcile when a job changes. If the job can scale to zero, these are all Services
- * in its namespace. Otherwise there are none. The reason is that this controller annotates each Service with
- * the scale-to-zero jobs that it selects, and any Service in the namespace may select this job.
+ * Returns the Services whose scale-from-zero annotation may need an update after this job changed. The
+ * annotation tells node agents which jobs to start when a client connects to the Service.
+ *
+ * Any Service in the job's namespace might select the job, so all of them are returned. If the job cannot
+ * scale to zero, none are.
  */
 function servicesOf(job: Job, caches: Caches): string[] {
   if (!canScaleToZero(job)) return [];

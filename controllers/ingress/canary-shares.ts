@@ -58,9 +58,9 @@ export function weighted(
   const weights = new Map(
     all.flatMap(({ percent, names }) => {
       const whole = Math.round(percent * scale);
-      // Divide the total weight of this group (canary or non-canary) among its servers. Weights are integers,
-      // so a remainder goes to the first servers: 10 over 4 servers gives 3, 3, 2, 2. If the total is less
-      // than the number of servers, some get weight 0.
+      // `names` lists the HAProxy servers, one per task, that together get `percent` of the traffic. Split
+      // their total weight evenly. Weights are integers, so the first servers get the remainder: 10 over 4
+      // servers gives 3, 3, 2, 2. If there are more servers than units of weight, some get 0.
       return names.map((name, index): [string, number] => [
         name,
         Math.min(maxWeight, Math.floor(whole / names.length) + (index < whole % names.length ? 1 : 0)),

@@ -142,8 +142,9 @@ class IngressRoutesBuilder implements IngressDecision {
   /** The Ingresses that have access control annotations. Gantry does not enforce these annotations. */
   readonly #protected = new Set<Ingress>();
   /**
-   * Tracks the hosts that are named in a TLS certificate but not in any Ingress spec. Maps each such host to
-   * the first Ingress that uses a certificate naming that host.
+   * Keeps two namespaces from supplying a certificate for the same host, when no Ingress spec lists that host
+   * and it appears only inside the certificates. Maps the host to the oldest Ingress with such a certificate.
+   * Only that Ingress's namespace may supply the host's certificate.
    */
   readonly #certificateHosts = new Map<string, Ingress>();
   /** The Ingress that owns each route. A route is identified by its host and path. */
@@ -300,10 +301,13 @@ class IngressRoutesBuilder implements IngressDecision {
   }
 
   /**
-   * Takes `host`, one of the names in an Ingress's TLS certificate, and returns the hosts for which the
-   * certificate may be served. Normally the result is just `host`. The exception is a wildcard that another
-   * namespace owns, such as `*.example.com`. The result then has only the matching hosts from the Ingress's
-   * own rules, such as `a.example.com`.
+   * Keeps an Ingress from supplying the TLS certificate for another namespace's hosts. A host belongs to the
+   * namespace that listed it first.
+   *
+   * Given one host that the certificate is meant for, returns the hosts to serve it on: normally `[host]`, or
+   * none if another namespace owns `host`. Teams often share a wildcard certificate, though. So if another
+   * namespace owns `*.example.com`, the Ingress can still use the certificate for its own rules' hosts, such
+   * as `a.example.com`.
    */
   #certifiableHosts(ingress: Ingress, host: string): string[] {
     const first = this.#certificateHosts.get(host) ?? ingress;

@@ -26,9 +26,9 @@ export interface HostClaim {
   /** Whether the Ingress names this host in `spec.rules` rather than in `spec.tls`. */
   isRule: boolean;
   /**
-   * Whether the Ingress listed this host under an older Gantry version, which did not record when each host
-   * was claimed. If several Ingresses list the same host, such claims follow that version's precedence rules
-   * (see `byPrecedence`).
+   * True if there is no record of when the Ingress first listed this host, because an older Gantry version
+   * wrote the Ingress. The Ingress's creation time is used instead. As in that version, a host in
+   * `spec.rules` then wins over the same host in another Ingress's `spec.tls`.
    */
   isLegacy: boolean;
 }
@@ -36,9 +36,12 @@ export interface HostClaim {
 export class HostOwners {
   readonly #owners = new Map<string, HostClaim>();
   /**
-   * For each wildcard host, the Ingresses that reserve the hosts that match it. An Ingress does so if it
-   * lists the wildcard in `spec.rules` and its namespace owns the wildcard. Listing a wildcard only in
-   * `spec.tls` reserves nothing, because teams often share a wildcard certificate.
+   * Keeps other namespaces from taking `a.example.com` once one namespace routes `*.example.com`. Maps each
+   * wildcard host to the Ingresses that have it in `spec.rules`. Only Ingresses from the namespace that
+   * listed the wildcard first are included.
+   *
+   * A wildcard that appears only in `spec.tls` blocks nobody, because teams often share a wildcard
+   * certificate.
    */
   readonly #wildcardRules = new Map<string, HostClaim[]>();
 
@@ -52,8 +55,8 @@ export class HostOwners {
   }
 
   /**
-   * Checks whether another namespace has claimed this host, so that the Ingress may not use it. Returns the
-   * conflicting claim, or undefined if there is none.
+   * Checks whether the Ingress may use `host`. Returns undefined if it may. If another namespace listed the
+   * host first, directly or through a wildcard, returns the record of that namespace's Ingress.
    */
   conflictingOwner({ metadata: { namespace = '' } }: Ingress, host: string): HostClaim | undefined {
     const owner = this.#owners.get(host);
@@ -112,12 +115,12 @@ function claimsOf(ingress: Ingress): HostClaim[] {
 }
 
 /**
- * Decides which Ingress gets a host name that several Ingresses list. The one that listed the host first
- * sorts first.
+ * A sort comparator that decides who gets a host name that several Ingresses list. Each argument is one
+ * Ingress's use of a host, and the winner sorts first. Normally the earliest use wins.
  *
- * There is one exception: a host that was listed in `spec.tls` under an older Gantry version sorts last. In
- * those versions, `spec.rules` always took precedence over `spec.tls`, and an upgrade must not change a
- * host's owner.
+ * The exception is a use in `spec.tls` that dates from an older Gantry version. It loses to all other kinds
+ * of use. In those versions `spec.rules` always won over `spec.tls`, and an upgrade must not change a host's
+ * owner.
  */
 function byPrecedence(left: HostClaim, right: HostClaim): number {
   const rankOf = ({ isLegacy, isRule }: HostClaim): number => (isLegacy && !isRule ? 1 : 0);

@@ -76,13 +76,14 @@ export interface Plan extends RequestModifiers {
    */
   when?: { method?: string; headers?: readonly Header[]; query?: readonly Header[] };
   /**
-   * Where to send requests that do not match the `when` conditions: the name of a backend, or of another set
-   * of routing rules like this one. If unset, those requests get a 404.
+   * The fallback for a request whose method, headers or query parameters do not match. It is the name of a
+   * backend, or of the next Plan to try. If unset, the request gets a 404.
    */
   otherwise?: string;
   /**
-   * Route rule names for logs and metrics. `rule` is the name for requests that match the `when` conditions.
-   * `otherRule` is the name for the other requests, which go to the `otherwise` backend.
+   * The name of the route rule under which a request appears in logs and metrics, such as
+   * `HTTPRoute/default/shop/0`. If a request does not match this rule's method, headers or query parameters,
+   * it appears under the name in `otherRule` instead.
    */
   rule?: string;
   otherRule?: string;

@@ -23,8 +23,9 @@ export class ProblemEventRecorder {
   #dueMs = new Map<string, number>();
 
   /**
-   * Records a Warning event for each Ingress problem that is due to be reported. Returns when to reconcile
-   * again.
+   * Reports the problems found in Ingresses as Warning events. A problem is first reported once it has lasted
+   * 3 seconds, and then every 30 minutes while it lasts. The result requeues the reconcile for the time of
+   * the next report.
    */
   recordDue(
     found: readonly [Ingress, readonly Problem[]][],

@@ -39,17 +39,22 @@ export function asPrefix(path: string): string {
 }
 
 /**
- * Returns the literal prefixes of an Ingress path, shortest first. For example, `/api/v[12]` yields `/api/v`
- * and `/api/v/`. Every request that could match the path starts with one of the prefixes. This holds even if
- * the path is read as a regular expression or a glob, as other ingress controllers may do.
+ * Returns the path prefixes to block so that no request reaches the given Ingress path, shortest first. The
+ * path may be meant as a regular expression or a glob, which other ingress controllers support. The prefixes
+ * cover those meanings too. For example, `/api/v[12]` blocks everything that starts with `/api/v`.
  *
- * If `isPathPrefix` is set, a path without special characters matches only whole path segments.
+ * The result also has the prefix with a trailing slash, `/api/v/`. Ordinary Prefix rules are stored in that
+ * form, and the longest prefix wins, so a rule for `/api/v` would otherwise bypass the block.
+ *
+ * Set `isPathPrefix` for pathType Prefix. A plain path such as `/admin` then yields only `/admin/`, which
+ * leaves `/administrator` reachable.
  */
 export function patternPrefixes(pattern: string, { isPathPrefix }: { isPathPrefix: boolean }): string[] {
   const end = pattern.search(/[$()*+?[\\^{|]/);
   if (end < 0 && isPathPrefix) return [canonicalPath(pattern) ?? []].flat().map(asPrefix);
-  // Take the literal text before the first special character of the pattern. If that character is a
-  // quantifier such as `*`, also drop the preceding character, because the quantifier can make it optional.
+  // To block every request that the pattern could match, find the text that all of them start with. That is
+  // the text before the first special character. A quantifier can make the character before it optional, so
+  // drop that character too: `/items?` gives `/item`.
   const literal = end < 0 ? pattern : pattern.slice(0, '*+?{'.includes(pattern.charAt(end)) ? end - 1 : end);
   const hasAlternatives = /^[^(]*\|/.test(pattern);
   const prefix = (hasAlternatives ? undefined : canonicalPath(literal)) ?? '/';

@@ -65,32 +65,43 @@ export interface Problem {
 
 export interface Routes {
   /**
-   * For a Gateway, the protocol of each listener port. The host keys in the routing tables then start with
-   * `<port>/`. Unset for Ingresses, which use the standard ports.
+   * The protocol of each port that a Gateway listens on. Unset for Ingresses, which use the standard HTTP and
+   * HTTPS ports.
+   *
+   * A Gateway can route the same host name differently on each port. Its entries in `hosts` therefore include
+   * the port, as in `8443/shop.example`.
    */
   ports?: ReadonlyMap<number, PortProtocol>;
   /**
-   * Maps each host name to the key of its virtual host (called a "site" in the code). A host name is either
-   * exact, such as `shop.example`, or a wildcard: `.example` stands for `*.example` and matches one DNS
-   * label. The keys of the `exact` and `prefixes` maps start with a virtual host's key.
+   * Maps a host name to the virtual host that serves it. This is the first step in routing a request. The
+   * second step looks up the request's path among that virtual host's routes. The code calls a virtual host a
+   * "site".
+   *
+   * A wildcard is stored without its `*`. For example, the entry `.example` stands for `*.example`, and
+   * matches one DNS label.
    */
   hosts: ReadonlyMap<string, string>;
   /**
-   * The exact-path routes. Each key is a virtual host's identifier (a value of `hosts`) followed by a path.
-   * Each value names either a backend or a request handling plan (see plans.ts).
+   * The routes that match one path exactly. Maps a virtual host plus a path, such as `shop.example/cart`, to
+   * the name of a backend. If the route does more than forward requests, such as redirecting them, the value
+   * instead names the entry of `plans` that describes what to do.
    */
   exact: ReadonlyMap<string, string>;
   /**
-   * The path-prefix routes. Each key consists of a virtual host's key and a path prefix that ends in a slash.
-   * Each value names either a backend or a request handling plan (see plans.ts).
+   * The routes that match a path prefix. Maps a virtual host plus a prefix, such as `shop.example/api/`, to
+   * the name of a backend. The prefix ends in a slash. If the route does more than forward requests, such as
+   * redirecting them, the value instead names the entry of `plans` that describes what to do.
    */
   prefixes: ReadonlyMap<string, string>;
   /**
-   * The name of the route rule that produced each entry of `prefixes` and `exact`. A key from `prefixes` is
-   * used as is, and a key from `exact` gets a leading `=`.
+   * Maps each route to the name under which its requests appear in logs and metrics. A leading `=`
+   * distinguishes an exact-path route from a prefix route:
    *
-   * Only entries that route directly to a backend are listed. The other entries route to a request handling
-   * plan (see plans.ts), and the plan contains the rule name.
+   *   shop.example/api/   ->  Ingress/default/shop/0.0
+   *   =shop.example/cart  ->  Ingress/default/shop/0.1
+   *
+   * Routes that do more than forward to one backend are not listed. Their names are stored with the rest of
+   * their settings, in `plans`.
    */
   rules?: ReadonlyMap<string, string>;
   /** The request handling plans (see plans.ts), keyed by plan name. */

@@ -47,8 +47,8 @@ export async function act(job: Job, { actions, status }: JobDecision, context: A
 }
 
 /**
- * Deletes tasks in batches. Returns the indexes of tasks that were not deleted because they changed in the
- * meantime.
+ * Deletes tasks in batches. A deletion is skipped if the task has changed since the controller read it.
+ * Returns the `spec.index` of each skipped task, so that the caller does not create a replacement for it.
  */
 async function deleteTasks(
   job: Job,
@@ -111,13 +111,20 @@ async function deleteTask(
 
 interface Creations {
   creations: readonly CreateTask[];
-  /** The job status to write together with the new tasks (runPolicy AtMostOnce only). */
+  /**
+   * The job's new status. Used only with runPolicy AtMostOnce, under which a task and its replacement must
+   * never run at the same time. The status is then written in the transaction that creates the tasks, so that
+   * an outdated request fails with a conflict instead of creating duplicates.
+   */
   status: Job['status'];
 }
 
 /**
- * Creates the tasks. For a job with runPolicy AtMostOnce, the job's status is written together with the
- * tasks, and this function returns the updated job. Otherwise it returns undefined.
+ * Creates the given tasks for a job.
+ *
+ * With runPolicy AtMostOnce, the same transaction also updates the job's status. An outdated request then
+ * fails with a conflict, instead of starting a second copy of a task. Returns the updated job in that case,
+ * and undefined otherwise.
  */
 async function createTasks(
   job: Job,

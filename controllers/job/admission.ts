@@ -21,9 +21,11 @@ import { updateLimits } from './plan-service.ts';
 import type { TaskFacts } from './task-facts.ts';
 
 /**
- * Returns the largest resource requests that a new task of this job can have. During a canary update, this is
- * the maximum over the current and previous templates. Vertical autoscaling may temporarily lower a task's
- * requests, but can raise them to this amount again.
+ * Returns the resources that a queue must set aside for each new task of the job. During a canary update, a
+ * task may be created from the old or the new template, so the larger request for each resource counts.
+ *
+ * The result ignores any reduction by the vertical autoscaler, because the autoscaler can restore the
+ * template's requests later.
  */
 export function requestsOfTasks(job: Job): ResourceAmounts {
   const { template } = (heldBack(job) ?? job).spec;

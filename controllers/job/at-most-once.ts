@@ -10,13 +10,15 @@ import type { Action } from './plan.ts';
 import type { TaskFacts } from './task-facts.ts';
 
 /**
- * Filters a job's planned actions, so that no task is created while an earlier task with the same index may
- * still be running. Each task that is created gets an attempt number above the highest used so far.
+ * Prevents two copies of a task from running at once, for a job with runPolicy AtMostOnce. Drops each planned
+ * task creation while an earlier task with the same index may still be running. Each remaining creation gets
+ * a higher attempt number (`spec.attempt`, used as a fencing token) than any earlier task of the job.
  *
- * A task on a lost (long unreachable) node counts as running until it is marked for deletion. This is safe
- * even if the node's agent reconnects during the deletion:
- * - If the deletion is stored first, the agent sees it.
- * - If the agent's status update is stored first, the deletion fails with a conflict.
+ * A task on a long-unreachable node counts as running until it is marked for deletion. This is safe even if
+ * the node's agent reconnects at that moment:
+ * - If the deletion is stored first, the agent sees it and does not start the task.
+ * - If the agent updates the task's status first, the deletion fails with a conflict, so no replacement is
+ *   created.
  */
 export function enforceAtMostOnce(
   job: Job,

@@ -1,11 +1,13 @@
 /**
- * Implements partial updates, in which only some of a job's task indexes get the new template.
+ * Implements updates that give the new template to only some of a job's tasks. A job can ask for this in two
+ * ways:
  *
- * - With `update.canary`, only the first indexes are updated until a user promotes the update. The other
- *   indexes keep the last working template.
- * - With `update.keep`, indexes below a threshold use a separate template.
+ * - `update.canary: N` updates only the first N tasks until a user promotes the update. The other tasks keep
+ *   the last template that rolled out successfully.
+ * - `update.keep` works like a StatefulSet partition. Tasks with an index below `keep.below` use
+ *   `keep.template`, which the user typically sets to the previous version.
  *
- * In both cases, if a task that was not updated fails, it is recreated from the older template.
+ * If a task that was left out of the update fails, its replacement is left out too.
  */
 import { promotedTemplateAnnotation } from '../../api/kinds/jobs/job-labels.ts';
 import { desiredTaskCount, firstIndex } from '../../api/kinds/jobs/job-state.ts';

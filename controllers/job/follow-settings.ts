@@ -66,8 +66,9 @@ export class RecentSettings {
    */
   readonly compared = new RecentMap<string, boolean>(10_000);
   /**
-   * The time at which a job started to roll out a change to one of its ConfigMaps or Secrets. There is one
-   * entry per job and revision of that object.
+   * Remembers when each job began to roll out a ConfigMap or Secret change, keyed by job, ConfigMap or Secret
+   * name, and revision. The number of concurrent rollouts is limited. This map lets the controller count the
+   * rollouts that are too recent to show in the informer cache.
    */
   readonly begunMs = new RecentMap<string, number>(10_000);
   /**
@@ -91,9 +92,9 @@ export async function followSettings(
   if (!follows(job) || isFinished(job) || job.metadata.deletionTimestamp !== undefined) return undefined;
   const pins = parseConfigPins(job.spec.template.metadata);
   const hasGoneBack = isConditionTrue(job.status.conditions, 'Reverted');
-  // With `update.follow`, a job's template records the revisions of the ConfigMaps and Secrets that it uses.
-  // This job has rolled back to a template from before `update.follow` was enabled, so the template records
-  // no revisions. Leave the template unchanged.
+  // Do not disturb a job that was rolled back to a template with no recorded ConfigMap or Secret revisions.
+  // Such a template dates from before the job enabled rollouts on configuration changes (`update.follow`).
+  // Adding revisions to it would start another rollout right after the rollback.
   if (pins.size === 0 && hasGoneBack) return undefined;
   const followed = new Map([...pins, ...parseConfigPins(job.metadata, followedAnnotation)]);
   const [wanted, changed] = [new Map<string, Pin>(), new Map<string, Pin>()];
@@ -117,10 +118,11 @@ export async function followSettings(
 }
 
 /**
- * Returns whether the job references the named ConfigMap or Secret, in its current template or in its last
- * working template. The controller records the revision of each referenced object, and deletes the record
- * when the reference is gone. Otherwise the records would pile up, because some tools create a ConfigMap or
- * Secret with a new name for every change.
+ * Returns whether the job still needs to track a ConfigMap or Secret, such as `configmap/conf`. It does if
+ * its current template, or the template that it would roll back to, references that object.
+ *
+ * The caller drops all other objects from the job annotation that lists the tracked revisions. Some tools
+ * create a new ConfigMap or Secret name for every change, so that list would grow without limit.
  */
 function isNamed({ spec, status }: Job, name: string): boolean {
   const templates = [spec.template, ...(status.stableTemplate ? [status.stableTemplate] : [])];
@@ -139,9 +141,9 @@ interface FollowContext {
 }
 
 /**
- * A job can roll out automatically when a ConfigMap or Secret changes. Its template then records a revision
- * of that object (`known`). Returns the new revision to record, or undefined if the object's content has not
- * changed since `known`.
+ * Checks whether a ConfigMap or Secret has new content for a job to roll out. `known` is the revision that
+ * the job last picked up, if any. Returns the current revision if the content differs from that revision's,
+ * or if there is no known revision. Returns undefined if the content is the same.
  */
 async function nextPin(
   setting: Setting,
@@ -165,9 +167,10 @@ async function differs(setting: Setting, revision: string, { client }: Reconcile
     const then = await client.get<Setting>(resource as typeof ConfigMap, setting.metadata, {
       asOf: revision,
     });
-    // The API server can return an older resourceVersion than the requested revision. This happens if its
-    // history lacks that revision, or if a backup of a different store was restored. The contents then cannot
-    // be compared, so assume that the ConfigMap or Secret has changed.
+    // The read above fetches a past revision of the ConfigMap or Secret, to compare its data with the current
+    // data. The API server may respond with an even older revision. This happens if its history lacks the
+    // requested one, or if a backup of a different store was restored. No comparison is possible then, so
+    // assume that the data has changed.
     const isOther = Number(then.metadata.resourceVersion) < Number(revision);
     return isOther || !isDeepStrictEqual(contentOf(then), contentOf(setting));
   } catch (error) {
@@ -177,8 +180,9 @@ async function differs(setting: Setting, revision: string, { client }: Reconcile
 }
 
 /**
- * Returns whether any ConfigMap or Secret in `changed` has been modified or deleted since the revision that
- * `changed` lists for it. Reads from the API server, not from the cache.
+ * Returns whether the informer cache is stale for the ConfigMaps and Secrets that a job is about to roll out.
+ * `changed` lists their cached revisions. The result is true if the API server has a different revision of
+ * any of them, or if one has been deleted.
  */
 async function isOutOfDate({ metadata }: Job, changed: Pins, { client }: ReconcileContext): Promise<boolean> {
   const { namespace } = metadata;

@@ -12,9 +12,11 @@ import type { Action, DeleteTask } from './plan.ts';
 import type { TaskFacts } from './task-facts.ts';
 
 /**
- * Returns the planned task creations and deletions that the job's `spec.identity` (stable task names and
- * start order) allows now. An action is omitted if it has to wait for an existing task. The next change to
- * that task triggers another reconcile.
+ * Enforces StatefulSet-like ordering for a job with `spec.identity`, which gives tasks stable names and can
+ * make them start one by one. Returns the actions that may run now.
+ *
+ * For example, a replacement for `db-1` is not created while the old `db-1` may still be running. A postponed
+ * action needs no timer, because a change to the task that blocks it triggers another reconcile.
  */
 export function applyIdentityOrder(
   job: Job,
@@ -26,9 +28,12 @@ export function applyIdentityOrder(
   const allowed = identity.order === 'OneByOne' ? oneByOne(job, actions, facts) : actions;
   const isOnce = job.spec.runPolicy === 'AtMostOnce';
   return allowed.flatMap((action): Action[] => {
-    // Do not delete a task just because its node has been unreachable for too long, unless the job's
-    // runPolicy is AtMostOnce. A replacement needs the same name, so it could not be created until the
-    // deletion completes. A task that is kept can resume when the node recovers.
+    // Keep a task whose node has been unreachable for too long, so that it can resume if the node recovers.
+    // Deleting it would not help: task names are stable, as in a StatefulSet, so no replacement could be
+    // created until the deletion completed.
+    //
+    // With runPolicy AtMostOnce, do delete the task. A disconnected node kills such tasks itself, so the task
+    // cannot resume and is safe to replace.
     if (action.type === 'delete' && action.reason === 'Lost' && isWanted(job, action.task.spec.index))
       return isOnce ? [action] : [];
     if (action.type !== 'create') return [action];
@@ -39,8 +44,9 @@ export function applyIdentityOrder(
 }
 
 /**
- * Returns an action that deletes the task immediately, so that a new task can reuse its name. Returns
- * undefined if the name cannot be freed yet.
+ * In a job with stable task names, an old task must be deleted before its replacement can take the name.
+ * Returns that deletion if the old task is known to have stopped. Returns undefined if the replacement has to
+ * wait, for example because the old task may still be running or belongs to another job.
  */
 function deletionFreeingName(fact: TaskFacts, isOnce: boolean): DeleteTask | undefined {
   const { own, over, isTerminating, mayRun } = fact;

@@ -11,8 +11,12 @@ export interface NodeAssignments {
   /** The number of nodes that should run one of the job's tasks. */
   wanted: number;
   /**
-   * For a job that runs one task per node, maps each task index to the name of its node. Omits the indexes
-   * that the controller must leave untouched (see `left`). Nodes that already have a task come first.
+   * For a job that runs one task per node, the node on which each task index should run. An index is omitted
+   * if its task may still be running on a node that is not ready or accepts no new tasks. The controller
+   * neither updates nor replaces such a task.
+   *
+   * Insertion order matters: if the job's queue admits only some tasks, the first entries get them. Nodes
+   * that already have a task are therefore inserted first.
    */
   nodes: ReadonlyMap<number, string>;
   /**
@@ -51,8 +55,8 @@ export function assignNodes(job: Job, facts: readonly TaskFacts[], nodes: readon
 }
 
 /**
- * Picks one of the job's tasks for each node. Live tasks are preferred. Among equally preferred tasks, the
- * one with the lowest index is picked.
+ * Maps each node to the job's existing task for that node, so that the node keeps the same task index across
+ * reconciles. If a node has several tasks, one that is running or starting wins. Ties go to the lowest index.
  */
 function homesOf(facts: readonly TaskFacts[]): Map<string, TaskFacts> {
   const homes = new Map<string, TaskFacts>();

@@ -1,13 +1,17 @@
 /**
- * Plans a service job. Each task index from 0 to replicas-1 has one live task. An index has a second live
- * task only during a surge update, or while its task moves off a node. Each call decides which tasks to
- * delete and create, and advances a rolling update by one step.
+ * Decides which tasks to create and delete for a job of type Service, which runs like a Deployment. Each call
+ * advances a rolling update by one step.
+ *
+ * Each task index from 0 to replicas-1 has one live (running or starting) task. It has a second one only
+ * during a surge update, or while its task moves to another node.
  *
  * Invariants:
- * - An update makes an index unavailable only if at least `replicas - maxUnavailable` indexes remain
- *   available. The same minimum applies to the number of indexes that may be serving traffic.
- * - At most maxSurge indexes have a second live task. If the job is in a queue, these second tasks also need
- *   admission: the queue must admit more tasks than the job has replicas.
+ * - An update stops an available task only if at least `replicas - maxUnavailable` indexes remain available.
+ * - A task that is not available might still be serving traffic, for example if its node is unreachable. An
+ *   update stops such a task only if at least `replicas - maxUnavailable` indexes are left with a task that
+ *   might be serving.
+ * - At most maxSurge indexes have a second live task. If the job is in a queue, the queue must admit these
+ *   extra tasks in addition to the replicas.
  * - Deleting a task that is reported as not ready does not count against maxUnavailable. Broken old tasks
  *   therefore never block an update.
  */
@@ -109,8 +113,11 @@ function placeOf(slot: Slot): UpdateSlot {
 }
 
 /**
- * Returns delete actions for the tasks that one task index no longer needs: duplicates, superseded attempts,
- * and tasks that have been replaced. Deleting them does not affect the availability of the index.
+ * Cleans up one task index of a job, without reducing its availability. Returns deletions for:
+ * - Duplicates of a task that is running or starting.
+ * - Terminated tasks that are no longer needed.
+ * - The task that an update is replacing, once the replacement is available or the old task cannot serve
+ *   traffic.
  */
 function tidy(place: UpdateSlot): DeleteTask[] {
   const { slot, fresh, old } = place;
@@ -118,10 +125,11 @@ function tidy(place: UpdateSlot): DeleteTask[] {
     .filter((fact) => fact !== fresh && fact !== old)
     .map((fact) => remove(fact, 'Duplicate'));
   const latestAttempt = Math.max(...slot.tasks.filter(({ own }) => own).map(({ attempt }) => attempt));
-  // Each attempt to run one of the job's indexes is a separate task. Delete a terminated task in two cases:
-  // - Its index has a newer attempt.
-  // - Its index has exactly one live task, and that task is up to date. The terminated task may even be the
-  //   newer one, left over from an abandoned update or an abandoned move to another node.
+  // The most recent terminated task at an index is needed to compute the retry backoff, so keep it. Delete a
+  // terminated task once a later task exists at the same index.
+  //
+  // If the index has an up-to-date task and nothing left to replace, delete all of its terminated tasks. This
+  // also cleans up failed replacements from an abandoned update or an abandoned move to another node.
   const isSettled = fresh !== undefined && !old;
   for (const fact of slot.tasks) {
     if (fact.own && fact.over && !fact.isTerminating && (isSettled || fact.attempt < latestAttempt))
@@ -139,9 +147,11 @@ function replace(old: TaskFacts): DeleteTask {
 }
 
 /**
- * Returns delete actions for the surge tasks that exceed the number of tasks that the job's queue has
- * admitted. Surge tasks are the extra tasks of a rolling update. They are not available yet, so deleting them
- * causes no downtime.
+ * Shrinks a rolling update's surge to fit what the job's queue has admitted. For example, with 10 replicas
+ * and 11 admitted tasks, only one extra task may exist. Returns deletions for the other extra tasks.
+ *
+ * This causes no downtime. A replacement counts as extra only until it becomes available, and the task that
+ * it replaces is still there.
  */
 function beyondAdmission(job: Job, places: readonly UpdateSlot[]): DeleteTask[] {
   const surging = places.filter(({ fresh, old }) => fresh && old);
@@ -153,11 +163,13 @@ function beyondAdmission(job: Job, places: readonly UpdateSlot[]): DeleteTask[] 
 }
 
 /**
- * Plans the next step of a rolling update. Considers only the task indexes that still have an old task and no
- * new task to replace it.
+ * Plans the next step of a rolling update: which old tasks to delete, and which replacements to create. A
+ * replacement starts alongside its old task if maxSurge allows. Failing that, the old task is deleted first,
+ * if maxUnavailable allows.
  *
- * Some old tasks are replaced only because they must move to another node. Such a task keeps running until
- * the new task is available.
+ * This function also replaces tasks that are being moved to another node, for example during a drain. If the
+ * move is the only reason for the replacement, a serving task keeps running until its replacement is
+ * available.
  */
 function planUpdate(
   job: Job,
@@ -196,11 +208,12 @@ function planUpdate(
 }
 
 /**
- * Returns how much further a rolling update may go, as three counts of task indexes:
+ * Returns how many more tasks a rolling update may start or stop right now:
  *
- * - `surging`: how many more may run a new task alongside the old one.
- * - `unavailable`: how many more may become unavailable.
- * - `down`: how many more may be left with no task that serves traffic.
+ * - `surging`: how many replacements may start alongside their old tasks, within maxSurge.
+ * - `unavailable`: how many available tasks may be stopped, within maxUnavailable.
+ * - `down`: the same limit, but for all tasks that might be serving traffic. These include tasks that do not
+ *   count as available, because their node is unreachable or minReadySeconds has not passed.
  */
 function updateBudget(
   job: Job,
@@ -208,9 +221,10 @@ function updateBudget(
 ): Record<'surging' | 'unavailable' | 'down', number> {
   const wanted = places.length;
   const { maxSurge, maxUnavailable: ofThese } = updateLimits(job, wanted);
-  // If the queue admits only a few of the job's tasks, a percentage in maxUnavailable may round down to zero.
-  // If the queue also has no capacity for an extra (surge) task, the update can never proceed. Therefore
-  // allow one unavailable task, provided that maxUnavailable would be at least one with all tasks admitted.
+  // A percentage in maxUnavailable applies to the tasks that the job's queue has admitted. For example, if
+  // only 3 of 20 replicas are admitted, 25% rounds down to zero. The update would then be stuck unless the
+  // queue had capacity for a surge task. So allow one unavailable task, unless the percentage also rounds
+  // down to zero for the full replica count.
   const maxUnavailable = Math.max(
     ofThese,
     Math.min(1, updateLimits(job, desiredTaskCount(job)).maxUnavailable),
@@ -236,7 +250,10 @@ export function updateLimits({ spec }: Job, wanted: number): { maxSurge: number;
   return { maxSurge, maxUnavailable: maxSurge === 0 ? Math.max(1, maxUnavailable) : maxUnavailable };
 }
 
-/** For each task index that has no live task, returns the next attempt to create a task for that index. */
+/**
+ * Plans a new task for each task index that has none running or starting. Each result holds the create action
+ * and the earliest time at which the retry backoff allows it.
+ */
 function fill(places: readonly UpdateSlot[], { policy, nowMs }: Retrying): Retry[] {
   return places
     .filter(({ fresh, old }) => !fresh && !old)

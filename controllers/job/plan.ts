@@ -72,7 +72,7 @@ export interface Outcome {
   message: string;
 }
 
-/** The result of planning a service, PerNode or batch job. */
+/** What the controller intends to do next for a job of any type, such as creating and deleting tasks. */
 export interface Plan {
   actions: Action[];
   /** The wall-clock time at which to reconcile again, even if nothing changes. */

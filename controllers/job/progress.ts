@@ -21,7 +21,8 @@ export interface Counts {
   updatedReplicas: number;
   readyReplicas: number;
   /**
-   * The number of task indexes at which the job has a task that has been ready for at least minReadySeconds.
+   * The number of available replicas, meaning those that have been ready for at least minReadySeconds. An old
+   * task and its replacement count as one replica.
    */
   available: number;
   /** For PerNode jobs, whether every reachable node has an available, up-to-date task. */

@@ -1,11 +1,10 @@
 /**
- * Chooses between the old and the new template for tasks that are created during an update. Two rules apply
- * until a task of the new version is available:
- * - A scale-up adds tasks of both versions, in their current proportion.
- * - If a task is lost because its node failed, the new task has the same version as the lost one.
- *
- * A stuck update therefore does not prevent scaling. This matches proportional scaling in Kubernetes
- * Deployments.
+ * Lets a job scale up even while its rolling update is stuck, like proportional scaling in a Kubernetes
+ * Deployment. Until a task with the updated template becomes available, some tasks are still created from the
+ * previous template:
+ * - A scale-up keeps the ratio between the two templates. For example, adding 5 tasks to 8 old and 2 updated
+ *   ones creates 4 old tasks and 1 updated task.
+ * - If an old task is lost to a node failure, its replacement also uses the previous template.
  */
 import { templateHashLabel } from '../../api/kinds/jobs/job-labels.ts';
 import type { Job, Task } from '../../api/kinds/resources.ts';
@@ -14,10 +13,12 @@ import type { Retry, UpdateSlot } from './slots.ts';
 import { templateHash } from './task-template.ts';
 
 /**
- * Returns a copy of the job whose template is the last one for which all tasks were ready
- * (`status.stableTemplate`). Returns undefined if the job already has that template. Also returns undefined
- * if one of these settings decides which template a task gets: `update.canary`, `update.keep` (a partition),
- * `update.onDelete` or `identity`.
+ * Returns the job with its template swapped for the last one that rolled out successfully
+ * (`status.stableTemplate`). The controller uses the result to create working tasks while an update has not
+ * yet produced an available task.
+ *
+ * Returns undefined if there is no such earlier template. Also returns undefined if the job has its own rules
+ * for which template a task gets: a canary, a partition, updates on deletion only, or stable task names.
  */
 export function previousVersion(job: Job): Job | undefined {
   const { spec, status } = job;
@@ -35,12 +36,12 @@ export function isUnproven(places: readonly UpdateSlot[]): boolean {
 }
 
 /**
- * Chooses which new tasks use the job's previous template during an update. `retries` lists the tasks that
- * are about to be created. Returns the same list, with `isBefore` set on the chosen tasks.
+ * Makes some of the tasks that are about to be created use the job's previous template. This applies while an
+ * update has created tasks but none of them is available, so the updated template may be broken. Returns the
+ * planned creations (`retries`), with `isBefore: true` on those that must use the previous template.
  *
- * While new-version tasks exist but none is available, the rolling update leaves the chosen tasks alone.
- * Otherwise, if the new version were unschedulable, the controller would create and delete old-version tasks
- * in a loop.
+ * During that period, the rolling update does not replace tasks that were created this way. If it did, an
+ * unschedulable update would make the controller create and delete them in a loop.
  */
 export function withPreviousVersion(
   job: Job,

@@ -2,8 +2,9 @@
  * Rate-limits the reconciles of each job, in three ways:
  *
  * - A burst of task changes is handled in one reconcile, because reconciling a job with many tasks is slow.
- * - After many writes, a stale cache can show work that a read from the API server shows to be done. The
- *   controller then backs off.
+ * - The informer cache can lag after many writes. For example, tasks that were just created seem to be
+ *   missing. If a read from the API server shows that nothing needs doing, the controller backs off to let
+ *   the cache catch up.
  * - After writing a job's status, the controller waits for the watch event of that write. Reconciling the
  *   stale cached job would only cause a conflict.
  *
@@ -45,8 +46,9 @@ export interface ReconcileSummary {
   /** Whether the reconcile had nothing to do except write the status. */
   isQuiet: boolean;
   /**
-   * Whether the cached objects suggested that the job needed action, but a read from the API server showed
-   * that there was nothing to do.
+   * Whether the reconcile that just finished was misled by a stale cache: it found work to do, but a read
+   * from the API server showed that there was none. If so, the job's next reconcile is delayed to let the
+   * cache catch up.
    */
   isNoOp: boolean;
   /** The current time on the monotonic clock. */
@@ -85,8 +87,9 @@ export class ReconcilePacer {
   }
 
   /**
-   * Records that the controller has updated the job. `version` is the job's resourceVersion from before the
-   * update, which is now out of date. `nowMs` is monotonic time.
+   * Call this after writing a job, to delay its next reconcile until the informer cache has seen the write.
+   * `version` is the job's resourceVersion from before the write. As long as the cached job has that version,
+   * the cache is stale. `nowMs` is monotonic time.
    */
   noteWrite(key: string, version: string, nowMs: number): void {
     if (this.#replaced.size >= maxRemembered) this.#replaced.clear();

@@ -1,5 +1,6 @@
 /**
- * Implements `update.autoRevert`: a service whose update is stuck rolls back to the last working template.
+ * Implements `update.autoRevert`: if a job's rolling update exceeds its progress deadline, the job rolls back
+ * to the last template that rolled out successfully.
  *
  *   rollout complete ──▶ the template is saved in status.stableTemplate
  *   rollout stuck    ──▶ the Reverted condition is set ──▶ the saved template is restored

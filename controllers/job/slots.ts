@@ -27,8 +27,8 @@ export interface Slot {
 export interface UpdateSlot {
   slot: Slot;
   /**
-   * The task that a rolling update keeps at this index of the job. It is live, has the desired template, and
-   * is not being moved to another node.
+   * The task at this index that needs no replacement, if there is one. It is running or starting, has the
+   * desired template, and is not being moved to another node.
    */
   fresh?: TaskFacts;
   old?: TaskFacts;

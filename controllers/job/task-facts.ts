@@ -37,9 +37,11 @@ export interface TaskFacts {
   /** Whether the task failed on its own rather than because it was deleted. */
   failed: boolean;
   /**
-   * Whether the task was disrupted, for example by a node-pressure eviction. Also true if the task matches a
-   * podFailurePolicy rule with action Ignore. Such a failure normally does not count toward the retry
-   * backoff.
+   * Whether a failure of this task is exempt from the retry backoff. It is exempt if it matches a
+   * podFailurePolicy rule with action Ignore. If no rule matches, it is exempt if a disruption such as an
+   * eviction caused it.
+   *
+   * Jobs that run one task per node back off regardless, because the retry runs on the same node.
    */
   disrupted: boolean;
   lost: boolean;
@@ -60,9 +62,9 @@ export interface TaskFacts {
    */
   updated: boolean;
   /**
-   * Whether the task was created from the job's latest template. This usually equals the `updated` field. The
-   * two differ only during a canary or partitioned update, when some task indexes are meant to stay on an
-   * older template.
+   * Whether the task was created from the job's current `spec.template`. A task for which this is false does
+   * not always need replacing. For example, during a canary update, only the canaries are meant to have that
+   * template.
    */
   latest: boolean;
   ready: boolean;
@@ -78,9 +80,10 @@ export interface TaskFacts {
   /** Whether an earlier attempt at the same index failed, or one of this task's containers was restarted. */
   hasFailed: boolean;
   /**
-   * Whether the task was deliberately created from the job's previous template, and has not failed. During an
-   * update, the controller creates such tasks as long as no task with the new template is available (see
-   * proportional-scaling.ts).
+   * Whether the task is a fallback that runs the job's previous template, and has not failed. An update whose
+   * tasks are all unavailable may be broken, so the controller creates such fallbacks to keep scale-ups
+   * working (see proportional-scaling.ts). The rolling update does not replace them until an updated task
+   * becomes available.
    */
   kept: boolean;
   /**
@@ -173,7 +176,8 @@ function failedRunsOf({ spec, status }: Task): number {
  * be replaced.
  */
 function lossTimeOf(job: Job, { spec, status }: Task): number | undefined {
-  // A PerNode task is never considered lost, because it cannot be replaced on another node.
+  // A PerNode job is like a DaemonSet: its tasks cannot be replaced on another node. The controller therefore
+  // waits indefinitely for an unreachable node to recover.
   if (status.phase !== 'Unknown' || job.spec.type === 'PerNode') return undefined;
   const disconnected = conditionOf(status.conditions, disconnectedCondition);
   const sinceMs = timeOf(disconnected?.lastTransitionTime);

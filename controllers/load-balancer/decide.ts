@@ -74,11 +74,12 @@ export function decideBalancing(view: BalancerView): BalancerStep[] {
 }
 
 /**
- * Returns the steps that add, update or remove each Service's pending condition. This condition explains why
- * a Service has no load balancer address yet.
+ * Plans updates to the `gantry.dev/AddressPending` condition, which tells users why a Service has no load
+ * balancer address yet.
  *
- * `steps` holds the steps already planned for this reconcile. A Service that one of those steps modifies is
- * skipped until the next reconcile.
+ * `steps` is what this reconcile has already decided, including why each Service has to wait. If one of those
+ * decisions writes to a Service, its condition is left for the next reconcile, so that the two writes do not
+ * conflict.
  */
 export function decideExplanations(
   services: readonly Service[],

@@ -91,7 +91,9 @@ export const loadBalancerController = (given?: AddressPool) => {
 };
 
 /**
- * Returns whether the Service is a LoadBalancer, or was one and still has an address or a pending condition.
+ * Returns whether the load balancer controller has to handle this Service. Besides Services of type
+ * LoadBalancer, this includes those that changed type and still need cleanup. They still have an allocated
+ * address or the `gantry.dev/AddressPending` condition.
  */
 function isBalanced(service: Service | undefined): boolean {
   if (!service) return false;
@@ -156,8 +158,8 @@ async function writeAll(steps: readonly BalancerStep[], context: ReconcileContex
   for (const step of steps)
     await write(step, context).catch((error: unknown) => {
       if (!isApiRejection(error)) failures.push(error);
-      // The `explain` step sets a condition that says why the Service has no address yet. If the API server
-      // rejects that write, ignore the rejection. An event already gives users the same explanation.
+      // Report writes that the API server rejected, except for updates to the condition that says why a
+      // Service has no address yet. Those are best effort, because an event gives users the same information.
       else if (step.type !== 'explain') refused.push({ service: step.service, message: messageOf(error) });
     });
   if (failures.length > 0) throw failures[0];

@@ -15,7 +15,10 @@ import { joinedAsAnnotation, leavingAnnotation, type Step } from './steps.ts';
 export interface PoolActContext {
   context: Pick<ReconcileContext, 'client'>;
   calls: ProviderCalls;
-  /** Returns whether a task must leave its node before the node can be removed. */
+  /**
+   * Returns whether the task blocks the removal of its node until it is evicted. This is true for all tasks
+   * except terminated ones and those of PerNode (DaemonSet-like) jobs.
+   */
   mustLeave: (task: Task) => boolean;
   /**
    * Called after each attempt to evict a task. `why` is the reason why the eviction was refused, or undefined

@@ -22,9 +22,11 @@ export class ClockJumps {
   readonly #offsetsMs = new Map<string, number>();
 
   /**
-   * Corrects the timestamps in a node pool's status after a jump of the system clock. Returns the corrected
-   * pool as `pool`, and a callback as `kept`. Call `kept` after storing the corrected status, so that the
-   * same jump is not corrected twice.
+   * Returns the node pool with its status timestamps corrected for any jump of the system clock.
+   *
+   * Once the corrected status is stored, call the returned `kept` callback. It makes the current clock
+   * setting the baseline for detecting the next jump. Without that call, the same jump would be corrected
+   * again.
    */
   follow(pool: NodePool, clock: Clock): { pool: NodePool; kept: () => void } {
     const { name } = pool.metadata;
@@ -44,9 +46,11 @@ export class ClockJumps {
 }
 
 /**
- * Shifts the timestamps in a node pool's status by `byMs`, to compensate for a jump of the system clock. This
- * process may have missed an earlier jump, which can leave a timestamp impossibly far in the future. Such a
- * timestamp is reset to the latest plausible time.
+ * Shifts the timestamps in a node pool's status by `byMs`, the size of a jump of the system clock.
+ *
+ * Also caps timestamps that are too far in the future, which happens if the clock was set back without this
+ * process noticing. The start of a machine's phase is capped at the current time. A retry time is capped at
+ * the current time plus the maximum backoff.
  */
 function shifted(
   status: NodePool['status'],

@@ -76,9 +76,10 @@ export function decidePool(pool: NodePool, view: PoolView): PoolDecision {
         retainedForData.get(machine.id) ??
         unreachableMessage({ machine, node }, terms) ??
         statusMessageOf(machine, prefix, view),
-      // A Node can join the pool without the label that identifies its machine. Check whether such a Node
-      // could be running on this machine. It would have joined after this machine was requested. `matches` is
-      // sorted by the time of each request or join, so only the later entries need checking.
+      // A machine that seems never to have joined may in fact be running a Node that lacks the machine ID
+      // label. Deprovisioning the machine would then kill that Node. Only a Node that joined after this
+      // machine was requested is a candidate. Machines and unlabeled Nodes are listed in the order in which
+      // the pool requested or first saw them, so check only the later entries.
       mayHaveUnlabeledNode:
         machine.node === undefined &&
         matches.slice(at + 1).some((other) => lacksMachineId(other.machine, prefix)),

@@ -34,11 +34,14 @@ export interface MachineObservation {
   isLost: boolean;
   /** Whether the machine should be drained and deprovisioned. */
   shouldRemove: boolean;
-  /** Whether the machine holds the only copy of a volume. */
+  /**
+   * Whether a local PersistentVolume stores its data on this machine. If so, the machine is not
+   * deprovisioned, because the data would be lost.
+   */
   holdsData: boolean;
   /**
-   * The result of the call to the machine provider that the machine's current phase requires. Undefined until
-   * that call has finished.
+   * The outcome of asking the machine provider to provision or release this machine. Undefined if no such
+   * call has finished during the machine's current phase.
    */
   result: ProviderResult | undefined;
   isCallInFlight: boolean;

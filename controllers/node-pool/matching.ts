@@ -32,8 +32,9 @@ export interface Match {
 }
 
 /**
- * Pairs each machine in the pool's status with its Node object. Also adds an entry for each of the pool's
- * nodes that matches no machine that the pool requested.
+ * Returns each machine in the pool's status, paired with its Node if it has one. The pool can also contain
+ * Nodes that it did not request, such as one that a user gave the pool's label. Each of those is appended to
+ * the result, paired with a new machine record.
  */
 export function matchNodes(pool: NodePool, nodes: readonly Node[], nowMs: number): Match[] {
   const left = new Map(nodes.filter((node) => mayBeOf(pool, node)).map((node) => [node.metadata.name, node]));
@@ -76,9 +77,11 @@ function labelled(nodes: Iterable<Node>, id: string): string | undefined {
 }
 
 /**
- * Returns an error message if the provider, when asked for a new machine, returned the name of a node that
- * already exists. The caller must then remove the new machine from the pool's status. It must not deprovision
- * the machine, because the existing node is in use.
+ * Detects a provider that was asked for a new machine but responded with the name of an existing node.
+ * Returns an error message in that case.
+ *
+ * The caller must then drop the request from the pool's status, without asking the provider to release the
+ * machine. A release could destroy the existing node, which is in use.
  */
 export function duplicateNodeError(
   match: Match,
@@ -110,9 +113,12 @@ interface MatchContext {
 const skewMs = 60_000;
 
 /**
- * Returns whether this entry in the pool's machine list stands for an unidentified node. The pool issues an
- * ID for each machine, but this node joined without one. The node could therefore be running on any of the
- * machines that are still being provisioned.
+ * Returns whether this record in `status.machines` was added for a Node that joined without a machine ID.
+ * Such a record has the Node's name as its ID, instead of an ID that starts with the pool's `prefix`.
+ *
+ * The pool gives each machine that it requests an ID, and recognizes the machine's Node by a label with that
+ * ID. If the provider does not set the label, the Node could be running on any machine that the pool is still
+ * waiting for.
  */
 export function lacksMachineId({ id, node }: Machine, prefix: string): boolean {
   return id === node && !id.startsWith(prefix);

@@ -107,9 +107,11 @@ export class ProvisioningTracker {
   }
 
   /**
-   * Records that a requested machine did not join the cluster. This counts as a failure of the machine
-   * provider, with one exception: if a machine that was requested later has joined, only a warning event is
-   * recorded. The check relies on the pool's status listing the machines in request order.
+   * Records a Warning event for a requested machine that never joined the cluster. The pool also assumes that
+   * its provider is failing, and backs off before it requests more machines.
+   *
+   * There is no backoff if a machine that was requested later has joined, because that shows that the
+   * provider works. This check relies on `status.machines` being in request order.
    */
   #miss({ id }: Machine, message: string): void {
     const machines = this.#pool.status.machines ?? [];

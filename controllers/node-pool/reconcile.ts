@@ -84,10 +84,11 @@ function factsOf({ metadata, spec, status }: Node): unknown {
 }
 
 /**
- * Returns the node pools to reconcile when the tasks on this node change. The node's pool is returned in two
+ * Returns the node pools to reconcile when a task arrives on this node or leaves it. A pool cares only in two
  * cases:
- * - The pool is draining the node.
- * - The node stores volume data, which may be the pool's only reason to keep the node.
+ * - It is draining the node, and can remove the node once the last task is gone.
+ * - The node stores local volume data. If the node becomes idle, the pool may have to report that it keeps
+ *   the node only for that data.
  */
 function leavingFrom(node: string | undefined, { cache }: Caches): string[] {
   if (node === undefined) return [];

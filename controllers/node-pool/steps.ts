@@ -17,7 +17,10 @@ export type Step =
   /** Deletes a node whose machine has been deprovisioned. */
   | { do: 'delete'; node: Node };
 
-/** Marks a node that has received its pool's labels and taints. The value is the machine id. */
+/**
+ * The node pool controller sets this annotation on a Node when it applies the pool's labels and taints, so
+ * that it applies them only once. The value is the ID of the Node's machine in the pool's `status.machines`.
+ */
 export const joinedAsAnnotation = 'gantry.dev/joined-as';
 /**
  * The node pool controller sets this annotation when it cordons a node in order to remove it. The annotation

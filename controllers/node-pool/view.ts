@@ -9,8 +9,8 @@ export interface PoolView {
    */
   nodes: readonly Node[];
   /**
-   * Looks up a node by name in the whole cluster, not only in this pool. For example, the name may belong to
-   * a machine that the pool's provider has just provisioned.
+   * Looks up any Node in the cluster by name, even one outside this pool. This is used to detect a faulty
+   * provider that reports an existing Node as a newly provisioned machine.
    */
   nodeNamed: (name: string) => Node | undefined;
   nowMs: number;

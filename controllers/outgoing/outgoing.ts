@@ -31,8 +31,12 @@ export interface Outgoing {
    */
   targetOf: (host: string, port: number) => Target | undefined;
   /**
-   * Returns a DNS lookup function that rejects forbidden addresses. Use it for connections to `port`, unless
-   * the destination is a Service in the cluster.
+   * Returns a DNS lookup function that prevents SSRF. It fails if a name resolves to a protected address,
+   * such as a loopback, cloud metadata or node address. Use it for any destination other than a Service in
+   * the cluster.
+   *
+   * `port` is the port that the caller will connect to. It matters because a node's address is allowed on
+   * ports that the node's host-network tasks declare.
    */
   lookupFor: (port: number) => LookupFunction;
 }
@@ -108,8 +112,9 @@ function machineAddresses({ cache }: Caches): string[] {
 }
 
 /**
- * Returns whether a port on a node's address is public, so that webhooks and probes may connect to it. A port
- * is public if a host-network task on that node declares it. An example is a port of the ingress proxy.
+ * Returns whether webhooks and probes may connect to this port of a node. Node addresses are normally blocked
+ * for them, to prevent SSRF. The exception is a port that a host-network task on the node declares, such as a
+ * port of the ingress proxy.
  */
 function isOffered({ address, port }: { address: string; port: number }, { cache }: Caches): boolean {
   const nodes = cache(Node)

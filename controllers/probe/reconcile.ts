@@ -25,8 +25,8 @@ interface ProbeState {
   generation: number | undefined;
   status: ProbeStatus;
   /**
-   * `checkedMs` is the time of the last check, and `writtenMs` is the time of the last status write. Both
-   * come from the monotonic clock.
+   * When the probe last ran, on the monotonic clock. The next check is scheduled from this time. Likewise,
+   * the time of the last status write (`writtenMs`) schedules the periodic refresh of the Probe's status.
    */
   checkedMs: number;
   writtenMs: number;

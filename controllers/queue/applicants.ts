@@ -106,9 +106,9 @@ function sizeOf(job: Job): ResourceAmounts {
 }
 
 /**
- * Recomputes a job's number of admitted tasks after its resource requests change. The queue had admitted
- * `tasks` tasks, each with the old requests in `given`. Returns how many tasks with the new `requests` fit in
- * the same total capacity.
+ * Returns how many of a job's tasks stay admitted after its resource requests grow. The job keeps the same
+ * total capacity in its queue. For example, 10 tasks admitted at 1 CPU each (`given`) become 5 tasks at 2
+ * CPUs each (`requests`).
  */
 function keptTasks(tasks: number, given: ResourceAmounts, requests: ResourceAmounts): number {
   return Object.entries(requests).reduce((least, [name, amount]) => {
@@ -145,9 +145,11 @@ export function launchedOf(tasks: readonly Task[]): Leftover[] {
 }
 
 /**
- * Returns whether a task or Pod belongs to no job and has no queue label. Such a task can exist even in a
- * namespace that is assigned to a queue. The task may be older than that assignment, or an older Gantry
- * version may have created it without the label.
+ * Returns whether a task or Pod bypasses queue admission, because it belongs to no job and has no queue
+ * label. If its namespace is assigned to a queue, its resources must still be counted against that queue.
+ *
+ * Such a task may have been created before the namespace was assigned, or by an older Gantry version that did
+ * not add the label.
  */
 export function isUnqueued({ metadata: { labels = {} }, spec }: Task): boolean {
   return (
@@ -174,9 +176,11 @@ export function preexistingOf(
 }
 
 /**
- * Returns whether a Mesos framework launched the task. The task must be owned by a Framework, but users can
- * change owner references. The task must therefore also lack the job name label and the standalone task
- * label, which users cannot change.
+ * Returns whether a Mesos framework launched the task.
+ *
+ * An owner reference to a Framework is not enough proof, because users can edit owner references. Tasks that
+ * were created by a job or directly by a user carry a label that says so, and users cannot change it. This
+ * function rules those tasks out.
  */
 export function isOfFramework(task: Task): boolean {
   const isOfJob = task.metadata.labels?.[jobNameLabel] !== undefined;

@@ -96,12 +96,12 @@ export function decideQueues({
 }
 
 /**
- * A Reservation holds capacity with placeholder tasks, which run nothing. Given such a placeholder, returns
- * the lowest priority among the admitted jobs and tasks that use its Reservation. Returns Infinity if `task`
- * is not a placeholder.
+ * Returns the highest priority that a Reservation's placeholder task may have while it waits for queue
+ * admission. A placeholder runs nothing, and only holds capacity for the Reservation.
  *
- * The caller uses this priority to keep a waiting placeholder from preempting the users of its own
- * Reservation.
+ * The result is the lowest priority among the admitted jobs and tasks that use the Reservation. Preemption
+ * requires a higher priority than the victim's, so the placeholder cannot preempt the workloads that it holds
+ * capacity for. Returns Infinity (no cap) if `task` is not a placeholder.
  */
 function lowestUser(task: Task, applicants: readonly Applicant[]): number {
   const reservation = reservationOf(task);

@@ -26,19 +26,23 @@ export interface Applicant {
   uid: string;
   priority: number;
   createdMs: number;
-  /** The number of tasks that the job needs to run concurrently. */
+  /**
+   * The job's desired parallelism: how many tasks it would run at once if the queue had unlimited capacity.
+   */
   wanted: number;
   minMember: number;
   /**
-   * Three counts of the job's tasks:
-   * - `tasks`: the tasks that the queue has admitted.
-   * - `reserved`: further tasks that the queue will admit once the tasks preempted for them have terminated.
-   * - `held`: the tasks that occupy capacity, because they are admitted or still terminating.
+   * The number of the job's tasks that the queue currently allows to run. The next two fields cover capacity
+   * that is changing hands:
+   * - `reserved` counts further tasks that the job has been promised. They are admitted once other jobs'
+   *   preempted tasks have terminated. This is unrelated to Reservation objects.
+   * - `held` counts the tasks that the queue is charged for: the admitted ones, plus any that are still
+   *   terminating.
    */
   tasks: number;
   reserved: number;
   held: number;
-  /** The resource requests of a single task. */
+  /** The resources that the queue is charged for each task that it admits for this job. */
   requests: ResourceAmounts;
   /** The `namespace/name` of the Reservation that the job's tasks use (see reservation-cover.ts). */
   reservation?: string | undefined;
@@ -51,7 +55,10 @@ export interface Leftover {
 }
 
 export interface Shares {
-  /** The number of tasks that each job may run from now on, by job uid. */
+  /**
+   * The total number of tasks that each job is allowed to run, including those already running. Keyed by job
+   * uid.
+   */
   tasks: ReadonlyMap<string, number>;
   /**
    * The number of additional tasks that each job may run later, by job uid. These tasks must wait until
@@ -194,8 +201,9 @@ class ShareAllocator {
   }
 
   /**
-   * Finds a job to preempt, searching `jobs` from the end. The job must have at least one admitted task, and
-   * must request at least one of `resources`.
+   * Picks the job from which to preempt a task, in order to free one of `resources`. `jobs` is sorted by
+   * descending priority and then oldest first, so the search from the end finds the newest job with the
+   * lowest priority. Skips jobs that have no admitted tasks or request none of the resources.
    *
    * As a side effect, removes jobs without admitted tasks from the end of `jobs`. This speeds up later calls,
    * since this method runs once per preempted task.
@@ -300,12 +308,12 @@ class ShareAllocator {
   }
 
   /**
-   * Computes how many tasks of each job can be admitted now.
+   * Splits each job's fair share into the tasks that can start now and those that have to wait.
    *
-   * The fair-share algorithm has already granted each job a number of tasks. However, tasks that have not
-   * terminated yet may still occupy some of the granted capacity. This method goes through the grants in
-   * order, and admits the tasks that fit. The other granted tasks are recorded as reserved, and are admitted
-   * later.
+   * The shares assume that preempted and deleted tasks are gone, but those tasks occupy capacity until they
+   * terminate. For example, a job's share is 5 tasks, but a preempted job still occupies the capacity for 2
+   * of them. The result then has 3 in `tasks` (admitted now) and 2 in `reserved` (admitted later). Free
+   * capacity goes to jobs in the order in which their shares were assigned.
    */
   #immediateShares(): Shares {
     const ledger = new Ledger(this.#queues, this.#previouslyAdmitted);

@@ -1,10 +1,12 @@
 /**
- * Tracks each queue's resource usage. The queues share a total capacity, which is the sum of their
- * guarantees. If no queue has a guarantee for a resource, only the queues' limits constrain that resource.
+ * Tracks each queue's resource usage, and how much capacity is left.
  *
- * After a guarantee is lowered or first added, jobs may already use more than this sum. Their total usage
- * then counts as the shared capacity, so the change alone preempts no task. Tasks are preempted only when
- * another queue needs its guaranteed capacity.
+ * The capacity that all queues share is the sum of their guarantees, or the amount already admitted if that
+ * is larger. For example, if jobs use 100 CPUs and the guarantees are lowered to a total of 80, the shared
+ * capacity is still 100. Lowering or adding a guarantee therefore preempts nothing by itself. Tasks are
+ * preempted only when another queue needs its guaranteed capacity.
+ *
+ * If no queue has a guarantee for a resource, only the queues' limits constrain that resource.
  */
 import { addAmounts, type ResourceAmounts } from '../../api/meta/quantity.ts';
 

@@ -42,8 +42,8 @@ const gatherMs = 50;
 /** The name of a cache index that groups tasks by their queue label. */
 const queueIndex = 'queue';
 /**
- * The name of a cache index that groups tasks by namespace. It contains only the tasks that have no job and
- * no queue label.
+ * The name of a cache index that finds a namespace's tasks that have no job and no queue label. These tasks
+ * bypassed queue admission, but the controller still counts their resources against the namespace's queue.
  */
 const unqueuedIndex = 'unqueued';
 /**
@@ -130,15 +130,16 @@ async function reconcileQueues({ cache, client, events }: Context): Promise<unde
   const tasks = [
     ...tasksIn(queues).filter((task) => !isOfFramework(task) && !isStandalone(task)),
     ...(await launchedTasks(client)),
-    // List the tasks that have no job from the API server. The cache may not yet show which of them were
-    // admitted most recently.
+    // Bypass the cache for standalone tasks (those that belong to no job). The cache may not yet show that a
+    // queue has admitted some of them.
     ...(await client.list(Task, { labelSelector: `${queueLabel},${standaloneLabel}` })).items,
   ];
   const decisions = decideQueues({ queues, jobs: items, priorityClasses, tasks, preexisting }).filter(
     needsWrite,
   );
-  // First write the decisions that take capacity away from jobs, and then the decisions that reserve that
-  // capacity for other jobs.
+  // When one queue preempts tasks in another, both queues are written. Write the victim's queue first, and
+  // then the queue that is promised the freed capacity. If a write fails in between, the capacity is then not
+  // assigned to both.
   decisions.sort((left, right) => newlyReserved(left.admissions) - newlyReserved(right.admissions));
   for (const decision of decisions) {
     await write(decision, client);
@@ -169,8 +170,11 @@ function needsWrite(decision: QueueDecision): boolean {
 }
 
 /**
- * Returns whether the job's `status.admission` needs to be written. A job that wants to run tasks gets this
- * field even if its queue admits none of them, because the field's presence shows that the queue exists.
+ * Returns whether the job's `status.admission` has changed and has to be written.
+ *
+ * If the field is unset, it is written for any unfinished job that asks for at least one task, even if the
+ * queue admits none. While the field is missing, the job's Admitted condition tells users to check that the
+ * queue exists.
  */
 function isChange({ job, admission }: Admission): boolean {
   const { admission: before } = job.status;

@@ -1,11 +1,11 @@
 /**
- * Avoids charging a queue twice for a Reservation. A Reservation holds capacity with placeholder tasks, which
- * run no process. The queue is charged for those placeholders. A real task that fits in the held capacity is
- * "covered", and is not charged again. Pure functions.
+ * Avoids charging a queue twice for a Reservation. A Reservation sets capacity aside with placeholder tasks,
+ * which run no process. The queue is charged for those placeholders. A real task that fits in that capacity
+ * is "covered", and is not charged again. Pure functions.
  *
- * The scheduler may still place a covered task outside the held capacity. The task is then charged in full.
- * If that puts the queue over its limit, the queue gives up its placeholders. A Reservation therefore never
- * increases what a queue can hold.
+ * A Reservation must not let a queue exceed its limit. That could happen if the scheduler places a covered
+ * task outside the reserved capacity. Such a task is therefore charged in full. If the queue is then over its
+ * limit, its placeholders are deleted.
  */
 
 import { isStandalone } from '../../api/kinds/jobs/queued-task.ts';
@@ -35,8 +35,9 @@ export interface Cover {
 
 export interface Coverage {
   /**
-   * The number of tasks that fit inside a Reservation, counted separately for each job and each standalone
-   * task. The key is the uid of that job or task.
+   * Maps the uid of each job or standalone task that uses a Reservation to two counts: how many of its
+   * admitted tasks fit in the reserved capacity, and how many more would fit. The queue is not charged again
+   * for those tasks.
    */
   covers: ReadonlyMap<string, Cover>;
   /**
@@ -51,8 +52,9 @@ export interface QueueContent {
   applicants: readonly Applicant[];
   tasks: readonly Task[];
   /**
-   * Additional tasks that are charged to the queue, such as tasks that Mesos frameworks have launched. These
-   * tasks are expected to keep running.
+   * Tasks that count against the queue's limit although the queue controller did not admit them, such as
+   * tasks that Mesos frameworks launched. The controller never preempts them, so their capacity cannot be
+   * freed.
    */
   launched: readonly Leftover[];
 }

@@ -29,8 +29,9 @@ interface Suggestion {
 }
 
 /**
- * Limits on the suggestions that tell a user what would let a waiting job be admitted. At most `maxJobs`
- * suggestions have the form "if this other job finished". At most `maxTries` jobs are evaluated to find them.
+ * Limits on hints of the form "if job X finished", which tell a user how a waiting job could be admitted. At
+ * most 3 such hints are shown. Each candidate job costs a simulation of queue admission, so at most 100 are
+ * tried.
  */
 const maxJobs = 3;
 const maxTries = 100;
@@ -68,8 +69,9 @@ interface Outcome {
 }
 
 /**
- * Simulates the state after all preempted tasks have terminated. Returns how many of the job's tasks would
- * then be admitted, and how much the queues would use.
+ * Simulates queue admission up to the point where all preempted tasks have terminated. Returns how many of
+ * the job's tasks would be admitted. Also returns the resources (CPU, memory and so on) that would be in use,
+ * both in the job's queue and in all queues together.
  */
 function outcomeOf(view: QueueView, { metadata, spec }: Job): Outcome {
   const decisions = settledQueues(view);

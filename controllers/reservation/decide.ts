@@ -1,13 +1,17 @@
 /**
- * Decides which placeholder tasks a Reservation creates, resizes and deletes to hold its capacity, and
- * computes its status. The code calls each placeholder task a unit. Pure functions. The Accepted condition
- * has these reasons:
+ * Decides how to hold the capacity that a Reservation requests between its start and end times, and computes
+ * its status. The capacity is held by placeholder tasks, which run nothing. The code calls them units. Pure
+ * functions.
  *
- * - TooLarge, NoRoom: rejected. No placeholders are created, and the Reservation is re-evaluated as the
- *   cluster changes.
- * - Planned: placeholders take free capacity. At the start time, they preempt lower priority bands.
- * - Waiting: some placeholders cannot be scheduled yet.
- * - Kept: all placeholders are scheduled.
+ * Placeholders take only free capacity at first. A minute before the start time, they begin to preempt tasks
+ * in lower priority bands. The Accepted condition reports the state with these reasons:
+ *
+ * - TooLarge, NoRoom: rejected, because the request exceeds the whole cluster or what will be free at the
+ *   start time. No placeholders are created. The Reservation is re-evaluated as the cluster changes.
+ * - Planned: accepted, and the start time is more than a minute away.
+ * - Waiting: the capacity is needed now, but some placeholders are not scheduled. Also used whenever a queue
+ *   has yet to admit a placeholder.
+ * - Kept: the capacity is needed now, and all placeholders are scheduled.
  * - Over: the end time has passed.
  *
  * Machines cost money, so placeholders that need new node pool machines are created shortly before the start
@@ -86,9 +90,10 @@ interface Acceptance {
   message: string;
   earliestMs?: number | undefined;
   /**
-   * Set if the Reservation needs new machines that should not be provisioned yet. A Reservation holds
-   * capacity through placeholder tasks. Only `meanwhile` placeholders are created at first, on the permanent
-   * nodes. The rest are created at `untilMs`.
+   * Postpones some of the placeholder tasks that hold a Reservation's capacity, so that autoscaled machines
+   * are not provisioned long before the Reservation starts. `meanwhile` is the number of placeholders to
+   * create now: as many as fit on nodes that the autoscaler never removes. `untilMs` is the time at which to
+   * create the rest.
    */
   deferred?: { meanwhile: number; untilMs: number };
 }

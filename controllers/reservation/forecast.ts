@@ -27,7 +27,11 @@ export interface ForecastCluster {
    * capacity for the Reservation being forecast.
    */
   tasksOn: (node: string) => readonly Task[];
-  /** Returns the time by which the task will have terminated. */
+  /**
+   * Returns the time at which the forecast assumes that the task frees its resources. This is the deadline of
+   * the task or its job. For a task that holds capacity for another Reservation, it is that Reservation's end
+   * time. Returns Infinity if the task has no known end.
+   */
   endOf: (task: Task) => number;
 }
 
@@ -53,13 +57,13 @@ export interface Forecast {
    */
   onPermanentNodes: number;
   /**
-   * A Reservation holds capacity with placeholder tasks. This is the number of those tasks that would fit if
-   * the cluster were empty.
+   * How many tasks of the size that the Reservation requests would fit in an empty cluster, with all node
+   * pools at their maximum size. If the Reservation asks for more than this, it is rejected as TooLarge.
    */
   most: number;
   /**
-   * Why the Reservation's placeholder tasks, which hold its capacity, do not all fit. For example, nodes may
-   * be cordoned. Undefined if the only reason is that the cluster is too small.
+   * A hint to append to the message that a Reservation is too large for the cluster, such as "2 nodes are
+   * cordoned or not ready". Undefined if there is no specific cause to point out.
    */
   shortfallReason: string | undefined;
   /**
@@ -139,9 +143,11 @@ function suits({ spec }: ForecastRequest, pool: NodePool): boolean {
 }
 
 /**
- * Returns the additional capacity that a node pool can provide: one machine for each node that is missing
- * from `spec.max`. Nodes that are not Ready or are cordoned count as missing, because they will soon be ready
- * or be replaced.
+ * Returns the capacity that a node pool can add by growing to its maximum size. For example, a pool with
+ * `spec.max: 10` and 6 usable nodes can add 4 machines.
+ *
+ * Nodes that are cordoned or not Ready are counted as capacity to be added, not as existing nodes. The
+ * forecast assumes that they will soon be usable or be replaced.
  */
 function provisionableCapacity({ metadata, spec }: NodePool, nodes: readonly Node[]): MachineCapacity {
   const there = nodes.filter((node) => node.metadata.labels?.[poolLabel] === metadata.name && isOpen(node));

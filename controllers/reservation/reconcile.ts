@@ -142,11 +142,11 @@ function passingOf({ cache }: Pick<Context, 'cache'>): Set<string> {
 }
 
 /**
- * Resizes a placeholder task in place. A placeholder task holds capacity on a node for a Reservation.
+ * Resizes a placeholder task, which holds capacity on a node for a Reservation.
  *
- * The resize fails if the node lacks capacity, or if the queue must first admit the larger size. This
- * function then deletes the placeholder, so that it is recreated with the new size. It skips the deletion
- * while other tasks run on the placeholder's capacity.
+ * An in-place resize can be refused, because the node lacks capacity or because the queue must first admit
+ * the larger size. Only in that case is the placeholder deleted, so that it is recreated with the new size.
+ * It is never deleted here while other tasks run on its capacity.
  */
 async function resizeUnit(
   unit: Task,

@@ -86,8 +86,9 @@ export function isNonPreempting({ metadata, spec }: Task): boolean {
 }
 
 /**
- * Takes a placeholder task, which holds capacity for a Reservation. Returns the time at which the task's node
- * became unreachable, in milliseconds since the epoch. Returns undefined if the node is reachable.
+ * Returns when the task's node became unreachable, in milliseconds since the epoch, or undefined if the node
+ * is reachable. The controller uses this to decide when to hold a Reservation's capacity on another node
+ * instead.
  */
 export function silentSince({ spec }: Task, node: Node | undefined): number | undefined {
   if (spec.nodeName === undefined || !node || !hasUnreachableTaint(node)) return undefined;

@@ -19,11 +19,12 @@ export interface Progress {
 }
 
 /**
- * Updates the vertical autoscaler's conditions on a job, and returns all of the job's conditions. If vertical
+ * Returns the job's conditions, with those of the vertical autoscaler brought up to date. If vertical
  * autoscaling is off, the autoscaler's conditions are removed.
  *
- * A condition is normally left unchanged if only its message would differ. The exception is a condition with
- * the reason ScaledByUse, because its message names the resources involved.
+ * To avoid needless status writes, a condition is not updated if only its message has changed. The exception
+ * is the reason ScaledByUse, which means that some requests are not resized because horizontal autoscaling
+ * depends on them. Only the message says which resources those are, so it has to stay current.
  */
 export function withSizing(
   job: Job,

@@ -140,9 +140,10 @@ function pairs(before: Task['spec'], next: Task['spec']): [Container, Container]
 }
 
 /**
- * Returns whether one of the job's tasks can be moved to another node. The job must be fully ready, and must
- * be able to start a new task before it stops the old one. These conditions ensure that the job loses no
- * task, even if no other node has capacity for the new one.
+ * Returns whether the autoscaler may move any of this job's tasks to another node right now. All replicas
+ * must be ready and up to date, with no other move in progress. The job must also be able to start a
+ * replacement before it stops the old task. If no other node has room for the replacement, the old task then
+ * simply keeps running.
  */
 function mayMove(job: Job): boolean {
   const { replicas = 0, readyReplicas = 0, updatedReplicas = 0, leavingReplicas = 0 } = job.status;

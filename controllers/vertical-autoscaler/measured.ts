@@ -1,10 +1,12 @@
 /**
- * Collects each container's usage across a job's tasks since the previous reconcile. Agents report usage in
- * each task's status, and a report applies until the next one. Pure functions.
+ * Turns the usage that node agents report in each task's status into input for the vertical autoscaler. A
+ * report is assumed to hold until the next one arrives. Pure functions.
  *
- * - CPU: records how long each usage rate lasted. Current usage is the 95th percentile of the tasks' median
- *   usage.
- * - Memory: records each task's peak. Current usage is the highest peak.
+ * For each container of a job, there are two results:
+ * - Samples for the usage history, covering the time since the previous reconcile. An example is "200m of CPU
+ *   for 30 seconds". A memory sample is a task's peak.
+ * - One figure for what the container uses right now. For memory, this is the highest peak of any task. For
+ *   CPU, take each task's median usage, and then the 95th percentile of those medians.
  */
 import type { Task } from '../../api/kinds/resources.ts';
 import type { Container } from '../../api/kinds/tasks/task-container.ts';
@@ -142,9 +144,12 @@ export function longRunningContainers({
 }
 
 /**
- * Returns how many seconds of the measured period a task's reported usage represents. For a running task,
- * this is the whole period. For an unreachable task, it is 0. For a task that terminated during the period,
- * it is the time span that the task's final usage report covers.
+ * Returns the weight, in seconds, that a task's usage report gets in the job's usage history. The time span
+ * passed in is the interval since the previous reconcile.
+ * - A running task counts for the whole interval.
+ * - A task that terminated during the interval counts for the time that its last report covers, up to the
+ *   whole interval.
+ * - Any other task, such as an unreachable one, counts for 0 seconds.
  */
 function countedSeconds({ status }: Task, { fromMs, toMs }: Span): number {
   const passed = (toMs - fromMs) / 1000;

@@ -1,15 +1,19 @@
 /**
- * Computes a resource recommendation from usage history, following Autopilot (EuroSys'20) and the Kubernetes
- * Vertical Pod Autoscaler. Pure functions.
+ * Recommends CPU and memory requests for a job from its usage history, following Autopilot (EuroSys'20) and
+ * the Kubernetes Vertical Pod Autoscaler. Pure functions.
  *
- * - CPU usage is the 95th percentile over time, or the current usage if that is higher.
- * - Memory usage is the highest peak, which decays over several days.
- * - lowerBound is usage + 10% and target is usage + 15%. upperBound is above target by a margin that shrinks
- *   as the history grows.
+ * The first step estimates what each container needs. The CPU estimate is the 95th percentile of past usage,
+ * or the recent peak if that is higher. The memory estimate is the highest peak, and old peaks fade over
+ * several days.
  *
- * Invariants: a recommendation stays within the job's bounds and the size of the largest node, and is
- * otherwise at least 5% above current usage. To prevent flapping, the previous recommendation is retained
- * until it is off by more than a few percent.
+ * The recommended request (`target`) is the estimate plus 15%. Existing requests between `lowerBound` and
+ * `upperBound` are left unchanged. `lowerBound` is the estimate plus 10%. `upperBound` starts far above the
+ * target and moves closer as the history grows.
+ *
+ * Invariants:
+ * - A recommendation stays within the job's minimum and maximum, and fits on the largest node.
+ * - Where those limits allow, it is at least 5% above what the container uses now.
+ * - To prevent flapping, it is replaced only when it is off by more than a few percent.
  */
 import { isDeepStrictEqual } from 'node:util';
 import {
@@ -65,14 +69,14 @@ const caution: Record<SizedResource, ForecastSafety> = {
 const [margin, leastMargin] = [1.15, 1.1];
 const smallest: Record<SizedResource, number> = { cpu: 10, memory: 16 * 1024 ** 2 };
 /**
- * The unit to which a recommendation is rounded up: a millicore for CPU, and a MiB for memory. A
- * recommendation has three significant digits.
+ * Recommendations are rounded up in two steps: first to a whole number of these units (1 millicore, 1 MiB),
+ * and then to three significant digits. For example, 1233.2 MiB becomes 1234 MiB and then 1240 MiB.
  */
 const units: Record<SizedResource, number> = { cpu: 1, memory: 1024 ** 2 };
 /**
- * A recommendation's lowerBound is at least this far below its target. For CPU, the gap is 10 millicores,
- * because a container that is slightly short of CPU is only throttled. Memory cannot be throttled, so its gap
- * is zero.
+ * How far a container's request can always fall short of the recommended target without being raised, by
+ * resource. A shortfall of 10 millicores is not worth a resize, because it only slows the container down.
+ * Memory has no such allowance, because a container that runs out of memory is killed.
  */
 const tolerable: Record<SizedResource, number> = { cpu: 10, memory: 0 };
 /**
@@ -147,9 +151,9 @@ export function recommend(
 }
 
 /**
- * Returns the container's requests as written in the job's template. If the job is in a queue, the
- * recommendation may not exceed these requests. The queue is charged for the template's requests, so a higher
- * recommendation could reduce the number of admitted tasks.
+ * Returns the container's requests from the job's template. They are the maximum recommendation for a job in
+ * a queue. The queue charges the template's requests against its quota, so tasks with higher requests would
+ * take more than the queue has accounted for.
  */
 function countedFor({ resources }: Container): ResourceAmounts {
   return { cpu: 0, memory: 0, ...resourceAmounts(resources.requests) };
@@ -224,9 +228,9 @@ function stillHolds(known: ContainerRecommendation, fresh: Amounts): boolean {
     if (was === undefined || now === undefined) return was === now;
     if (isAbove(lower[name], fresh.most[name]) || isAbove(upper[name], fresh.most[name])) return false;
     if (isAbove(fresh.least[name], lower[name])) return false;
-    // Normally, the previous recommendation is kept if the new one differs only slightly. However, if either
-    // was capped by a minimum or maximum, the previous one is kept only if the new one is capped and exactly
-    // equal to it.
+    // A target that is capped at the allowed minimum or maximum must match that bound exactly, so the
+    // tolerance for small changes does not apply. Replace the recommendation if a cap starts to apply, stops
+    // applying, or changes its value.
     const isCapped = fresh.uncappedTarget[name] !== undefined;
     if (isCapped || capped[name] !== undefined) return isCapped && was === now;
     const isNarrower = (fresh.upperBound[name] ?? 0) < (upper[name] ?? 0) * hysteresis.upper;

@@ -1,13 +1,14 @@
 /**
- * The vertical autoscaler. It tracks the usage of each job's tasks, recommends resource requests, and applies
- * them if the job's mode is Auto.
+ * The vertical autoscaler. It tracks the usage that each job's tasks report in their status, and writes
+ * recommended resource requests to the job's `status.recommendation`.
  *
- *   usage in task status ─▶ usage history ─▶ status.recommendation ─▶ new tasks (controllers/job/task-template.ts)
- *                                                                └─▶ running tasks: in-place resize or a move
+ * If the job's mode is Auto, the recommendation is also applied. New tasks are created with the recommended
+ * requests (controllers/job/task-template.ts). Running tasks are resized in place, or replaced by a task on
+ * another node.
  *
- * The history is held in memory and saved to the status only when the recommendation changes. A job with
- * steady usage therefore causes no writes, and a new leader resumes from the saved history. Each job is
- * reconciled once a minute, and whenever a container is OOM-killed.
+ * The usage history is held in memory, and is saved to the job's status only when the recommendation changes.
+ * A job with steady usage therefore causes no writes. A new leader resumes from the saved history. Each job
+ * is reconciled once a minute, and whenever a container is OOM-killed.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { isFinished } from '../../api/kinds/jobs/job-state.ts';

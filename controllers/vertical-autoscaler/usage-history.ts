@@ -30,9 +30,12 @@ export interface UsageHistory {
 const hourMs = 3600_000;
 
 /**
- * How fast old usage samples lose weight. `halfLifeMs` is 24 hours, so that the history captures daily usage
- * patterns. Peak usage has its own half-life, `peakHalfLifeMs`. Memory peaks are remembered for longer than
- * CPU peaks, because a container with too little memory is OOM-killed.
+ * How quickly the vertical autoscaler forgets past usage.
+ *
+ * Ordinary samples lose half their weight in 24 hours, so that the history still reflects daily patterns.
+ *
+ * The highest recent usage is tracked separately. It fades more slowly for memory than for CPU, because a
+ * container with too little memory is OOM-killed.
  */
 const fading: Record<'cpu' | 'memory', ForecastDecay> = {
   cpu: { halfLifeMs: 24 * hourMs, peakHalfLifeMs: 6 * hourMs },
@@ -40,8 +43,8 @@ const fading: Record<'cpu' | 'memory', ForecastDecay> = {
 };
 
 /**
- * Each reconcile records resource usage for the time since the previous reconcile. That period is capped at
- * this value.
+ * The most time by which one reconcile can age a usage history or add to its observed duration. A longer gap
+ * between reconciles may be a clock jump, which must not erase the recorded peaks.
  */
 export const maxObservationMs = 300_000;
 
@@ -77,8 +80,9 @@ export function withMeasured(
 }
 
 /**
- * Advances the timestamps of a usage history to `nowMs` without aging its samples. Older samples normally
- * count for less, but the time skipped here does not reduce their weight.
+ * Makes a usage history skip the time up to `nowMs`, so that its samples do not lose weight during that time.
+ * This is for periods without measurements, such as while a job has no running tasks. Otherwise the old
+ * samples would fade with no new ones to replace them.
  */
 export function paused({ containers, ...evidence }: UsageHistory, nowMs: number): UsageHistory {
   const moved = Object.entries(containers).map(([name, { seconds, cpu, memory }]) => [

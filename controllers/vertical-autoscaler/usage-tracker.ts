@@ -49,8 +49,8 @@ export class UsageTracker {
     const before = this.#jobs.get(key);
     const known = before && before.uid === uid ? before : remembered(job, jobs, nowMs);
     const isNewKill = (kill: OomKill): boolean => !known.kills.has(kill.key) && kill.atMs >= known.sinceMs;
-    // If the job has no usage history yet, assume that its usage has been at the reported level for
-    // `maxObservationMs`. That is the longest period that one reconcile can add to the history.
+    // Each usage sample is weighted by the time since the job's history was last updated. A job without a
+    // history has no such time, so its first samples count as five minutes of usage (`maxObservationMs`).
     const fromMs = known.evidence?.atMs ?? nowMs - maxObservationMs;
     const measured = measuredUse(tasks, { fromMs, toMs: nowMs }, isNewKill);
     const evidence = withMeasured(known.evidence, measured, nowMs);

@@ -53,9 +53,12 @@ async function writeJob(
 }
 
 /**
- * Creates an object that `owner` owns. Returns false if an unrelated object already has that name. If the
- * existing object has no owner, it is adopted instead. This happens, for example, when the previous owner was
- * deleted with the Orphan propagation policy.
+ * Creates an object for the workload `owner`, and returns whether the workload now owns an object of that
+ * name. If the name is already in use, the outcome depends on the existing object:
+ * - It already belongs to this workload: returns true.
+ * - It was left without an owner, as after `kubectl delete --cascade=orphan`: adopts it and returns true.
+ * - It belongs to a deleted workload of the same name: throws Conflict, so that the caller retries later.
+ * - It is unrelated, such as a Job that a user created: returns false.
  */
 export async function createOwned<T extends KubeObject>(
   owner: KubeObject,
@@ -93,9 +96,9 @@ export async function createOwned<T extends KubeObject>(
 }
 
 /**
- * Returns whether a Kubernetes workload can adopt an object that has no owner. The object is either a Gantry
- * Job or a stored revision of a workload. A Job can be adopted if it was originally created for a workload
- * and has the desired job type. A stored revision can always be adopted.
+ * Returns whether a workload may adopt an existing object that has no owner, instead of creating the object
+ * `wanted`. A ControllerRevision can always be adopted. A Gantry Job or a ReplicaSet needs template labels
+ * that show that it was created for a workload. A Job must also have the same `spec.type` as `wanted`.
  */
 function isOrphan(object: KubeObject, wanted: Draft<KubeObject>): boolean {
   const { spec } = object as Partial<Job>;

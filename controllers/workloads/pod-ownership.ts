@@ -60,8 +60,9 @@ export async function syncPodOwnership(
     const metadata = {
       resourceVersion,
       ownerReferences: isOwn ? others : [...others, ownerReference(job)],
-      // Keep the job name label. The job controller relies on this label to find out which task names are
-      // already taken.
+      // Whether the pod is being released or adopted, make sure that it has the label with its job's name.
+      // The job controller lists pods by this label to see which pod names are in use. A released pod still
+      // occupies its name.
       labels: { [jobNameLabel]: name },
     };
     await ignoringChanges(() => client.patch(Task, task.metadata, { type: 'merge', body: { metadata } }));

@@ -13,9 +13,9 @@ export interface Authenticator {
    */
   originOf(request: IncomingMessage): string;
   /**
-   * Performs a quick check of the request's key (bearer token), without looking up its user. Throws ApiError
-   * Unauthorized if the key is malformed. A local dashboard also throws if the key differs from its access
-   * key.
+   * Rejects an obviously invalid bearer token early, without contacting the cluster. Throws ApiError
+   * Unauthorized if the token is malformed. The server started by `gantry dashboard` accepts only the one
+   * token that it generated, and throws for any other.
    */
   requireKey(key: string): void;
   /**

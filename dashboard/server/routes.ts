@@ -1,18 +1,19 @@
 /**
  * The dashboard's HTTP server. It serves the pages of dashboard/web and their data. All reads and actions use
- * the viewer's permissions.
+ * the permissions of the logged-in user.
  *
  *   GET  /, /main.js, /main.css                  the static pages, without authentication
  *   GET  /api…, /apis…                           objects, as the API server returns them
  *   GET  /timeline?target=job/web&namespace=…    the output of `gantry timeline` for the last day
  *   GET  /why/<namespace>/<task>                 the output of `gantry why -o json`, and `warnings`
  *   GET  /why/<namespace>/job/<job>              the same for a job
- *   GET  /actions?target=job/web&namespace=…     the actions that the viewer may take on the target
- *   POST /actions                                an ActionRequest; see action-response.ts for the response
- *   WebSocket /shell/<namespace>/<task>/<container>
+ *   GET  /actions?target=job/web&namespace=…     the actions that the user may take on the target
+ *   POST /actions                                runs an action (response format: action-response.ts)
+ *   WebSocket /shell/<namespace>/<task>/<container>   an interactive shell in the container
  *
- * All routes except the static pages need a key as a bearer token, which the authenticator resolves to a
- * user.
+ * All routes except the static pages need a bearer token. When the API server serves the dashboard at `/ui`,
+ * this is the user's token for the cluster. The `gantry dashboard` command instead generates its own token at
+ * startup.
  */
 
 import { readFile } from 'node:fs/promises';
@@ -77,9 +78,10 @@ const readable = [
   ...['jobs', 'frameworks', 'tasks'].map((kind) => `${own}/namespaces/:namespace/${kind}/:name`),
 ];
 /**
- * The query parameters that request the past state of objects. Responses to such requests are cached per
- * user, because not every user may see the same history. For example, if a namespace was deleted and
- * recreated, its history can include objects from the deleted namespace.
+ * Query parameters that ask for the past state of objects. Users must not share cached responses to such
+ * requests, because the result depends on their permissions. For example, suppose that a namespace is deleted
+ * and recreated. A user with cluster-wide access can read the history of the old namespace, but a user with
+ * access to only the new one cannot.
  */
 const pastParameters = ['at', 'versions', 'resourceVersion', 'continue'];
 const logPath = `${own}/namespaces/:namespace/tasks/:name/log`;

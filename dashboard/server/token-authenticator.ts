@@ -1,6 +1,7 @@
 /**
- * Authenticates dashboard users by their cluster tokens, and caches the result. A cached token gives no
- * access after it expires, because the API server checks the token again on every request.
+ * Authenticates dashboard users by their tokens for the cluster. The API client for each valid token is
+ * cached, so that it is not set up again for every request. This does not extend a token's lifetime: the
+ * client sends the token with each API request, and the API server rejects it once it has expired.
  */
 import { createHash } from 'node:crypto';
 import { ApiError } from '../../api/meta/api-error.ts';
@@ -20,9 +21,9 @@ export class TokenAuthenticator implements Authenticator {
   readonly #open: (token: string) => Promise<Viewer>;
   readonly #clock: Clock;
   /**
-   * The cache of authenticated users, keyed by ID. The least recently used entry comes first. Evicting a user
-   * does not close that user's connections to the API server. Log streams continue, and idle connections time
-   * out.
+   * Recently seen users, keyed by the SHA-256 hash of their token, least recently used first. Each entry
+   * holds an API client that uses that token. Evicting an entry does not close the client, so a log that the
+   * user is following keeps streaming. The client's idle connections time out by themselves.
    */
   readonly #known = new Map<string, CachedViewer>();
 

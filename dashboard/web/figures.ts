@@ -99,9 +99,9 @@ export function queueUtilization({ spec, status }: Pick<Queue, 'spec' | 'status'
 }
 
 /**
- * Returns one utilization bar for each resource of a node, including reclaimed (overcommitted) resources. A
- * bar shows the requested amount, with a marker at the forecast usage. `used` is the current usage of all
- * tasks.
+ * Returns the utilization bars of a node, one per resource, including overcommitted resources. A bar is
+ * filled to the amount that the node's tasks request, and has a marker at their forecast usage. The `used`
+ * parameter is what the tasks use right now. It appears only in the bar's text.
  */
 export function nodeUtilization(
   status: Node['status'],

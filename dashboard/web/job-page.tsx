@@ -65,8 +65,8 @@ function WhyUnplaced({
 }
 
 /**
- * Returns the actions that do not apply to the job. `scale` applies only to service jobs. `promote` applies
- * only during a canary update, once the canary tasks are ready.
+ * Returns the action buttons to hide on a job's page. `scale` is hidden unless the job is a service job.
+ * `promote` is hidden unless a canary update is waiting with its canary tasks ready.
  */
 function inapplicableActions({ spec, status }: Job): string[] {
   const isWaiting = conditionOf(status.conditions, 'Progressing')?.reason === 'CanariesReady';

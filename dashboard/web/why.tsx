@@ -12,7 +12,10 @@ interface WhyResponse {
   /** Reasons why the explanation in this response may be incomplete. */
   warnings?: string[];
   message?: string;
-  /** The scheduler's explanation of why the task is pending. Shown only if the response has no `message`. */
+  /**
+   * The scheduler's analysis of why no node fits the task. The page shows it only if the `message` field
+   * above is unset, because `message` already states why the task is waiting.
+   */
   explanation?: Explanation;
   /** Changes that would let the queue admit the job. */
   ideas?: { text: string; tasks: number }[];

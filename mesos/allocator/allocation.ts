@@ -164,8 +164,9 @@ class Allocation {
   }
 
   /**
-   * Offers the node's remaining reserved resources. Each Mesos role is offered the resources that are
-   * reserved for it. The offer also includes any unreserved resources that are left on the node.
+   * The last step of an allocation cycle. Offers the node's reserved resources that the earlier steps did not
+   * put into any offer. They go to a framework in the Mesos role that they are reserved for, or in one of its
+   * subroles. As in any offer, the node's free unreserved resources are included.
    */
   #offerReserved(name: string, node: NodeView): void {
     const left = node.left();
@@ -205,9 +206,9 @@ class Allocation {
   }
 
   /**
-   * Checks whether an earlier search found that no framework wants these resources on this node. Returns that
-   * cached result, or undefined if there is none or it has expired. A framework may have started to want the
-   * resources since that search, so the caller must still check for changes in demand.
+   * Returns the cached finding that no framework wanted these resources on this node, or undefined if there
+   * is no such finding or it has expired. The finding saves work: the caller needs to check only the
+   * frameworks whose demand may have grown since then.
    */
   #unwantedOf({ unwanted }: NodeView, amounts: ResourceAmounts): Unwanted | undefined {
     const holds = unwanted && unwanted.untilMs > this.#view.nowMs && covers(unwanted.amounts, amounts);
@@ -243,9 +244,9 @@ class Allocation {
       return most !== undefined;
     });
     if (!choice && !isGuaranteed) node.unwanted = { amounts, untilMs, demandSequence: demandChanges.count };
-    // In the phase that makes offers only to roles below their guaranteed quota, skip frameworks that have
-    // repeatedly declined offers. Otherwise a role that does not use its quota would keep other roles from
-    // receiving offers.
+    // Roles that are below their guaranteed quota get the first pick of each node. Do not give that first
+    // pick to a framework that keeps declining the node. Its role would stay below quota and get the same
+    // resources in every cycle, so other roles would never be offered them.
     return isGuaranteed && choiceTurn !== firstRank ? undefined : choice;
   }
 

@@ -36,8 +36,8 @@ export interface AllocatorOptions {
 }
 
 /**
- * How long the allocator throttles offers to a framework that has let offers expire. The duration is given as
- * a multiple of the offer timeout.
+ * A framework that lets offers expire is temporarily allowed to hold only half as many offers. This
+ * restriction lasts for this many offer timeouts: 10 minutes with the default timeout of 60 s.
  */
 const timeoutsRemembered = 10;
 
@@ -127,12 +127,11 @@ export class Allocator {
   }
 
   /**
-   * Gives an offer back to the allocator after the framework has accepted or declined it. The offer's unused
-   * resources can be offered to other frameworks immediately, and to the same framework after
-   * `refuseSeconds`.
+   * Releases an offer after the framework has accepted or declined it. Other frameworks can be offered the
+   * unused resources immediately. The same framework can be offered them again after `refuseSeconds`.
    *
-   * If the framework launched tasks with the offer, first call `setNode` to update the node's free resources.
-   * Only the unused part of the offer then counts as declined.
+   * If the framework launched tasks with the offer, call `setNode` with the node's new free resources before
+   * calling this method. That is how the allocator learns which part of the offer was used.
    */
   giveBack(offer: OfferedResources, { refuseSeconds = 0 }: { refuseSeconds?: number } = {}): void {
     this.#forget(offer);

@@ -10,11 +10,12 @@ import {
 } from './offered-resources.ts';
 
 /**
- * Records that no framework wanted an offer of `amounts` (or less) from this node. The allocator reuses this
- * result until `untilMs`, instead of searching the frameworks again.
+ * A cached finding that no framework wanted these amounts of a node's resources, or anything less. It saves
+ * the allocator from checking every framework again in each cycle. It expires at `untilMs`.
  *
- * Every change that may increase a framework's demand gets a sequence number. `demandSequence` is the latest
- * such number at the time of the search. A framework with a later change must be checked again.
+ * A framework can start to want resources sooner, for example when it sends REVIVE. The allocator numbers
+ * such events 1, 2, 3 and so on. `demandSequence` is the last number issued before this finding, so the
+ * finding does not apply to a framework with a higher-numbered event.
  */
 export interface Unwanted {
   amounts: ResourceAmounts;
@@ -75,16 +76,14 @@ export class FrameworkView {
   roles: ReadonlySet<string> = new Set();
   capabilities: ReadonlySet<string> = new Set();
   suppressed = new Set<string>();
-  /**
-   * Two maps keyed by role: `used` holds the resources that the framework's tasks use, and `made` holds the
-   * number of offers made to the framework so far.
-   */
+  /** The resources that this framework's tasks use, by Mesos role. */
   readonly used = new Map<string, ResourceAmounts>();
   readonly made = new Map<string, number>();
   readonly offers = new Set<OfferedResources>();
   /**
-   * The sequence number of the latest change that may make this Mesos framework want more resources.
-   * `DemandChanges` assigns the numbers.
+   * Tells the allocator when to reconsider this framework for nodes that it did not want. Events such as
+   * subscribing or sending REVIVE are numbered in order across all frameworks. This is the number of this
+   * framework's latest event. A node is reconsidered if it was found to be unwanted before that event.
    */
   demandSequence = 0;
 

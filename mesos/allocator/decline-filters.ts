@@ -30,9 +30,9 @@ interface NodeDeclines extends DeclineFilter {
    */
   times: number;
   /**
-   * The unexpired filters from the framework's earlier declines on this node. In Mesos, a filter keeps
-   * declined resources from being offered to the framework again for a while. Each filter here covers a
-   * different amount of resources.
+   * The framework's earlier declines of this node that are still in effect. The latest decline does not
+   * always replace them. For example, after declining 4 CPUs for an hour and then 8 CPUs for 5 seconds, the
+   * framework must still not be offered 4 CPUs during that hour.
    */
   before: DeclineFilter[];
 }
@@ -75,9 +75,9 @@ export class DeclineFilters {
   }
 
   /**
-   * Records that a framework let an offer expire without responding. This counts as two declines. Two
-   * declines put the framework last in line for the node's offers, so other frameworks get those resources
-   * first.
+   * Records that a framework let an offer expire without responding. The framework moves to the back of the
+   * line for these resources, so that other frameworks get them first. A framework is moved back only on its
+   * second decline, so this method records two declines at once.
    */
   addUnanswered(offer: OfferedResources, amounts: ResourceAmounts): void {
     this.add(offer, amounts, 0);
@@ -124,8 +124,9 @@ export class DeclineFilters {
   }
 
   /**
-   * Called after each allocation cycle, in which the allocator offers free resources to frameworks.
-   * Increments the cycle number.
+   * Marks the end of an allocation cycle, which is one pass of offering free resources to frameworks. Each
+   * decline is stamped with the number of the current cycle. Among frameworks that keep declining a node, the
+   * one with the oldest stamp gets the next offer.
    */
   endCycle(): void {
     this.#cycle++;

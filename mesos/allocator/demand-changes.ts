@@ -27,17 +27,19 @@ export class DemandChanges {
   }
 
   /**
-   * Returns the sequence number of the latest change that may let the queue's Mesos frameworks accept more
-   * resources.
+   * Tells when the queue last gained room under its resource limit, as a position in the sequence of events
+   * that this class numbers. Returns 0 if it never has. Nodes that the queue's frameworks could not use
+   * before that event are worth offering to them again.
    */
   of(queue: string): number {
     return this.#ofQueues.get(queue) ?? 0;
   }
 
   /**
-   * Stores each queue's headroom: how much more of each resource the queue can use before it reaches its
-   * limit. If a queue's headroom has grown, records a change for that queue, because its frameworks may now
-   * accept more resources.
+   * Detects queues that have gained room under their resource limits since the previous call. The argument
+   * gives, for each queue, how much more of each resource it may use. A queue's limit applies to the
+   * frameworks in the Mesos role of the same name. When the queue gains room, the allocator reconsiders those
+   * frameworks for nodes that it had been skipping.
    */
   setLimits(limits: ReadonlyMap<string, ReadonlyMap<string, number>>): void {
     for (const [queue, before] of this.#limits) {

@@ -33,7 +33,10 @@ export interface FrameworkOfferOptions {
   capabilities?: readonly string[];
 }
 
-/** The allocation policy of a queue. A queue corresponds to the Mesos role of the same name. */
+/**
+ * The fair-share weight, guaranteed quota and resource limit of a Mesos role. They come from the Gantry Queue
+ * that has the same name as the role.
+ */
 export interface RolePolicy {
   name: string;
   weight: number;

@@ -50,7 +50,10 @@ export class ShareTree<Leaf extends Contender> {
   readonly #parentBranches = new Map<Leaf, Branch<Leaf>>();
   #isSorted = false;
 
-  /** `total` is the combined capacity of all nodes. */
+  /**
+   * Creates an empty tree for ranking Mesos roles by their share of the cluster. A share is a fraction of
+   * `total`, the combined capacity of all nodes, divided by the role's weight.
+   */
   constructor(total: ResourceAmounts, weightOf: (role: string) => number = () => 1) {
     this.#total = total;
     this.#weightOf = weightOf;
@@ -101,9 +104,10 @@ export class ShareTree<Leaf extends Contender> {
   }
 
   /**
-   * Visits the frameworks (the leaves of the tree) in fair-share order, and returns the first one that the
-   * `isTaken` predicate accepts. If the `isOpen` predicate rejects a top-level role, that role is skipped
-   * together with its subroles and frameworks.
+   * Finds the framework that should get the next offer. Tries the frameworks in fair-share order, and returns
+   * the first one for which `isTaken` is true, meaning that the framework can take the offer. `isOpen` says
+   * whether a top-level role may receive the offer at all. If it may not, all frameworks in that role and its
+   * subroles are skipped.
    */
   first(isTaken: (leaf: Leaf) => boolean, isOpen: (role: string) => boolean = () => true): Leaf | undefined {
     if (!this.#isSorted) this.#sort(this.#root);

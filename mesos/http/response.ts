@@ -27,7 +27,10 @@ export interface MesosResponse {
 
 /** A streaming response body. */
 export interface ResponseStream {
-  /** Called once, after the response headers have been sent. */
+  /**
+   * Receives the open connection to the client, so that the stream can start writing the response body. The
+   * HTTP server calls this once, after it has sent the response headers.
+   */
   connect(connection: Connection): void;
 }
 

@@ -18,8 +18,8 @@ const parts: Readonly<Record<string, keyof SchedulerCall | undefined>> = {
   ACKNOWLEDGE_OPERATION_STATUS: 'acknowledge_operation_status',
   RECONCILE_OPERATIONS: 'reconcile_operations',
   MESSAGE: 'message',
-  // Require no payload for REQUEST: the master ignores this call, and the only known client that sends it
-  // uses the wrong field for the payload.
+  // The payload of a REQUEST call is optional. The master ignores this call, and the only known client that
+  // sends it puts the payload in the wrong field.
   REQUEST: undefined,
   UPDATE_FRAMEWORK: 'update_framework',
 };

@@ -14,7 +14,10 @@ export interface ServerOptions {
   port: number;
   /** The TLS certificate and key. If unset, the server uses plain HTTP. */
   tls?: { cert: Buffer; key: Buffer };
-  /** Rejects with MesosHttpError if the connection is not allowed to make requests. */
+  /**
+   * An optional access check on the client's socket. For example, a master without credentials accepts only
+   * processes of the user who started it. To deny access, the callback throws MesosHttpError.
+   */
   admitConnection?: (socket: Socket) => Promise<void>;
   /** Authenticates a request and returns its principal. Throws MesosHttpError if access is denied. */
   admit: (headers: MesosRequest['headers']) => string | undefined;

@@ -11,8 +11,9 @@ import type { Session } from '../master/session.ts';
 export interface AcceptedOffers {
   offered: OfferedResources[];
   /**
-   * The Mesos error message, set if the offers are invalid. The caller must still return the resources of
-   * invalid offers (the `offered` field) to the allocator.
+   * Why the framework cannot use these offers, as a Mesos error message. Undefined if the offers are valid.
+   * Even when there is an error, the caller must release the offers, so that their resources can be offered
+   * again.
    */
   problem?: string;
 }

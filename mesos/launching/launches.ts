@@ -72,16 +72,20 @@ export function launchesOf(
 }
 
 /**
- * Returns the tasks that a Mesos offer operation would launch. If the operation refers to invalid offers, the
- * tasks are not launched, but the master must still send a status update for each of them.
+ * Lists the tasks in a Mesos LAUNCH or LAUNCH_GROUP operation. When the master rejects a launch because its
+ * offers are invalid, it uses this list to send a status update for each task.
  */
 export function tasksOf({ launch, launch_group }: Operation): readonly TaskInfo[] {
   return launch?.task_infos ?? launch_group?.task_group.tasks ?? [];
 }
 
 /**
- * Splits one operation of a Mesos ACCEPT call into steps that succeed or fail independently. If a step
- * changes which resources are reserved, it adds the difference to `reserved`.
+ * Splits one operation of a Mesos ACCEPT call into steps that succeed or fail independently. For example, a
+ * LAUNCH has one step per task, but a LAUNCH_GROUP is a single step.
+ *
+ * `reserved` is an output parameter: the running total of how the ACCEPT call changes the node's reserved
+ * resources. When its step runs, a RESERVE of 2 CPUs adds 2 CPUs to the total, and an UNRESERVE subtracts
+ * them.
  */
 function stepsOf(operation: Operation, terms: LaunchContext, reserved: ResourceAmounts): OperationStep[] {
   const { launch, launch_group: group } = operation;

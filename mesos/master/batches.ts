@@ -4,9 +4,14 @@
  */
 
 export interface BatchesOptions<Item> {
-  /** Processes one batch. Must never reject. */
+  /**
+   * Does the work for a group of queued items, such as launching several tasks together. It must handle its
+   * own errors: if its promise is rejected, the callers that queued the items wait forever.
+   */
   run: (items: readonly Item[]) => Promise<void>;
-  /** The maximum number of concurrent batches. */
+  /**
+   * How many calls to `run` may be in progress at once. Further items wait until one of those calls finishes.
+   */
   inFlight: number;
   /** The maximum number of items in a batch. */
   size: number;

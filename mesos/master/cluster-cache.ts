@@ -39,8 +39,8 @@ const indexes: Readonly<Record<string, IndexFunction<Task>>> = {
     task.spec.executorOf && originOf(task) ? [everyone, controllerOf(task)?.uid ?? ''] : [],
 };
 /**
- * A wildcard key for the cache index that maps each Mesos framework to its executor tasks. Looking up this
- * key returns the executor tasks of all frameworks.
+ * Each Mesos executor is represented by a Task object. The cache indexes these objects by framework, and also
+ * under this key, so that one lookup finds the executors of all frameworks.
  */
 const everyone = '*';
 
@@ -139,9 +139,9 @@ export class ClusterCache {
   }
 
   /**
-   * Returns whether a Task that does not belong to this framework already has the given name. Task names
-   * combine the framework name and the Mesos task ID, so they can collide. For example, task `b-c` of
-   * framework `a` gets the same name as task `c` of framework `a-b`.
+   * Returns whether the object name `name` is already used by a Task from outside this framework. Such
+   * collisions are possible because the object name joins the framework's name and the Mesos task ID. For
+   * example, task `b-c` of framework `a` and task `c` of framework `a-b` get the same object name.
    */
   isNameTaken(framework: Framework, name: string): boolean {
     const key = `${this.namespace}/${name}`;

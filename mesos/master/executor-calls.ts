@@ -23,7 +23,10 @@ interface Address {
   agent_id: Value;
 }
 
-/** Deletes the executor's task. The node agent then asks the executor to stop its tasks and exit. */
+/**
+ * Handles a Mesos SHUTDOWN call by deleting the Task object that represents the executor itself. The node
+ * agent sees the deletion, and asks the executor to stop all the work that it runs and then exit.
+ */
 export async function shutDownExecutor(
   { cluster, client }: Context,
   { framework }: Session,

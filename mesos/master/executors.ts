@@ -31,7 +31,11 @@ export class Executors {
   readonly #known: Map<string, ExecutorInfo>;
   readonly #isNameTaken: (name: string) => boolean;
 
-  /** The parameter `tasks` lists the Task objects that run one framework's custom executors. */
+  /**
+   * Tracks which custom executors a Mesos framework already has running, so that a launch can reuse one
+   * instead of starting another. Gantry represents each executor as a Task object, and `tasks` lists those
+   * objects.
+   */
   constructor(tasks: readonly Task[], isNameTaken: (name: string) => boolean) {
     this.#isNameTaken = isNameTaken;
     const live = tasks.filter(({ status }) => !isTerminal(status.phase));

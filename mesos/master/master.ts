@@ -51,9 +51,9 @@ const heartbeatSeconds = 15;
  */
 const longestSilenceMs = 5_000;
 /**
- * Timing of offer cycles. In each cycle, the Mesos master offers the free resources to frameworks.
- * - `gatherMs` is the minimum delay before a cycle, so that one cycle covers several changes.
- * - `roundsPart` is the maximum fraction of time that the master may spend in cycles.
+ * The minimum time that the Mesos master waits after a change before it makes new offers, so that one pass
+ * over the nodes covers several changes. If passes are slow, the master waits longer, so that they take at
+ * most 10% of its time (`roundsPart`).
  */
 const gatherMs = 50;
 const roundsPart = 0.1;

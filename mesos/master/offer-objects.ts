@@ -1,8 +1,10 @@
 /**
- * Creates Offer API objects, which show users which frameworks are holding offers without responding
- * (docs/design/0014). If a framework has not responded to any offer for one second, each of its outstanding
- * offers gets an object. The object is deleted when the framework responds. Most offers get a response sooner
- * and cause no API write.
+ * Lets users see which Mesos frameworks tie up resources by not responding to offers. Each such offer is
+ * published as an Offer API object (docs/design/0014).
+ *
+ * An offer is published when it is at least one second old and its framework has not responded to any offer
+ * in the last second. The object is deleted when the offer is accepted, declined or rescinded. Most offers
+ * get a response sooner, and cause no API write.
  */
 import { Offer } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
@@ -25,9 +27,9 @@ export interface OfferObjectsOptions {
 
 const shownAfterMs = 1000;
 /**
- * The Mesos master creates Offer API objects to show users which offers have had no response. It normally
- * skips frameworks that are actively responding to other offers. After this long without a response, an offer
- * gets an object regardless.
+ * The age at which an unanswered Mesos offer is always shown to users as an Offer API object. A younger offer
+ * is not shown while its framework keeps responding to other offers, because that framework is busy rather
+ * than stuck.
  */
 const leftOutMs = 30_000;
 
@@ -44,8 +46,9 @@ export class OfferObjects {
   }
 
   /**
-   * Creates an Offer API object for each Mesos offer that a framework has left unanswered for too long.
-   * Deletes the object once the offer is no longer outstanding.
+   * Updates the Offer API objects, which let users see which Mesos frameworks tie up resources by not
+   * responding. Creates an object for each overdue offer, and deletes the objects of offers that are no
+   * longer open. Offers that get a prompt response have no object, which saves API writes.
    */
   async keep(): Promise<void> {
     const { clock, client, openOffers, sessionOf } = this.#options;

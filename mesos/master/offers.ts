@@ -163,8 +163,8 @@ export class Offers {
 
   #rescind(offered: OfferedResources): void {
     const id = this.#ids.get(offered);
-    // An offer without an ID needs no RESCIND event. The framework has already responded to it, and the
-    // master removed the ID when it began to process that response.
+    // If the offer is no longer in the table of open offers, the framework has already accepted or declined
+    // it. There is then no need to send a RESCIND event.
     if (id === undefined) return;
     this.#close(id, offered);
     this.#options

@@ -19,10 +19,7 @@ export interface OperationUpdatesOptions {
 
 interface Waiting {
   status: OperationStatus;
-  /**
-   * `dueMs` is the monotonic time at which the unacknowledged status update is next resent. `pauseMs` is the
-   * delay from that resend to the one after it.
-   */
+  /** When to resend this status update if the framework has not acknowledged it, on the monotonic clock. */
   dueMs: number;
   pauseMs: number;
 }

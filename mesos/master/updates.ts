@@ -34,10 +34,7 @@ interface UpdateStream {
   waiting: TaskStatus[];
   /** The UUID of the last status update that the framework has acknowledged for this task. */
   acknowledgedUuid?: string | undefined;
-  /**
-   * `dueMs` is the monotonic time at which to resend the task's oldest unacknowledged status update.
-   * `pauseMs` is how long to wait after that before resending it again.
-   */
+  /** When to resend the task's oldest unacknowledged status update, on the monotonic clock. */
   dueMs: number;
   pauseMs: number;
 }
@@ -85,8 +82,8 @@ export class Updates {
   }
 
   /**
-   * Returns the latest status update of a task that still awaits the framework's acknowledgement. Callers use
-   * this when the Task object has already been deleted.
+   * Returns the newest of a task's status updates that the framework has not acknowledged yet. This lets the
+   * master report how a task ended even after its Task object has been deleted.
    */
   latestUnacknowledged(framework: string, taskId: string): TaskStatus | undefined {
     return this.#streams.get(framework)?.get(taskId)?.waiting.at(-1);

@@ -109,7 +109,11 @@ export function stateOf(master: MasterView): ClusterState {
   return { frameworks, agents, tasks, executors, roles: rolesOf(frameworks, cluster.queues.cache.list()) };
 }
 
-/** Returns the Mesos tasks of a Task object. A task group has several. */
+/**
+ * Converts a Gantry Task object to the Mesos tasks that it represents. Usually there is one. A Mesos task
+ * group is stored as a single Task object with one container per member, and yields one Mesos task per
+ * member.
+ */
 export function tasksOf(object: Task): TaskState[] {
   const origin = originOf(object);
   if (!origin) return [];

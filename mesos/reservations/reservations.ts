@@ -167,7 +167,10 @@ export class Reservations {
   }
 }
 
-/** Returns a merge patch that removes each of the given resources. */
+/**
+ * Builds the part of a JSON merge patch that clears a Reservation's `spec.resources`. For example, `{cpu:
+ * '2'}` becomes `{cpu: null}`.
+ */
 function removalPatch(resources: object): Record<string, null> {
   return Object.fromEntries(Object.keys(resources).map((name) => [name, null]));
 }

@@ -31,15 +31,17 @@ export interface Reserved {
 const isReserved = (name: string): boolean => name.startsWith('{');
 const read = new Map<string, Reserved>();
 /**
- * The name of a reserved Mesos resource is a JSON string, and this module caches the parsed form. This is the
- * maximum number of cache entries. Caching helps because there are few distinct names, and each is read
- * often.
+ * The maximum size of the cache of parsed resource keys. The key of a reserved Mesos resource is JSON text
+ * (see the example at the top of this file). There are few distinct keys and each is parsed often, so caching
+ * pays off.
  */
 const mostRead = 10_000;
 
 /**
- * Decodes the name of a reserved resource. Such a name is a JSON string that holds the underlying resource,
- * such as `cpu`, and its reservations. Returns undefined if `name` is the name of an unreserved resource.
+ * Parses a key from a map of resource amounts. An unreserved resource has a plain key, such as `cpu`, for
+ * which this returns undefined. A resource that is reserved for a Mesos role has a JSON key, such as:
+ *
+ *   {"is":"cpu","reservations":[{"type":"DYNAMIC","role":"web"}]}
  */
 export function reservedAs(name: string): Reserved | undefined {
   if (!isReserved(name)) return undefined;
@@ -66,7 +68,9 @@ export function isRoleOrSubrole(owner: string, role: string): boolean {
 }
 
 /**
- * Returns a resource's reservation stack. Also accepts Mesos' legacy format, which has a single `role` field.
+ * Returns the Mesos reservations on a resource, or an empty list if it is unreserved. There can be several,
+ * because a resource reserved for the role `eng` can be reserved further for `eng/web`. The last one is in
+ * effect. Also accepts Mesos' legacy format, which has a single `role` field.
  */
 export function reservationsOf({ reservations = [], reservation, role = '*' }: Resource): ReservationInfo[] {
   if (reservations.length > 0) return reservations.map(plainReservation);

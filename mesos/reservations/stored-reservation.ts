@@ -137,10 +137,10 @@ function isInside({ metadata }: Task, namespace: string | undefined, unit: strin
 }
 
 /**
- * Caps the resource amounts of a Mesos reservation (`room`) at the capacity that is still unused (`left`).
- * Persistent volumes are never capped.
- *
- * A Gantry Reservation object holds the capacity on the node. `left` is the part of it that no task uses.
+ * Limits a Mesos role's unused reserved resources (`room`) to what can really be offered. A placeholder task
+ * holds capacity for the role on the node, and tasks that use the reservation must fit into what remains of
+ * that capacity (`left`). For example, if 4 reserved CPUs are unused but only 3 remain, the result has 3.
+ * Persistent volumes are passed through unchanged.
  */
 function within(room: ResourceAmounts, left: ResourceAmounts): ResourceAmounts {
   const rest = { ...left };
@@ -165,11 +165,11 @@ function usedIn({ metadata }: Task): ResourceAmounts {
 }
 
 /**
- * Records on a new Task which reserved Mesos resources it uses. `parts` holds the Mesos messages that list
- * the task's resources.
+ * Annotates a new Task with the reserved Mesos resources that it uses. They are read from `parts`, the
+ * TaskInfo and ExecutorInfo messages of the launch.
  *
- * Throws LaunchError if the resources are reserved for more than one Mesos role. Each role has its own
- * Reservation, and a task can run in only one Reservation.
+ * Throws LaunchError if the resources are reserved for more than one Mesos role. Gantry holds each role's
+ * reserved capacity in a separate Reservation object, and a task can run in only one of those objects.
  */
 export function withReservedResources(
   draft: Draft<Task>,

@@ -21,9 +21,12 @@ interface Place {
 }
 
 /**
- * The annotation that holds the Mesos task ID. The task's environment variables refer to this annotation
- * instead of containing the ID. Similar tasks then have identical specs, which reduces the API server's work.
- * Members of a task group do not read their IDs from it.
+ * The annotation that holds the Mesos task ID. Environment variables such as MESOS_TASK_ID read it through
+ * the downward API, which keeps the ID out of the spec. Similar tasks then have identical specs, which
+ * reduces the API server's work.
+ *
+ * A Mesos task group is an exception. Its members are containers of one Task object and have different IDs,
+ * so each container has its ID as a literal value.
  */
 export const taskIdAnnotation = 'gantry.dev/mesos-task-id';
 

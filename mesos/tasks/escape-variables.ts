@@ -1,6 +1,6 @@
 /**
- * Escapes the text of a Mesos task so that the text reaches the container unchanged. Escaping is needed
- * because Gantry's node agents expand `$(NAME)` references, whereas Mesos does not.
+ * Escapes the command, arguments and environment values of a Mesos task, so that they reach the container
+ * unchanged. Like the kubelet, Gantry's node agent expands `$(NAME)` in these fields. Mesos does not.
  */
 
 /** Escapes `$` as `$$` wherever it would otherwise start a variable reference or an escape. */

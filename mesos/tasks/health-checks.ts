@@ -29,12 +29,12 @@ interface Target {
 const loopback: Target = { host: { host: '127.0.0.1' }, portOf: (port) => port };
 
 /**
- * Returns the address and port to probe for a task that has its own network namespace. Mesos probes the
- * task's loopback address, but reaching that address would require a new process for each probe. Gantry
- * probes the task's IP instead.
+ * Returns where to send health checks for a task that has its own network namespace. Mesos would connect to
+ * 127.0.0.1 inside that namespace, but entering the namespace takes a new process for each check. Gantry
+ * connects to the task's IP address instead.
  *
- * Some Mesos schedulers specify a host port in a health check. The probe then uses the corresponding
- * container port.
+ * The task listens on container ports at that address, but some frameworks put the host port in the check.
+ * Such a port is translated: with the mapping 31000:80, a check of port 31000 goes to port 80.
  */
 function ownAddress(ports: Container['ports'] = []): Target {
   const isOwn = (port: number): boolean => ports.some(({ containerPort }) => containerPort === port);

@@ -32,7 +32,10 @@ export interface Origin {
   agent: string;
   executor?: string;
   role: string;
-  /** The framework's capabilities when the task was launched. */
+  /**
+   * The optional Mesos features, such as PARTITION_AWARE, that the framework supported when it launched the
+   * task. They determine which task states the master may report for this task.
+   */
   capabilities: string[];
   tasks: Member[];
 }

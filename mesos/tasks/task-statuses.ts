@@ -172,8 +172,9 @@ function statusIdentity(
 }
 
 /**
- * Derives the UUID of a task status update from `words`. The result is deterministic, so every Mesos master
- * generates the same UUID for the same status.
+ * Computes the UUID of a task status update by hashing the values that identify the update, such as the
+ * task's UID and its state. The UUID is not random, so that every Mesos master generates the same UUID for
+ * the same update.
  */
 function uuidOf(words: readonly string[]): string {
   const digest = createHash('sha256').update(JSON.stringify(words)).digest();

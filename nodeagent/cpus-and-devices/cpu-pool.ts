@@ -71,7 +71,10 @@ export class CpuPool {
     return own.cpus ?? this.#shared();
   }
 
-  /** Returns all CPUs that are assigned exclusively to containers, except the CPUs of the container `own`. */
+  /**
+   * Returns the CPUs that are assigned exclusively to some container. If a container is passed in, its CPUs
+   * are not included, so that it can get them again when its CPU count changes.
+   */
   #taken(own?: ContainerRecord): Set<number> {
     const held = this.#options
       .records()
@@ -86,8 +89,9 @@ export class CpuPool {
   }
 
   /**
-   * Updates the cpuset of each running container. To decide whether a cpuset needs an update, this method
-   * reads the current value from the kernel. It does not rely on the value that it last wrote.
+   * Confines each running container to the right CPUs: its exclusive CPUs if it has any, and otherwise the
+   * shared pool. The current cpuset is read from the kernel each time, so that a failed write or an outside
+   * change is also corrected.
    */
   async #settle(): Promise<void> {
     const { records, cgroups, groupOf, logger } = this.#options;

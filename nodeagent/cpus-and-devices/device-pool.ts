@@ -73,9 +73,9 @@ export class DevicePool {
   }
 
   /**
-   * If the container requests a fraction of a GPU, returns the shared GPUs that the task's spec names.
-   * Returns undefined if one of them is missing from the node. For any other container, returns an empty
-   * list.
+   * Returns the GPUs to attach to a container that requests a fraction of a GPU. They are chosen when the
+   * task is scheduled, and are listed in the task's `spec.devices`. Returns undefined if the node lacks one
+   * of them. Returns an empty list if the container makes no such request.
    */
   #sharedDevicesOf(
     { resources }: Container,

@@ -49,9 +49,8 @@ export async function credentialLoops(
         onChange: (bundle) => apiAccess.trust(bundle),
       }),
     );
-  // Renew certificates only if `--rotate-certificates` is set. The agent on a control plane machine does not
-  // renew its own certificates. On such a machine, Gantry's supervisor process replaces the certificate
-  // files.
+  // Renew the node's certificates if `--rotate-certificates` is set. Gantry's installer leaves that flag off
+  // on control plane machines, because the supervisor process there replaces the certificate files itself.
   if (flags.rotateCertificates) {
     const certificates = ownCertificates(flags, config);
     loops.push(

@@ -81,7 +81,9 @@ export interface EvictionView {
    */
   leaving?: 'at once' | 'in time' | undefined;
   /**
-   * True if the agent has just tried to free disk space and has then measured the tasks' disk usage again.
+   * Whether disk pressure may lead to an eviction now. The agent first tries to free disk space without
+   * evicting, and then measures the tasks' disk usage again. This field is true for a short time after both
+   * steps are done.
    */
   isDiskReclaimed: boolean;
   /** How long a pressure condition stays set after it was last observed, to prevent flapping. */

@@ -31,10 +31,7 @@ export interface ShutdownOptions {
 
 const eviction: Eviction = { reason: 'NodeShutdown', message: 'the node is shutting down' };
 const pollMs = 50;
-/**
- * `killedMs` is how long a task gets to exit after SIGKILL. `reportTimeoutMs` is how long to wait for the
- * final statuses to reach the API server.
- */
+/** The extra time to wait after a task's grace period ends, so that SIGKILL can take effect. */
 const killedMs = 1000;
 const reportTimeoutMs = 5000;
 

@@ -25,8 +25,9 @@ export interface ExecutorsState {
   /** All tasks on the node that Mesos executors run. */
   delegated: readonly DelegatedTask[];
   /**
-   * The agent's on-disk records of the tasks that have their own containers. Each Mesos executor runs as such
-   * a task, so the executors are included.
+   * The agent's saved state for the tasks that it runs directly, rather than through a Mesos executor. The
+   * executors themselves are among these tasks. This list is used to find an executor and to see whether it
+   * is still running.
    */
   records: readonly TaskRecord[];
   /**
@@ -72,8 +73,8 @@ function decideLaunch(delegated: DelegatedTask, executor: TaskRecord, situation:
   if (tasks.some(({ stopWithin, said }) => stopWithin !== undefined || said.length > 0))
     return { do: 'end', delegated, verdict: killedBeforeLaunch };
   const { size = 1 } = delegated.task.spec.executor?.group ?? {};
-  // All tasks of a Mesos task group are launched together, so launch the group only when handling its first
-  // task.
+  // A Mesos task group must be launched once, with all of its members. This function runs for every member,
+  // so only the member at index 0 triggers the launch, and only after all members have arrived.
   const isComplete = tasks.length >= size && tasks[0] === delegated;
   const canRun = situation.isListening(executor.uid) && isResized(executor);
   return isComplete && canRun ? { do: 'launch', executor: executor.uid, tasks } : { do: 'wait' };

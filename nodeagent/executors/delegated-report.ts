@@ -18,8 +18,9 @@ export interface Report extends Addresses {
 }
 
 /**
- * Reports the task's queued status updates. Returns true if the task is marked for deletion and the API
- * server can now remove it.
+ * Writes the status updates that a Mesos executor has sent for a task to the API server, oldest first. The
+ * result tells the caller whether to finish deleting the Task object. It is true if the task is marked for
+ * deletion and no longer runs in the executor.
  */
 export async function reportDelegated(
   executors: Pick<Executors, 'get' | 'markReported'>,

@@ -20,9 +20,9 @@ const phases: Partial<Record<TaskState, TaskPhase>> = {
 };
 
 /**
- * Builds the Task status for a task that a Mesos executor runs. The source is the oldest of the executor's
- * status updates that the agent has queued. `known` is the task's current status in the API server.
- * Conditions that other components have set in `known` are preserved.
+ * Converts a status update from a Mesos executor to a Task status. It uses the oldest queued update, because
+ * updates are written to the API server one at a time, so that watchers see every one. `known` is the status
+ * that the API server has now. Conditions that other components have set there are preserved.
  */
 export function delegatedStatus(
   { task, said, sinceMs }: DelegatedTask,

@@ -5,8 +5,8 @@ import type { Caller } from './call-checks.ts';
 import { parsed } from './delegated-task.ts';
 
 /**
- * `recoveryTimeout` is how long a Mesos executor may keep running while it is disconnected from the agent.
- * `longestBackoff` is the maximum delay between the executor's attempts to reconnect.
+ * How long a Mesos executor may keep running and trying to reconnect after it loses its connection to the
+ * agent.
  */
 const recoveryTimeout = '15mins';
 const longestBackoff = '2secs';

@@ -43,8 +43,9 @@ function sumOf({ requests, limits }: Resources, added: readonly Resources[]): Re
 }
 
 /**
- * Adds the tasks' resource amounts to those of the executor. Resources that the executor itself does not
- * specify are left out.
+ * Adds the requests or limits of an executor's tasks to the executor's own. The result has only the resources
+ * that the executor itself lists. For example, an executor without a memory limit stays unlimited, even if
+ * its tasks have memory limits.
  */
 function total(own: ResourceList, added: readonly ResourceAmounts[]): ResourceList {
   return Object.fromEntries(

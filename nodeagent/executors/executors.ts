@@ -37,8 +37,8 @@ export interface ExecutorsOptions {
   node: ExecutorNode;
   rootDirectory: string;
   /**
-   * Returns the agent's records of the tasks that run in their own containers. These include the tasks that
-   * run Mesos executors, but not the tasks that run inside an executor.
+   * Returns the agent's saved state for every task that the agent starts itself. A Mesos executor is one such
+   * task. Tasks that the agent hands over to an executor are not included.
    */
   records: () => readonly TaskRecord[];
   evict: (uid: string, eviction: Eviction) => void;
@@ -68,9 +68,9 @@ export class Executors {
   readonly #tasks: DelegatedTasks;
   readonly #running = new Map<string, RunningExecutor>();
   /**
-   * Caches a copy of each Mesos executor's Task object, with the resources of the tasks that the executor
-   * runs added to it. The executor's container needs those resources too. With this cache, callers get the
-   * identical object until something changes.
+   * A Mesos executor runs its tasks in its own container, so that container needs their resources too. This
+   * cache holds the enlarged copy of each executor's Task object, by UID. A copy is reused until the executor
+   * or its set of tasks changes, so that an unchanged executor does not look like an updated one.
    */
   readonly #grown = new Map<string, { from: Task; tasks: string; to: Task }>();
   readonly #loop: Loop;
@@ -140,8 +140,9 @@ export class Executors {
   }
 
   /**
-   * Opens the endpoint at which a Mesos executor reaches the agent, and stores the endpoint in the executor's
-   * task record. Throws if no address is free.
+   * Starts listening for a Mesos executor's requests on a loopback IP address and port of its own. Both are
+   * stored in the agent's state for the executor, so that they stay the same after an agent restart. If an
+   * address is in use, tries others, and throws after too many failures.
    */
   async open(record: TaskRecord): Promise<void> {
     if (record.executor) return this.#open(record, record.executor);

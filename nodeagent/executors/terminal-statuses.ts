@@ -58,9 +58,9 @@ export function afterExecutor(executor: TaskRecord, { said }: Pick<DelegatedTask
       reason: 'REASON_CONTAINER_LAUNCH_FAILED',
       message: end.message ?? "the task's executor never started",
     };
-  // Report the executor as shut down only if the agent asked it to stop before it exited. A recorded stop
-  // request alone does not prove this, because the agent also records one after an executor exits on its own.
-  // So compare the time of the request with the time of the exit.
+  // If the agent shut the executor down, its tasks are reported as lost. If the executor exited by itself,
+  // they are reported as failed. `stop` is set in both cases, because the agent also runs its stop procedure
+  // after an exit. So check whether the stop began before the exit.
   if (stop && ends.some(({ finishedAtMs }) => finishedAtMs >= stop.sinceMs))
     return {
       state: 'TASK_LOST',

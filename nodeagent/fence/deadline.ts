@@ -54,7 +54,11 @@ export function formatDeadline({ atSeconds, bootId, heardAt }: Deadline): string
   return `${atSeconds} ${bootId} ${heardAt}\n`;
 }
 
-/** Parses the deadline file. Invalid content yields a deadline that has already passed. */
+/**
+ * Parses the file that says until when this node's AtMostOnce tasks may run without another lease renewal.
+ * Invalid content counts as a deadline in the past, because stopping such a task is safer than risking two
+ * running copies.
+ */
 export function parseDeadline(text: string): Deadline {
   const [seconds = '', bootId = '', heardAt = ''] = text.trim().split(' ');
   return { atSeconds: /^\d+$/.test(seconds) ? Number(seconds) : 0, bootId, heardAt };

@@ -1,16 +1,16 @@
 /**
  * Self-fencing: if a node cannot renew its lease, it kills its tasks that have runPolicy AtMostOnce. Such a
- * task must never run at the same time as a task that replaces it. Each lease renewal extends a deadline. A
- * separate process, the guard (guard.ts), kills the tasks if that deadline passes.
+ * task must never run at the same time as its replacement. Each lease renewal extends a deadline. A separate
+ * watchdog process (guard.ts) kills the tasks if that deadline passes. They are then marked as fenced, which
+ * means that they never restart.
  *
- * Before the agent starts such a task, it claims the task by writing a condition to the task's status. It
- * then registers the task with the guard. If the deadline passes, the task is killed and marked as fenced. A
- * fenced task never restarts.
+ * Before the agent first starts such a task, it writes a `Claimed` entry to the task's `status.conditions`. A
+ * successful write proves that the control plane has not already given up on the task.
  *
  * Invariants:
- * - A task is registered with the guard before any of its containers is created.
- * - An expired deadline is extended only after every claimed task is marked on disk as fenced. A late renewal
- *   therefore cannot restart a task.
+ * - A task is registered with the watchdog before any of its containers is created.
+ * - A late lease renewal cannot bring a task back. The agent first marks every claimed task as fenced on
+ *   disk, and only then extends the deadline.
  */
 import { readFileSync } from 'node:fs';
 import { mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
@@ -45,8 +45,9 @@ export class Fence {
   readonly #bootId = bootId();
   #deadline: Deadline;
   /**
-   * The node must kill its AtMostOnce tasks if it does not renew its lease by a deadline. This counts the
-   * renewals that came after that deadline.
+   * The number of lease renewals that came too late to keep this node's AtMostOnce tasks running. The code
+   * that starts such a task compares this count before and after its API requests. If the count has changed,
+   * the lease lapsed in between, and the task must not start.
    */
   #lateRenewals = 0;
   /**
@@ -125,8 +126,9 @@ export class Fence {
       type: 'Claimed',
       status: 'True' as const,
       reason: 'LeaseHeld',
-      // Include a timestamp, so that this status update always changes the task's resourceVersion. A
-      // controller that concurrently tries to declare the task lost then gets a conflict.
+      // The timestamp ensures that this write is never a no-op, so it always changes the task's
+      // resourceVersion. A controller may be about to give up on the task and replace it, because the node
+      // seemed unreachable. Its write must fail with a conflict, or two copies of the task could run.
       message: `claimed at ${microTimestamp(clock.now())}`,
     };
     const conditions = withCondition(task.status.conditions, claimed, clock.now());
@@ -168,8 +170,9 @@ export class Fence {
   }
 
   /**
-   * Writes a file atomically. The temporary file is created outside the directory that the guard script
-   * (guard.ts) scans, so that the script never reads a partly written file.
+   * Atomically writes the deadline file or a file in `tasks/`. A watchdog process (guard.ts) reads these
+   * files every second, to learn when to kill AtMostOnce tasks and which ones. The temporary file is created
+   * outside `tasks/`, so that the watchdog never reads a partly written entry.
    */
   async #write(file: string, text: string): Promise<void> {
     const { directory } = this.#options;

@@ -58,7 +58,10 @@ export async function ensureGuard(directory: string): Promise<void> {
   await rename(draft, join(directory, 'guard.json'));
 }
 
-/** Kills the guard process during node teardown, and resolves when it has exited. */
+/**
+ * Stops the watchdog process that kills AtMostOnce tasks when the node's lease expires. The watchdog outlives
+ * the agent, so node teardown has to stop it explicitly. Resolves when the watchdog has exited.
+ */
 export async function endGuard(directory: string): Promise<void> {
   const known = await knownGuard(directory);
   if (!known || !isRunning(known)) return;

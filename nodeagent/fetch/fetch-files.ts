@@ -8,8 +8,8 @@ import { isPacked, unpack } from './unpack.ts';
 export interface FetchOptions {
   directory: string;
   /**
-   * Returns the path of the cached copy of the file whose source is `from`. If this option is unset,
-   * downloads are not cached.
+   * An optional callback that enables the download cache. It takes a file's URL and resolves to the path of
+   * the cached copy, downloading the file first if necessary.
    */
   cached?: (from: string) => Promise<string>;
   /** Receives progress messages, and warnings about skipped archive entries. */

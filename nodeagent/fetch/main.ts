@@ -1,6 +1,7 @@
 /**
- * The `gantry-fetch` program. Nodes make it available in containers that have no image. If the program fails,
- * it prints the error and also writes the error as the container's termination message.
+ * The `gantry-fetch` program, which downloads files into the working directory of a task and can extract
+ * archives. The node provides the program to containers that specify no image and so run the node's own
+ * programs. On failure, it prints the error and also writes it as the container's termination message.
  */
 import { randomUUID } from 'node:crypto';
 import { writeFile } from 'node:fs/promises';

@@ -14,7 +14,10 @@ export const devicesHook: StartHook = async ({ node, record, container, containe
   return undefined;
 };
 
-/** Returns the names of the extended resources that the container requests, separated by commas. */
+/**
+ * Lists the extended resources that the container requests, such as `nvidia.com/gpu`, for use in an error
+ * message.
+ */
 function devicesOf({ resources: { limits = {}, requests = {} } }: Container): string {
   return Object.keys({ ...requests, ...limits })
     .filter((name) => name.includes('/'))

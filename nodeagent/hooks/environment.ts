@@ -52,10 +52,14 @@ export const environmentHook: StartHook = async (start) => {
 };
 
 /**
- * Returns the environment variables that describe Services, depending on the task's `enableServiceLinks`:
- * - Unset: variables for the Services in the task's namespace.
- * - True (the default for Pods): also Docker link variables, and variables for the `kubernetes` Service.
- * - False: none.
+ * Returns environment variables that tell a container where to find Services. The task's `enableServiceLinks`
+ * field selects which ones:
+ * - false: none.
+ * - unset: the host and ports of each Service in the task's namespace, such as WEB_SERVICE_HOST.
+ * - true: the same, plus Docker link variables such as WEB_PORT, and variables for the `kubernetes` Service.
+ *
+ * The field defaults to true for a task created through the Pod API, as in Kubernetes. A Gantry Task has no
+ * default.
  */
 function variablesOfServices({ node, record }: Start): Record<string, string> {
   const { enableServiceLinks } = record.task.spec;

@@ -14,8 +14,8 @@ import { isPlainProcess } from './hook.ts';
 const fetchName = 'gantry-fetch';
 const ownPrograms = new Map([
   [fetchName, 'nodeagent/fetch/main.js'],
-  // The `gantry-ingress` helper program runs alongside HAProxy in the job that serves the cluster's
-  // Ingresses.
+  // `gantry-ingress` configures HAProxy in the cluster's ingress proxy. It has nothing to do with downloads,
+  // but the node provides it to containers in the same way as `gantry-fetch`.
   ['gantry-ingress', 'controllers/ingress/proxy/main.js'],
 ]);
 const place = '/run/gantry-fetch';

@@ -6,8 +6,9 @@ import { stat } from 'node:fs/promises';
 import type { StartHook } from './hook.ts';
 
 export const sharedDirectoriesHook: StartHook = async ({ node, root, spec }) => {
-  // Mount the host directories given with `gantry up --mount`, but only into containers that have no image.
-  // Tasks that run as plain host processes need no mounts, because they already see the node's file system.
+  // The directories are meant for containers without an image, which run the node's own programs in an
+  // isolated file system. A node without cgroups does not isolate its tasks. They already see all of the
+  // node's files, and need no mounts.
   if (!node.cgroups || root.from !== 'host') return undefined;
   const mounts = spec.mounts ?? [];
   for (const { path, writable } of node.sharedDirectories ?? []) {

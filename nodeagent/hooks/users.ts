@@ -8,8 +8,8 @@ import type { StartHook } from './hook.ts';
 export const usersHook: StartHook = async ({ node, record, container, root, spec, tasks }) => {
   const problem = node.userNamespaces?.problem;
   const canHaveOwn = node.userNamespaces !== undefined && problem === undefined;
-  // If the task's containers share a process namespace, create that namespace with the task's user ID range.
-  // Every container of the task can then join the namespace.
+  // With `shareProcessNamespace`, a pause container creates the task's PID namespace. Run that container in
+  // the task's user namespace, so that the task's other containers have permission to join its PID namespace.
   if (spec.sharedProcesses && canHaveOwn && !record.task.spec.hostUsers)
     spec.sharedProcesses.userRange = userRangeOf(record, tasks);
   // A container can join another container's PID namespace only if it has privileges in that container's user

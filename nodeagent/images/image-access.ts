@@ -25,9 +25,11 @@ export function isAllowed(access: ImageAccess, fingerprint?: string): boolean {
 }
 
 /**
- * Grants access to a locally stored private image. `fingerprint` identifies the registry credential that gets
- * access. For a new image, call this function before storing the image. If the image already exists and is
- * public, it stays public.
+ * Lets tasks that have a certain registry credential use a private image on this node. `fingerprint`
+ * identifies that credential.
+ *
+ * An image without an access list is public. For a new image, call this function before storing the image, so
+ * that it is never briefly public. An image that is already stored as public stays public.
  */
 export async function grantPrivateAccess(
   directory: string,

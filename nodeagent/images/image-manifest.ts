@@ -90,8 +90,9 @@ export function parseManifest(bytes: Buffer): ImageManifest {
 }
 
 /**
- * Converts a manifest to OCI media types, for tools that support only OCI. If the `others` argument is set,
- * its layers replace the layers listed in the manifest.
+ * Converts an image manifest to OCI media types, for tools that support only OCI. To describe different layer
+ * files, such as decompressed copies, pass their descriptors as `others`. They replace the manifest's list of
+ * layers.
  */
 export function ociManifest(bytes: Buffer, others?: readonly Descriptor[]): Buffer {
   const { config, layers } = parseManifest(bytes);

@@ -95,9 +95,10 @@ export class ImagePulls {
     const digest =
       (await this.#usable(pinToDigest(name, namedDigest), print)) ??
       (await this.#ensureLocal(resolved, { signal, report, print }));
-    // Grant access to the image only after the download has succeeded. Otherwise a registry could serve a
-    // copy of another tenant's manifest without having its layers. The users of that registry would then gain
-    // access to the other tenant's image on this node.
+    // Record who may use the node's copy of the image: all tasks, or the tasks that have this registry
+    // credential. Do this only after the download, which proves that the registry really has the layers.
+    // Otherwise an attacker could get access to another tenant's private image on this node by serving just
+    // its manifest.
     if (print === undefined) await makePublic(directory, digest);
     else await grantPrivateAccess(directory, digest, { fingerprint: print, isNew: false });
     for (const each of new Set([normal, pinToDigest(name, namedDigest), pinToDigest(name, digest)]))
@@ -106,9 +107,11 @@ export class ImagePulls {
   }
 
   /**
-   * Returns the digest of the image that is stored on the node under this name. Returns undefined if there is
-   * no such image, or if the pull's registry credential does not allow access to the image. `print` is the
-   * credential's fingerprint.
+   * Looks for a copy of the image `name` on this node, so that the download can be skipped. Returns its
+   * digest, or undefined if there is no copy that the task may use.
+   *
+   * Each private image on the node has a list of the registry credentials that may use it. `print`, the
+   * fingerprint of the task's credential, must be on that list.
    */
   async #usable(name: string, print: string | undefined): Promise<string | undefined> {
     const { directory } = this.#options;
@@ -174,8 +177,9 @@ export class ImagePulls {
 
 interface FetchParams extends Pick<PullParams, 'signal' | 'report'> {
   /**
-   * The fingerprint of the task's registry credentials, if the image is pulled with them. Undefined if the
-   * image is available to all tasks on the node.
+   * The fingerprint of the task's registry credential. It restricts the downloaded image to tasks that have
+   * the same credential. Undefined for a pull that is anonymous or uses the node's own credentials; any task
+   * may use such an image.
    */
   print: string | undefined;
 }

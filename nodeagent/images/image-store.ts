@@ -96,9 +96,9 @@ async function digestNamed(directory: string, name: ImageName): Promise<string |
   // If the reference is only a digest, with no name, treat it as the ID of an image that was loaded from an
   // archive.
   if (isDigest(normal)) return normal;
-  // Look up the image reference among the stored image names first, even if the reference contains a digest.
-  // That digest may identify a multi-platform index. Only the entry for the stored name maps the index to the
-  // image for this node's platform.
+  // The digest in a reference such as `nginx@sha256:…` may be that of a multi-platform index. The node stores
+  // the image for its own platform, which has a different digest. So use the digest that was saved for this
+  // reference at pull time, and fall back to the digest in the reference.
   const named = await lookUpImageName(directory, normal);
   return named?.digest ?? (isDigest(name.digest ?? '') ? name.digest : undefined);
 }

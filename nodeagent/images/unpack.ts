@@ -88,8 +88,8 @@ async function readableLayers(
     if (compression === 'gzip') return { ...layer, mediaType: `${mediaType}+gzip` };
     const file = join(scratch, `plain-${index}`);
     await pipeline(decompressedBytes(blob), createWriteStream(file, { mode: 0o600 }));
-    // The image configuration lists the digest of each uncompressed layer as a diff ID, so the digest does
-    // not have to be computed.
+    // The manifest given to umoci must list the decompressed file by its digest. The image configuration
+    // already has that digest (the layer's diff ID), so there is no need to hash the file here.
     const digest = diffIds[index] ?? '';
     files.set(digest, file);
     return { mediaType, digest, size: (await stat(file)).size };

@@ -1,6 +1,7 @@
 /**
- * Trims log files that grew too large between two rotation checks. Trimming discards the start of a file and
- * retains its end. A file that is still being written is never trimmed.
+ * Shrinks an oversized log file by discarding its oldest lines. Log rotation runs only periodically, so a
+ * container can write far more than the size limit before its file is rotated. Only files that are no longer
+ * written to are shrunk: rotated files, and the logs of stopped containers.
  */
 import { createReadStream, createWriteStream } from 'node:fs';
 import { open, rename, rm, stat, utimes } from 'node:fs/promises';
@@ -38,8 +39,8 @@ async function nextEntry(path: string, behind: number): Promise<number> {
       const { bytesRead, buffer } = await file.read(Buffer.allocUnsafe(blockBytes), 0, blockBytes, at);
       const end = buffer.subarray(0, bytesRead).indexOf(newline);
       if (end >= 0) return at + end + 1;
-      // The rest of the file contains no newline, so no later log entry exists. Return the requested offset,
-      // even though the log is then cut in the middle of a line.
+      // The end of the file was reached without finding the start of another line. Fall back to the original
+      // offset, even though the trimmed log then begins in the middle of a line.
       if (bytesRead === 0) return behind;
     }
   } finally {

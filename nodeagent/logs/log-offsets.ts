@@ -105,8 +105,9 @@ export class LogOffsets {
   }
 
   /**
-   * Returns the cached file positions (marks) for a log, in order. Drops the marks whose log file has been
-   * deleted.
+   * Returns a log's marks, sorted by offset. A mark is a cached pair of an offset in the formatted output and
+   * the matching position in a log file. It saves reading the log from its start. Marks in deleted files are
+   * dropped.
    */
   #marksOf(log: string, files: readonly LogFile[]): Mark[] {
     const known = (this.#marks.get(log) ?? []).filter((mark) => files.some(({ ino }) => ino === mark.ino));
@@ -119,9 +120,11 @@ export class LogOffsets {
 }
 
 /**
- * Adds a position in a log file (a "mark") to the list of cached positions. To keep the list short, the new
- * mark replaces the last one if the marks are close together: that is, if the new mark is less than
- * `betweenMarks` bytes after the second-to-last one.
+ * Caches a position in a log (a mark), so that a later request can start reading there.
+ *
+ * The list keeps about one mark per `betweenMarks` bytes of output, plus a final mark for the furthest
+ * position read. Each new mark overwrites that final mark, until the gap to the mark before it would reach
+ * `betweenMarks`.
  */
 function note(marks: Mark[], mark: Mark): void {
   const [before, last] = [marks.at(-2), marks.at(-1)];

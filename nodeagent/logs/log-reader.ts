@@ -215,8 +215,9 @@ async function successorOf({ handle }: OpenLog, path: string): Promise<string | 
     if (found?.ino === ino) return newer.at(-1)?.name;
     if (found) newer.push({ name, timeMs: Math.trunc(found.mtimeMs) });
   }
-  // No log file has the inode of the file that is being read. Log trimming (log-cut.ts) may have replaced
-  // that file with a shorter copy. The copy has the same mtime as the original, so find it by mtime.
+  // The loop did not find the open file under any of the log's file names. It may have been too large, and
+  // been replaced with a shorter copy (log-cut.ts). Such a copy keeps the original's mtime, so search by
+  // mtime instead of inode.
   const copy = newer.findIndex(({ timeMs }) => timeMs === Math.trunc(mtimeMs));
   return copy < 0 ? newer.at(-1)?.name : newer[copy - 1]?.name;
 }

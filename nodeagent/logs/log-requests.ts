@@ -1,8 +1,9 @@
 /**
- * Serves `GET /logs/{namespace}/{task}/{container}` on the agent's port. Logs are read from local files or
- * from the log archive. The `uid` parameter must be the uid of a task with this namespace and name. The
- * optional `notBefore` parameter is an RFC 3339 time. A task that was created before that time is reported as
- * not found.
+ * Serves `GET /logs/{namespace}/{task}/{container}` on the agent's port, from local files or from the log
+ * archive. Two query parameters guard against serving the wrong task's log:
+ * - `uid` must be the UID of a task with this namespace and name.
+ * - `notBefore` (optional, RFC 3339) makes tasks created before that time count as not found. The API server
+ *   uses it to hide the tasks of a deleted namespace that had the same name.
  */
 import { Readable } from 'node:stream';
 import { ApiError } from '../../api/meta/api-error.ts';

@@ -37,8 +37,9 @@ export function logRotation(options: LogRotationOptions): Loop {
 }
 
 /**
- * Rotates or trims the logs of all containers. The parameter `left` is the set of stopped containers whose
- * logs have already been trimmed.
+ * Limits the disk space of all container logs. A running container's log is rotated when it gets too large. A
+ * stopped container's log no longer grows, so it is cut down to the size limit just once. `left` remembers
+ * the stopped containers that have been handled, so that later calls skip them.
  */
 async function rotateAll(options: LogRotationOptions, left: WeakSet<ContainerLife>): Promise<void> {
   const { records, logDirectory, logger, maxBytes = tenMegabytes } = options;

@@ -47,12 +47,11 @@ export class OutputFiles {
    * call handles the containers that have started since the previous call.
    */
   follow(): void {
-    // On a node without cgroups, there is no need to copy container output to the Mesos sandbox directory.
-    // Tasks on such a node run as plain processes, and a task's sandbox directory already has a link to the
-    // task's log.
+    // A node without cgroups runs tasks as plain processes. Their sandbox directories already link to their
+    // logs, so Mesos tools can read the output without a copy.
     if (!this.#options.node.cgroups) return;
-    // Copy only the output of the main containers to the Mesos sandbox directory. Init containers share that
-    // directory with the main containers, so they are skipped. Their output appears only in their own logs.
+    // Skip init containers. They share the sandbox directory with the main containers, and would overwrite
+    // the same `stdout` and `stderr` files. Their output is still in their regular logs.
     for (const container of this.#record.containers.filter(isMain)) {
       const cid = liveCid(container);
       const place = cid === undefined ? undefined : this.#sandboxOf(container);

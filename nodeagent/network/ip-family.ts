@@ -26,9 +26,9 @@ export interface FamilySyntax {
    */
   bits: 32 | 128;
   /**
-   * `name` is the name of this IP family's ICMP protocol. `toPort` is a bit offset into an ICMP error
-   * message. Such a message quotes the start of the packet that caused the error, and the offset points to
-   * that packet's destination port.
+   * What an nftables rule needs to match ICMP errors about one port, such as "port 53 unreachable". `name` is
+   * the nftables keyword for the protocol. `toPort` is where the unreachable port's number is in the ICMP
+   * message, as an offset in bits.
    */
   icmp: { name: 'icmp' | 'icmpv6'; toPort: number };
   multicast: string;
@@ -64,8 +64,9 @@ export const syntaxByFamily: Readonly<Record<Family, FamilySyntax>> = {
 };
 
 /**
- * Returns the names that networking tools such as nftables use for the IP family of `text`. If `text` is
- * neither an IP address nor a CIDR, such as `localhost`, it is treated as IPv4.
+ * Returns the command-line syntax for the IP family of an address or CIDR. For example, an IPv6 address needs
+ * the keyword `ip6` in nftables and the option `-6` for the `ip` command. Any other text, such as
+ * `localhost`, counts as IPv4.
  */
 export function familySyntax(text: string): FamilySyntax {
   const range = text.includes('/') ? rangeOrNone(text) : undefined;

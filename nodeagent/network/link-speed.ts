@@ -25,11 +25,12 @@ export async function bandwidthCapacity({
 }
 
 /**
- * Returns the speed, in bits per second, of the interface that has `address`. Returns undefined if the kernel
- * does not know the speed, as on many virtual machines.
+ * Returns the link speed, in bits per second, of the network interface that has `address`. Returns undefined
+ * if the kernel does not know the speed, as on many virtual machines.
  *
- * `directory` lists the interfaces in sysfs. It may show another network namespace, so the speed is used only
- * if the MAC address matches.
+ * The speed is read from sysfs, which may belong to a different network namespace than the agent. There, the
+ * same name could mean a different interface. The speed is therefore used only if sysfs shows the expected
+ * MAC address.
  */
 export async function linkSpeed(
   address: string,

@@ -19,9 +19,12 @@ export interface NetworkOwner {
 }
 
 /**
- * Creates a network namespace and bind-mounts it at `path`. If `owner` is set, also creates a user namespace
- * and bind-mounts it at `owner.path`. This function creates an empty file at each path to mount on. Nothing
- * may be mounted at either path yet.
+ * Creates a network namespace for a task, and keeps it alive by bind-mounting it at `path`.
+ *
+ * Pass `owner` if the task also needs a user namespace. That user namespace is created as the owner of the
+ * network namespace, and is bind-mounted at `owner.path`.
+ *
+ * The function creates both files itself. Nothing may be mounted on them yet.
  */
 export async function makeNetworkNamespace(path: string, owner?: NetworkOwner): Promise<void> {
   await writeFile(path, '');

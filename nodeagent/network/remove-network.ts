@@ -17,8 +17,9 @@ const ownNetwork = '/proc/self/ns/net';
 const claimIn = (runDirectory: string): string => join(runDirectory, 'network-namespace');
 
 /**
- * Records which network namespace the agent configures. Must be called before the agent creates anything in
- * that namespace.
+ * Saves the ID of the agent's network namespace in the run directory. Cleanup later checks this ID, so that
+ * it never deletes interfaces or rules in some other network namespace. Call this before the agent changes
+ * any network configuration.
  */
 export async function claimNetwork(runDirectory: string): Promise<void> {
   await writeFile(claimIn(runDirectory), await readlink(ownNetwork));

@@ -157,7 +157,8 @@ export class ServiceProxy {
         if (own.length > 0 && isOpen) await allowForwarding(family);
         await this.#follow(table, own, serviceRange);
       } catch (error) {
-        // A failure in the secondary IP family must not break the primary one.
+        // On a dual-stack node, only log a failure to install the rules for the secondary IP family. Services
+        // in the primary family must keep working.
         if (table === this.#tables[0]) throw error;
         this.#options.logger.warn(
           { err: error, family },

@@ -16,7 +16,7 @@ const ownMark = ['proto', '78'];
 
 interface Route {
   device: string;
-  /** The network address, such as `10.96.0.0`. `bits` is the prefix length. */
+  /** The route's destination CIDR, without its prefix length: `10.96.0.0` for `10.96.0.0/12`. */
   destination: string;
   bits: number;
 }

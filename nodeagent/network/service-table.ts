@@ -1,15 +1,16 @@
 /**
- * Renders the Service rules as one nftables table per IP family. These pure functions produce the input for
- * `nft -f -`, which applies the input atomically. The chains are:
+ * Generates the nftables rules that implement Services, as one table per IP family. These pure functions
+ * produce the input for `nft -f -`, which applies it atomically. The chains are:
  * - `services` translates a Service address and port to an endpoint.
  * - `sources` drops clients outside a load balancer's allowed source ranges.
  * - `outside` handles external clients of Services with `externalTrafficPolicy: Local`.
- * - `balanced` rejects connections to the machine's own ports through a load balancer IP.
+ * - `balanced` keeps the node's own servers, such as sshd, from being reached at a load balancer IP that the
+ *   node holds.
  * - `endpoint_ID` selects one endpoint of a Service with session affinity. The set `clients_ID` holds that
  *   endpoint's clients until they time out.
  * - `use` counts packets to Services whose jobs can scale to zero (service-use.ts).
- * - `waker` protects the ports on which the agent keeps connections waiting while a job scales up from zero.
- *   It rejects direct connections to those ports.
+ * - `waker` guards the agent's stand-in ports for Services that are scaled to zero (waker.ts). Clients may
+ *   reach those ports only through a Service address.
  * - `unreachable` immediately rejects connections to Services without endpoints.
  */
 import { createHash } from 'node:crypto';
@@ -37,9 +38,9 @@ export interface TableFacts {
 /**
  * Renders the nftables table for Services. The output is deterministic.
  *
- * `known` lists the IDs of the session affinity sets in the table that is currently installed. If `known` is
- * given, the output replaces only the rules, which preserves session affinity. Otherwise the output recreates
- * the whole table.
+ * For session affinity, the kernel remembers each endpoint's clients in an nftables set. To preserve those
+ * sets, pass the IDs of the installed ones as `known`. The output then replaces the rules, and deletes only
+ * the sets that are no longer needed. Without `known`, it recreates the whole table.
  */
 export function serviceTable(
   rules: readonly ServicePortRule[],
@@ -250,8 +251,10 @@ function rejectHostPorts(rules: readonly ServicePortRule[], nodeAddress: string)
 }
 
 /**
- * Masquerades outgoing connections whose source address is one of this node's load balancer IPs. Without
- * this, the replies would go to another node if the IP moved there.
+ * Keeps the node's own connections to Services working when a load balancer IP moves to another node. While
+ * the node holds such an IP, the kernel may pick it as a connection's source address, and replies would
+ * follow the IP when it moves. The returned rule therefore masquerades those connections to the node's own
+ * address.
  */
 function ownSource(rules: readonly ServicePortRule[]): string[] {
   const addresses = allottedAddresses(rules);

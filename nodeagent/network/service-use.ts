@@ -6,8 +6,9 @@ import { familySyntax } from './ip-family.ts';
 import type { ServicePortRule } from './virtual-ips.ts';
 
 /**
- * Returns the nftables rules that count the packets sent to Services whose jobs can scale to zero. Each rule
- * matches the connection's original destination, which is the Service's address and port before NAT.
+ * Returns the nftables rules that show whether a job is idle and may scale to zero. Each rule counts the
+ * packets sent to one port of the job's Service. It matches on the connection's destination before NAT, which
+ * is the Service's address and port.
  */
 export function useOfServices(rules: readonly ServicePortRule[]): string[] {
   return [

@@ -1,13 +1,12 @@
 /**
  * Prevents tasks from spoofing source addresses, even if they have capabilities in their network namespace.
- * Network policies, DNS and replies all rely on the source address. An nftables table drops spoofed frames
- * before the bridge learns MAC addresses from them. The table contains:
+ * Network policies and DNS trust a packet's source address, and responses to the packet are sent there.
  *
- *   tasks       map of the tasks' host interfaces
- *   own         set of allowed interface, MAC address and IPv4 address combinations
- *   own6        the same set for IPv6
- *   answers     set of IPv6 addresses that each task may advertise through NDP
- *   from_task   chain that accepts IP and ARP packets matching these sets, and drops the rest
+ * An nftables table drops spoofed frames before the bridge learns MAC addresses from them. It contains:
+ * - The map `tasks`, which selects the interfaces to check: the host end of each task's veth pair.
+ * - The sets `own` (IPv4) and `own6` (IPv6), which list the MAC and IP addresses allowed on each interface.
+ * - The set `answers`, which lists the IPv6 addresses that each task may advertise through NDP.
+ * - The chain `from_task`, which accepts IP and ARP packets that match these sets, and drops the rest.
  *
  * The cost per packet does not depend on the number of tasks. The table stays in place when the agent exits.
  */
@@ -108,8 +107,8 @@ export class SourceGuard {
    */
   readonly #updates = new InFlightLimit(1);
   /**
-   * The nftables table definition that the agent installed when it last replaced the whole table. The
-   * periodic resync compares it with the desired definition.
+   * The `nft` input that last installed the whole anti-spoofing table. If the desired table differs from
+   * this, for example because a task is gone, the periodic resync installs the table again.
    */
   #text = '';
   #problem: string | undefined;
@@ -170,8 +169,9 @@ export class SourceGuard {
   #resync(): Promise<void> {
     return this.#updates.run(async () => {
       const { exitCode } = await tryCommand('nft', ['list', 'chain', 'bridge', name, 'prerouting']);
-      // Read the list of interfaces synchronously. During an asynchronous read, a starting task could add an
-      // interface. That interface would be missing from the list, and so would be treated as deleted.
+      // Drop the anti-spoofing rules of interfaces that no longer exist. The kernel's interface list must be
+      // read synchronously. Otherwise a task could start during the read, be missing from the list, and lose
+      // its rules.
       const present = readFileSync('/proc/self/net/dev', 'utf8');
       for (const link of this.#links.keys()) if (!present.includes(`${link}:`)) this.#links.delete(link);
       if (exitCode === 0 && this.#text === sourceTable([...this.#links.values()])) return;

@@ -11,8 +11,9 @@ import type { ServicePortRule } from './virtual-ips.ts';
 export type ServiceTargets = ReadonlyMap<string, readonly string[]>;
 
 /**
- * The `conntrack` arguments that select the entries to clean up when a Service's endpoints change, for each
- * protocol. Established TCP connections are not selected, because they cannot move to another endpoint.
+ * The `conntrack` options that select which connections may be reset when their Service endpoint is removed:
+ * all UDP flows, and TCP connections that are still waiting for their first response. An established TCP
+ * connection is left alone, because it cannot move to another endpoint.
  */
 export const conntrackFilters = { UDP: ['-p', 'udp'], TCP: ['-p', 'tcp', '--state', 'SYN_SENT'] } as const;
 

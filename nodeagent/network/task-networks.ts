@@ -44,7 +44,10 @@ export interface TaskNetworksOptions {
   masquerades?: () => boolean;
   /** The MTU of the node's interface. Defaults to the Ethernet MTU. */
   mtu?: number | undefined;
-  /** Called with the task's veth pair before any container starts in its network namespace. */
+  /**
+   * A hook for installing anti-spoofing rules on a task's new veth pair. It finishes before any of the task's
+   * containers start, so that they never send unchecked packets.
+   */
   onLink?: (link: TaskLink) => Promise<void>;
 }
 
@@ -64,8 +67,8 @@ interface Attachment extends Addresses {
   result: CniResult;
   mappings: PortMapping[];
   /**
-   * The bandwidth limits in effect, if any. The value `changing` means that an update of the limits is in
-   * progress or was interrupted.
+   * The task's current bandwidth limits, if it has any. While the agent updates the limits, it stores the
+   * string `'changing'` here instead. If the update is interrupted, the agent then knows to apply it again.
    */
   rates?: NetworkRates | 'changing';
   /**
@@ -197,7 +200,7 @@ export class TaskNetworks {
     return offline ? [] : this.#options.subnets().map((subnet) => familySyntax(subnet).family);
   }
 
-  /** Attaches the task's namespace to the node's bridge and maps its host ports. */
+  /** Connects the task's network namespace to the node's bridge, and forwards the task's host ports to it. */
   async #attach(uid: string, ports: readonly ContainerPort[]): Promise<Omit<Attachment, 'hasUsers'>> {
     const path = join(this.#directory, uid);
     const { subnets: subnetsOf, masquerades = () => false } = this.#options;

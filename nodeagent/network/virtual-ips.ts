@@ -186,8 +186,9 @@ function externalAddressRules(service: Service, { slicesOf, node }: VirtualIpInp
 const usualAffinitySeconds = 10_800;
 
 /**
- * Returns the session affinity settings. The cluster IP, node port and load balancer IP of a Service port
- * share one affinity state.
+ * For a Service with `sessionAffinity: ClientIP`, returns the affinity timeout and a key such as
+ * `default/web:http`. The key names the Service port but no IP address. A client therefore gets the same
+ * endpoint whether it uses the cluster IP, the node port or the load balancer IP.
  */
 function affinityOf(
   { metadata, spec }: Pick<Service, 'metadata' | 'spec'>,
@@ -209,8 +210,10 @@ interface TargetQuery {
 
 /**
  * Returns the endpoints that should receive a Service's traffic. These are the ready endpoints or, if there
- * are none, the terminating endpoints that are still serving. Terminating endpoints are never used if a new
- * connection can scale the Service's job up from zero.
+ * are none, the terminating endpoints that are still serving.
+ *
+ * A Service with scale-to-zero enabled does not fall back to terminating endpoints. Its connections instead
+ * wait in the agent, which has a new task started for them.
  */
 function targetsOf(slices: readonly EndpointSlice[], wanted: TargetQuery): Target[] {
   const { family } = familySyntax(wanted.address);

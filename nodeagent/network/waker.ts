@@ -44,8 +44,9 @@ export interface WakerOptions {
    */
   holdMs?: number;
   /**
-   * How long to keep retrying a connection that network policies deny. A denial can be temporary: the node
-   * may not yet have updated its policy rules for a newly started task. Defaults to three seconds.
+   * Before the agent proxies a waiting client to a newly started task, it checks that network policies allow
+   * the connection. If they do not, the agent keeps rechecking for this long, because the node's policy rules
+   * may not include the new task yet. Defaults to three seconds.
    */
   deniedRetryMs?: number;
   /**
@@ -60,7 +61,10 @@ export interface WakerOptions {
  * the scale-up request at this interval, in case an earlier request had no effect.
  */
 const repeatMs = 2_000;
-/** The delay between the agent's attempts to connect a waiting client to a ready endpoint of the Service. */
+/**
+ * After a job has scaled up from zero, the agent proxies the connections that it held to the new task. If
+ * connecting to the task fails, the agent tries again after this delay.
+ */
 const retryMs = 100;
 
 interface Listener {
@@ -107,8 +111,11 @@ export class Waker {
   }
 
   /**
-   * Returns the Service rules with redirects added. If a Service can scale to zero and currently has no
-   * endpoints, its rule is changed to send traffic to a listener in this agent.
+   * Diverts the TCP traffic of Services that are scaled to zero to this agent, which requests a scale-up and
+   * holds each connection until a task is ready.
+   *
+   * `rules` has one forwarding rule per Service address and port. The result is the same list, with a port of
+   * this agent as the endpoint of each diverted Service.
    */
   async lead(rules: readonly ServicePortRule[]): Promise<ServicePortRule[]> {
     const wanted = new Set(rules.filter(canWait).map(keyOf));
@@ -119,9 +126,11 @@ export class Waker {
   }
 
   /**
-   * If a Service port has no endpoints, returns a rule that redirects the port's traffic to a listener in
-   * this agent. Connections wait there while the job scales up from zero. If the port has endpoints, returns
-   * the rule unchanged. The listener then stays open for the connections that it has already accepted.
+   * Takes the forwarding rule of a Service port whose job can scale to zero. While the port has no endpoints,
+   * the result forwards to a socket of this agent, where connections wait for the scale-up.
+   *
+   * Once there are endpoints, the result is `rule` itself. The agent keeps its socket open, to serve the
+   * connections that are already waiting.
    */
   async #redirect(rule: ServicePortRule): Promise<ServicePortRule> {
     const { address, port } = await this.#listenerOf(rule);

@@ -48,7 +48,10 @@ export interface NodeFacts {
   claims?: ClaimDirectories;
   /** The host paths that tasks may mount. Defaults to none. */
   allowedHostPaths?: readonly AllowedPath[];
-  /** The host directories to mount into containers that specify no image. */
+  /**
+   * The host directories given with `gantry up --mount`. They are mounted only into containers without an
+   * image. (In Gantry, a container may omit its image and run the programs installed on the node.)
+   */
   sharedDirectories?: readonly AllowedPath[];
   /** The cluster DNS settings for tasks. Unset if this node has no DNS server. */
   resolution?: TaskResolution;
@@ -71,8 +74,8 @@ export interface NodeFacts {
   /** The parent cgroup of all tasks. */
   cgroupParent: string;
   /**
-   * The node's support for user namespaces. If this field is unset, tasks get no user namespaces. If user
-   * namespaces are unavailable, `problem` gives the reason.
+   * Whether tasks on this node can have their own user namespaces. `{}` means yes, and `{ problem }` says why
+   * not. Leaving the field out also means no, without a reason.
    */
   userNamespaces?: { problem?: string };
   /** The reason why this node cannot run images. Unset if it can. */
@@ -88,8 +91,8 @@ export interface NodeFacts {
     shutDown(uid: string): boolean;
   };
   /**
-   * Gantry's helper programs. They are available to containers that specify no image. If unset, containers
-   * cannot run them.
+   * Where to find Gantry's helper programs, such as the downloader `gantry-fetch`, on this node. The agent
+   * makes them available inside containers that have no image. If unset, containers cannot run them.
    */
   programs?: AgentPrograms;
   /**

@@ -39,8 +39,9 @@ export interface NodeLeaseOptions {
    */
   announcer?: Pick<L2Announcer, 'links' | 'isAnnouncing' | 'onChange' | 'recordApiContact'> | undefined;
   /**
-   * A callback that is called before each lease renewal is sent. The callback returns a second function,
-   * which is called after the renewal succeeds.
+   * A hook that keeps tasks with runPolicy AtMostOnce alive. They are killed at a deadline, which each lease
+   * renewal extends. The hook is called just before a renewal is sent, to note the time. The function that it
+   * returns is called if the renewal succeeds, to extend the deadline from that time.
    */
   onRenewal?: () => () => Promise<void>;
   logger: Logger;
@@ -48,8 +49,9 @@ export interface NodeLeaseOptions {
 }
 
 /**
- * The interval between lease renewals while the node announces load balancer IPs. If the renewals stop, an
- * announced IP is removed from the node's interface after four intervals.
+ * The shorter lease renewal interval for a node that announces load balancer IPs. The load balancer
+ * controller moves those IPs to another node after only `announcerTimeoutSeconds` without a renewal, so that
+ * failover is fast.
  */
 const answeringMs = (announcerTimeoutSeconds * 1000) / 4;
 

@@ -67,8 +67,8 @@ export interface NodeSetup extends Preflight {
    */
   taskRange?: string;
   /**
-   * The parts of the node that the agent needs in order to run tasks: the node's configuration and its
-   * services.
+   * What the agent needs to run tasks on this node: settings such as addresses and directories, and shared
+   * agent components such as the device pool.
    */
   facts: NodeFacts;
 }

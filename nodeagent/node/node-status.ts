@@ -32,7 +32,7 @@ export interface NodeIdentity {
    * controllers allocate it or there is no task network.
    */
   taskRange?: string;
-  /** The GPUs of which tasks may request a fraction. Unset without `--shared-gpus`. */
+  /** The name and model of each GPU that several tasks can share. Unset without `--shared-gpus`. */
   devices?: NonNullable<NodeStatus['devices']>;
   driver: DriverName;
   /**
@@ -43,9 +43,9 @@ export interface NodeIdentity {
   /** A human-readable explanation of why the agent chose its container runtime driver. */
   driverReason: string;
   /**
-   * The time at which this agent process started. The agent's first update of the Node status sets a
-   * lastHeartbeatTime that is later than this time. `gantry join` detects from that heartbeat that the agent
-   * is up.
+   * When this agent process started. If the Node's lastHeartbeatTime is older than this, the agent updates it
+   * at once instead of at the usual interval. `gantry join` waits for that update to learn that the agent is
+   * up.
    */
   startedMs?: number;
 }
@@ -170,8 +170,8 @@ const heartbeatMs = 5 * 60_000;
 function heartbeat({ conditions }: NodeStatus, nowMs: number, startedMs = 0): string {
   const { lastHeartbeatTime = '' } = conditionOf(conditions, 'Ready') ?? {};
   const lastMs = Date.parse(lastHeartbeatTime);
-  // Check whether the last heartbeat was written after this agent process started. Allow one second of
-  // tolerance, because timestamps are truncated to whole seconds.
+  // A newly started agent must not keep the previous agent process's heartbeat, because `gantry join` waits
+  // for a fresh one. The extra second makes up for timestamps being truncated to whole seconds.
   const isOwn = lastMs + 1000 > Math.min(startedMs, nowMs);
   return isOwn && nowMs - lastMs < heartbeatMs ? lastHeartbeatTime : timestamp(nowMs);
 }

@@ -108,9 +108,12 @@ export class Registration {
   }
 
   /**
-   * Patches the Node object to add any missing labels, taints and task CIDR from the agent's configuration.
-   * Ignores a Forbidden error. The API server returns that error if an administrator has changed one of the
-   * labels.
+   * Updates the Node object to match the agent's configuration: resets labels that differ, and adds missing
+   * taints and a missing task CIDR.
+   *
+   * After registration, the API server lets an agent change only a few well-known labels. Resetting a label
+   * that an administrator has edited therefore fails with Forbidden. That error is ignored, so that the
+   * administrator's value stays.
    */
   async #mark(node: Node): Promise<void> {
     const { client, identity, logger } = this.#options;

@@ -58,8 +58,9 @@ export function evictionForMemory(
   const coming = overcommitted
     .filter(({ isEnding }) => isEnding)
     .reduce((sum, one) => sum + one.memoryBytes, 0);
-  // Expect regular (not overcommitted) tasks to grow at most to their memory requests. Any growth beyond that
-  // must fit in `reserveBytes`, the memory that the node keeps free.
+  // Estimate how much more memory the regular (not overcommitted) tasks will need before an eviction can
+  // finish. The estimate is capped at what they have requested but not yet used. If they exceed their
+  // requests, the excess has to fit in `reserveBytes`, the memory that the node keeps free.
   const owed = Math.max(0, now.requestedBytes - now.ownersBytes);
   const growing = Math.min(owed, growthOf(now, before) * endingSeconds);
   const lackBytes = reserveBytes + growing - now.leftBytes - coming;

@@ -1,9 +1,9 @@
 /**
  * Adjusts the safety margin for overcommit. Pure functions.
  *
- * Overcommit runs extra tasks on resources that regular tasks have requested but are not using. Some regular
- * tasks may suddenly need their full request. The margin is the fraction of regular tasks that can use their
- * full request before an extra task must be evicted.
+ * With overcommit, a node lends out the resources that tasks have requested but are not using. If those tasks
+ * need the resources back, a borrowing task is evicted. To make this rare, the node lends nothing from some
+ * of the tasks. The margin says how many: at 0.3, it lends from only 7 of 10 tasks.
  *
  * The margin grows while evictions are more frequent than a target rate. Otherwise it shrinks slowly. For
  * comparison, Google's Borg tried three fixed margins (EuroSys'15, section 5.5).
@@ -11,9 +11,9 @@
 
 export interface Margin {
   /**
-   * Overcommit runs extra tasks on resources that regular tasks have requested but do not use. This field is
-   * the fraction (0 to 1) of regular tasks whose unused resources are held back, in case their usage spikes.
-   * The tasks with the most unused resources are chosen first.
+   * The safety margin for overcommit, from 0 to 1: the share of tasks that are assumed to spike to their full
+   * requests at the same time. For example, at 0.3 with 10 tasks, the node lends out nothing from the 3 tasks
+   * that have the most unused resources.
    */
   surging: number;
   /**
@@ -32,12 +32,11 @@ const dayMs = 24 * 3600_000;
  */
 const memoryDays = 30;
 /**
- * The initial safety margin for overcommit, which runs extra tasks on resources that regular tasks have
- * requested but are not using. The margin is the fraction of regular tasks that can spike to their full
- * request before an extra task must be evicted.
+ * The initial safety margin for overcommit. At 0.5, the node lends out the unused resources of only half of
+ * its tasks.
  *
- * 0.5 is a compromise. More than half of the tasks rarely spike at once, and the other half still leave a
- * useful amount for the extra tasks.
+ * This is a compromise. It is safe enough, because it is rare for more than half of the tasks to spike at the
+ * same time. It also leaves enough CPU and memory to be worth lending.
  */
 const first = 0.5;
 const least = 0.1;

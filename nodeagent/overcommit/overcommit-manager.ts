@@ -1,11 +1,11 @@
 /**
- * Implements overcommit. Higher-priority tasks often request more resources than they use. The node forecasts
- * their usage, and offers the difference (the reclaimable resources) to other tasks.
+ * Implements overcommit. Tasks often request more resources than they use. The node lends the unused part
+ * (the reclaimable resources) to lower-priority tasks. This takes two periodic steps:
+ * - After each usage sample, the agent forecasts each task's usage, and reports the reclaimable resources in
+ *   the node's status.
+ * - Every second, the agent checks free memory, and evicts borrowing tasks before memory runs out.
  *
- *   on every usage sample   usage → forecasts → reclaimable resources → node status
- *   every second            check free memory → evict overcommitted tasks before memory runs out
- *
- * The forecasts are saved to a file and survive agent restarts. Without that file, the node offers nothing
+ * The forecasts are saved to a file and survive agent restarts. Without that file, the node lends nothing
  * until it has new forecasts.
  */
 import { readFile, rename, writeFile } from 'node:fs/promises';
@@ -62,10 +62,7 @@ export interface OvercommitOptions {
    * evicted.
    */
   reserveBytes: number;
-  /**
-   * The memory limit of the cgroup that contains all tasks. The next field, `availableBytes`, is a function
-   * that reads how much memory is available on the whole machine.
-   */
+  /** The memory limit of the cgroup that contains all tasks. */
   memoryBytes: number;
   availableBytes: () => Promise<number | undefined>;
   cgroups: Pick<Cgroups, 'usage'>;
@@ -286,8 +283,8 @@ async function loadState(directory: string): Promise<OvercommitState | undefined
     } = JSON.parse(await readFile(fileIn(directory), 'utf8')) as OvercommitState;
     const numbers = [margin.ends, margin.taskDays, margin.atMs, before.cpuMilli, before.memoryBytes];
     if (!forecasts || !numbers.every(Number.isFinite)) return undefined;
-    // State saved by earlier agent versions has no `surging` field in its overcommit safety margin. In that
-    // case, discard the saved margin and start a new one.
+    // `surging` is the value of the overcommit safety margin itself. Files saved by earlier agent versions
+    // lack it, so start from the default margin in that case.
     const known = Number.isFinite(margin.surging) ? margin : newMargin(margin.atMs);
     return { forecasts, margin: known, told: before };
   } catch {

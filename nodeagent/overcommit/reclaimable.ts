@@ -1,7 +1,10 @@
 /**
- * Computes a node's reclaimable resources, which are the resources that higher-priority tasks request but are
- * not expected to use. Each such task contributes its request minus its forecast usage. Some tasks are left
- * out of the sum, as a safety margin in case several tasks spike at the same time. Pure functions.
+ * Computes how much CPU and memory a node can lend out for overcommit (its reclaimable resources). Pure
+ * functions.
+ *
+ * Each task with dedicated capacity contributes its request minus its forecast usage. The largest
+ * contributions are left out, in case those tasks spike at the same time. The safety margin (margin.ts)
+ * decides how many.
  */
 import {
   expectedUsage,

@@ -197,9 +197,10 @@ interface HttpResponse {
 }
 
 /**
- * Returns the connection options for the HTTP request of a probe or lifecycle hook. If the probe or hook
- * specifies a host, the connection is opened from the task's network namespace. Otherwise the agent connects
- * to the task directly.
+ * Returns the connection options for the HTTP request of a probe or lifecycle hook. Normally the request goes
+ * to the task itself, and the agent connects from the node's network. A `host` field can name any
+ * destination. The agent then connects from the task's network namespace, so that a probe cannot reach
+ * anything that the task could not.
  */
 async function connectionOptions(
   { protocol }: URL,

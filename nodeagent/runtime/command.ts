@@ -30,8 +30,8 @@ export interface Attachment {
   /** Writes to the container's standard input. Null if the client may not write to it. */
   stdin: Writable | null;
   /**
-   * The output that the container writes after the client has attached. If unset, the output must be read
-   * from the container's log.
+   * Live streams of the container's output, starting at the time of the attach. Only the `cri` driver
+   * provides them. With other drivers, the caller must follow the container's log instead.
    */
   output?: Pick<Command, 'stdout' | 'stderr'> & { ended: Promise<void> };
   /** Resizes the container's terminal. */

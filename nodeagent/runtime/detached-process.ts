@@ -9,9 +9,12 @@ export interface DetachedOptions {
   cwd?: string;
   env?: NodeJS.ProcessEnv;
   /**
-   * A callback that saves the new process's PID and start time. If the child's stdin is a pipe, the child
-   * receives a newline once the callback succeeds. If the callback fails or the agent dies first, the child
-   * reads EOF without a newline.
+   * A callback that saves the new process's PID and start time, so that the agent can find the process after
+   * a restart.
+   *
+   * To avoid running untracked, a child whose stdin is a pipe can wait for a line on it before doing any
+   * work. That line is sent once the callback succeeds. If the callback fails or the agent dies first, the
+   * child reads EOF instead.
    */
   remember?: (process: ProcessId) => Promise<void>;
 }

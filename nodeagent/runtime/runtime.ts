@@ -42,8 +42,8 @@ export interface ContainerSpec {
    */
   processesOf?: number;
   /**
-   * Set if the task's containers share a PID namespace. If the containers also have a user namespace,
-   * `userRange` is its UID and GID range.
+   * Settings for the PID namespace that the task's containers share. Unset without `shareProcessNamespace`.
+   * `userRange` is the range of host UIDs and GIDs for the task's user namespace, if the task has one.
    */
   sharedProcesses?: { userRange?: UserRange };
   /** The container's privileges. Defaults to those of a container without a securityContext. */

@@ -51,10 +51,14 @@ const killPollMs = 5;
 const killLimitMs = 10_000;
 
 /**
- * The shell script that wraps a task's process and records its exit code. The script first waits for a line
- * on stdin, which the agent sends after it has saved the script's PID. The script traps signals, so that it
- * survives a signal to its process group. It uses a handler instead of SIG_IGN, because the task's process
- * would inherit SIG_IGN.
+ * The shell script that runs a task's process and writes its exit code to a file.
+ *
+ * The script first waits for a line on stdin, which the agent sends after saving the script's PID. A task
+ * therefore never runs without the agent being able to find it.
+ *
+ * The agent signals the task's whole process group, and the script must survive that to write the exit code.
+ * It traps those signals with an empty handler. If it ignored them instead, the task would inherit that
+ * setting and ignore them too.
  */
 const wrapper =
   'read -r exit || exit; exec </dev/null; trap : HUP INT QUIT USR1 USR2 TERM; exit=$1; shift; "$@"; code=$?; echo $code > "$exit.part"; mv "$exit.part" "$exit"';
@@ -251,8 +255,9 @@ export class UnconfinedRuntime implements Runtime {
   }
 
   /**
-   * Returns a container's directory. Each runtime driver has its own parent directory. Otherwise one driver
-   * could delete the directory of another driver's container, which it cannot stop first.
+   * Returns a container's directory. The parent directory, `p`, is used by this driver only. The agent
+   * deletes any container that its driver lists but that belongs to no task. With a shared parent, it could
+   * delete the files of a container that another driver started and that is still running.
    */
   #directory(cid = ''): string {
     return join(this.#options.rootDirectory, 'p', cid);

@@ -71,7 +71,10 @@ function firstReport({ metadata: { name } }: { metadata: { name: string } }): Wr
   return { verb: 'patch', resource, key: { name }, patch: readyStatus(capacity), subresource: 'status' };
 }
 
-/** Creates a simulated node that a node pool has provisioned. Idempotent. */
+/**
+ * Fulfills a node pool's request for a new machine in a simulated cluster. It only creates a Node object and
+ * marks it Ready. Idempotent.
+ */
 export async function createSimulatedMachine(
   client: Client,
   { machine: name, resources, labels, taints }: SimulatedMachine,

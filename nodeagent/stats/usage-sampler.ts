@@ -34,8 +34,7 @@ export interface UsageSamplerOptions {
 /** A task's directories on disk, excluding its containers' writable layers. */
 export interface TaskDirectories {
   /**
-   * `volumes` maps the name of each disk-backed emptyDir volume to its directory. `logs` maps each container
-   * name to its log directory.
+   * The directories to measure for the disk usage of each disk-backed emptyDir volume, keyed by volume name.
    */
   volumes: ReadonlyMap<string, string>;
   logs: ReadonlyMap<string, string>;

@@ -1,8 +1,8 @@
 /**
- * Connects an attach stream to a running container. Output comes from the container's log or from its CRI
- * engine. Input goes through the process that supervises the container. None of these depend on the agent
- * process, so attaching still works after an agent restart. With `fromStart`, earlier output is replayed from
- * the log.
+ * Connects a `kubectl attach` client to a running container. Output is read from the container's log or from
+ * the CRI engine. Input is written to conmon or to the CRI engine. The agent itself does not hold the
+ * container's stdio, so attaching still works after an agent restart. With `fromStart`, earlier output is
+ * replayed from the log.
  *
  * Invariant: the container never blocks on an attached client, and keeps running when the client detaches.
  */

@@ -1,6 +1,6 @@
 /**
- * A helper that waits for concurrent steps. The agent uses it when it syncs a task, that is, brings the
- * task's containers to the desired state.
+ * An alternative to `Promise.all` that keeps waiting for the remaining promises after one has failed. The
+ * agent uses it so that a retry never overlaps with work from the failed attempt.
  */
 
 /**

@@ -1,6 +1,8 @@
 /**
- * Stops containers and handles their exit. This module is called from the task's sync loop. It never changes
- * the task's record (the agent's on-disk state of the task) in the background.
+ * Stops containers and handles their exit.
+ *
+ * Each task has one sync loop, which calls this module. The module changes the task's saved state only during
+ * those calls, so that its changes cannot race with the loop.
  */
 
 import type { Happening } from '../../client/event-recorder.ts';
@@ -90,8 +92,9 @@ export class ContainerTerminator {
    */
   async remove(cid: string): Promise<void> {
     const { runtime, node, volumes, save } = this.#options;
-    // Save the task's state before deleting the container. `save` does not throw if the disk is full, so a
-    // container that has filled the disk is still deleted.
+    // Save first, because the runtime forgets the container's exit code on deletion. If the agent crashed
+    // right after deleting, the code would be lost. A full disk does not make `save` throw, so a container
+    // that has filled the disk is still deleted.
     await save();
     await runtime.delete(cid);
     await volumes.release(cid);

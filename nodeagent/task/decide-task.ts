@@ -21,7 +21,7 @@ export type Step =
   | { do: 'prepare'; container: ContainerRecord; cid: string; untilMs: number }
   | { do: 'signal'; container: ContainerRecord; cid: string; signal: 'TERM' | 'KILL' }
   /**
-   * The step that removes the task's remaining resources from the node, once all of its containers have
+   * Removes the task's cgroup, network and directory from the node, once all of its containers have
    * terminated.
    */
   | { do: 'clean' };

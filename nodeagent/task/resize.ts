@@ -117,8 +117,10 @@ export class Resizer {
   }
 
   /**
-   * Sets the limits of the task's cgroup during a resize. With `how: 'exact'`, the new limits are applied.
-   * With `how: 'loosen'`, limits are only raised, never lowered.
+   * Sets the limits of the cgroup that encloses all of a task's containers. A resize calls this twice, so
+   * that these limits never squeeze a container:
+   * - Before the containers are resized, `'loosen'` applies the larger of each old and new limit.
+   * - After all containers are resized, `'exact'` applies the new limits.
    */
   async #limitTask(how: 'loosen' | 'exact'): Promise<void> {
     const { node } = this.#options;

@@ -1,8 +1,9 @@
 /**
- * Manages a task's running containers. This covers postStart and preStop hooks, probes, in-place resizes and
- * checking the task's network. This module is called from the task's sync loop. Only `sync` and
- * `prepareEnd` change the task's record (the agent's on-disk state of the task). Background work never
- * changes it.
+ * Manages a task's running containers: postStart and preStop hooks, probes, in-place resizes, and checks of
+ * the task's network.
+ *
+ * Hooks and probes run in the background, but never change the task's saved state themselves. They wake the
+ * task's sync loop, which calls this module to apply their results.
  */
 
 import type { Happening } from '../../client/event-recorder.ts';

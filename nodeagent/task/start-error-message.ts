@@ -14,8 +14,8 @@ export function startErrorMessage(rawMessage: string, directories: readonly stri
     .replace(/^(?:runc|crun) create failed: /, '')
     .replace(/^error mounting "[^"]*" to rootfs at "([^"]*)": .*: ([^:]+)$/s, mountProblem)
     .replace(/^(?:unable to get oom kill count|container init was OOM-killed.*)$/s, tooLittleMemory)
-    // Node.js errors end with the system call and path: `ENOSPC: no space left on device, mkdir
-    // '/var/lib/…'`.
+    // Strip the system call and path from a Node.js error. For example, `ENOSPC: no space left on device,
+    // mkdir '/var/lib/…'` becomes `ENOSPC: no space left on device`.
     .replace(/^(E[A-Z0-9]+: [^,']+), \w+ '.*'$/s, '$1');
   return directories.reduce(
     (text, directory) =>

@@ -50,9 +50,9 @@ export function mayStart(
 }
 
 /**
- * Restarts a task that lost its sandbox (its network or memory-backed volumes). Containers that are waiting
- * to restart skip their backoff. Init containers run again, because their work was lost with the sandbox. The
- * exception is a task that has no main container left to run.
+ * Prepares a task to start over after it lost its sandbox (its network or memory-backed volumes). Containers
+ * that are waiting to restart skip their backoff. If a main container is going to restart, the init
+ * containers run again first, because their work was lost with the sandbox.
  */
 export function reinitializeTask(record: TaskRecord): void {
   delete record.lost;

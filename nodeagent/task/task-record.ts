@@ -56,8 +56,9 @@ export type ContainerLife =
       /** The latest probe results. Unset if the container has no probes. */
       health?: Health;
       /**
-       * Set when this container is being stopped but the rest of its task is not. The container is then
-       * restarted according to its restart policy.
+       * A request to stop only this container, for example after a failed liveness probe. It holds the
+       * reason, the start time and the grace period. The container is afterwards restarted according to its
+       * restart policy.
        */
       stop?: ContainerStop;
       /** True until the postStart hook has finished. */
@@ -68,11 +69,10 @@ export type ContainerLife =
       signalledAtMs?: number;
     }
   /**
-   * The container has terminated and will not restart. `knownSinceMs` is the time at which the agent noticed
-   * the exit.
+   * The container has terminated and will not restart.
    *
-   * Some containers, such as sidecars, are stopped only after this container has exited. Their termination
-   * grace period starts at `knownSinceMs`.
+   * `knownSinceMs` is when the agent noticed the exit. If this exit ends the task, the grace period for
+   * stopping the task's sidecars counts from that time.
    */
   | { state: 'ended'; termination: Termination; knownSinceMs?: number };
 
@@ -88,13 +88,14 @@ export interface ContainerRecord {
   starts: number;
   restartCount: number;
   /**
-   * Set when the whole task restarts and runs its init containers again. This container must then wait for
-   * the init containers, as it did on its first start.
+   * True if the container has to wait for the init containers a second time, because the whole task is
+   * restarting.
    */
   waitsAgain?: true;
   /**
-   * `failures` counts how many times in a row the container exited soon after it started. `refusals` counts
-   * how many times in a row the container could not be created. Each counter has its own backoff.
+   * The number of times in a row that the container exited soon after it started. It determines the restart
+   * backoff. Failed attempts to create the container have a separate backoff, and are counted in the next
+   * field.
    */
   failures: number;
   refusals: number;
@@ -138,7 +139,10 @@ export interface SandboxLoss {
 export interface Eviction {
   reason: 'Evicted' | 'RoomReclaimed' | 'NodeShutdown' | 'DeadlineExceeded' | 'ExecutorSilent';
   message: string;
-  /** Set if the task was evicted for exceeding its own limits. */
+  /**
+   * True if the task itself caused the eviction, for example by exceeding its ephemeral-storage limit or its
+   * activeDeadlineSeconds.
+   */
   isOwnFault?: true;
 }
 
@@ -161,19 +165,27 @@ export interface TaskRecord {
   /** The machine's boot ID when the agent last managed this task, used to detect reboots. */
   bootId?: string;
   /**
-   * Set when the task has lost its sandbox (its network or memory-backed volumes), for example in a reboot.
-   * The task is reinitialized once all its containers have exited.
+   * The reason why the task lost its sandbox (its network or memory-backed volumes), for example a reboot.
+   * The agent reinitializes such a task once all its containers have exited.
    */
   lost?: SandboxLoss;
   /** The host ID range of the task's user namespace, shared by all its containers and volumes. */
   userRange?: UserRange;
-  /** Set once the task must stop, because it is being deleted or no longer exists in the API. */
+  /**
+   * The time at which the agent began to stop the task, and the task's grace period. Unset until the task
+   * must stop, for example because it was deleted.
+   */
   stop?: Stop;
   /**
-   * Set if the task was evicted or not admitted, because the node ran out of a resource or is shutting down.
+   * The reason and message with which the agent evicted the task or refused to admit it. For example, the
+   * node ran out of memory or is shutting down.
    */
   eviction?: Eviction;
-  /** Set if the task failed because the node could not provide something that a container needs. */
+  /**
+   * The reason and message for a task that failed because one of its containers can never start on this node.
+   * For example, the task has runPolicy AtMostOnce, which requires cgroups, and the node does not use
+   * cgroups.
+   */
   refusal?: Pick<ContainerStartFailure, 'reason' | 'message'>;
   /**
    * Whether the control plane has confirmed that the task may run on this node. Applies only to tasks with

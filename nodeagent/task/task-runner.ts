@@ -53,8 +53,9 @@ export interface RunnerContext extends RecordWriterOptions {
  */
 const checkMs = 10_000;
 /**
- * When the runtime cannot find a container that should be running, the agent checks again every
- * `missingCheckMs`, for up to `missingMs`.
+ * How long the agent keeps looking for a container that the runtime cannot find. A container that has just
+ * exited is missing until its exit code is written to disk. After this time, the agent reports the container
+ * as terminated with an unknown exit code.
  */
 const missingMs = 2000;
 const missingCheckMs = 100;
@@ -199,7 +200,8 @@ export class TaskRunner {
     await allDone(this.record.containers.map((container) => this.#observe(container)));
     await this.#runningContainers.sync();
     if (this.record.containers.some((container) => liveCid(container))) this.#volumes.refresh();
-    // Check again for a system clock change, because the steps above may have taken a while.
+    // The next decision compares the system clock with the task's backoff and grace period deadlines. Someone
+    // may have reset that clock during the awaits above. If so, shift the deadlines by the same amount first.
     this.#clockChanges.follow();
     const { steps, nextAtMs } = decideTask(this.record, this.#clock.now());
     // Save the stop time before sending signals, so that a restarted agent neither resets the grace period
@@ -207,8 +209,9 @@ export class TaskRunner {
     if (this.#file.isBehind) await this.#file.save();
     await allDone(steps.map((step) => this.#act(step)));
     if (this.record.cleaned) this.#cleaned();
-    // If a container was started, or a waiting container was marked as terminated (`abandon`), more steps may
-    // be possible. Sync the task again immediately.
+    // Sync the task again immediately if a container has just started, or if the agent has given up on
+    // starting one. Either change can unblock more work, such as starting the next container or cleaning up
+    // the task.
     if (steps.some((step) => step.do === 'abandon' || step.do === 'start')) return 0;
     const pauseMs = this.#checkSoon ? missingCheckMs : checkMs;
     const nextMs = Math.min(deadlineMs, nextAtMs ?? Number.POSITIVE_INFINITY);
@@ -256,8 +259,9 @@ export class TaskRunner {
   }
 
   /**
-   * Returns whether the runtime has been unable to find the container for too long. A container is normally
-   * missing for a short time: after its process exits, and before the file with its exit code is created.
+   * Reports whether the agent should give up on a container that the runtime cannot find, and record its exit
+   * code as unknown. The agent waits briefly first. A container that has just exited also looks missing,
+   * until its exit code is written to disk.
    */
   #isMissingForLong(cid: string): boolean {
     const nowMs = this.#clock.monotonicMs();

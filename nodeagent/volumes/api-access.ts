@@ -83,8 +83,9 @@ export interface ApiAccessOptions {
 
 export class ApiAccess {
   /**
-   * The contents of the ConfigMap that holds the cluster's root CA certificate. The agent keeps these
-   * contents in memory instead of reading the ConfigMap from the API server.
+   * The data that tasks get when they mount the `kube-root-ca.crt` ConfigMap, which they use to verify the
+   * API server. The agent already has the CA certificate, so it builds this data itself and does not fetch
+   * the ConfigMap.
    */
   rootCertificates: ReadonlyMap<string, Buffer>;
   readonly variables: Readonly<Record<string, string>>;

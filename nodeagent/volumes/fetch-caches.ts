@@ -25,9 +25,11 @@ export class FetchCaches {
   }
 
   /**
-   * Creates the download cache directory for the task's namespace. Also removes any caches left by deleted
-   * namespaces of the same name. The namespace's UID tells these caches apart, so this method throws if the
-   * API server cannot confirm the UID.
+   * Creates the directory that caches downloads for the task's namespace, and returns its path.
+   *
+   * A namespace that is deleted and recreated must not inherit the old downloads. The path therefore includes
+   * the namespace's UID, and directories for earlier UIDs are removed. Throws if the UID cannot be fetched
+   * from the API server.
    */
   async open(task: Task): Promise<string> {
     const { rootDirectory, clock } = this.#options;
@@ -44,8 +46,9 @@ export class FetchCaches {
   async #namespaceUid({ metadata: { namespace = '', name, uid } }: Task): Promise<string> {
     const { client } = this.#options;
     const { metadata } = await client.get(Namespace, { name: namespace });
-    // After reading the namespace, read the task to confirm that the task still exists. Otherwise a task from
-    // a deleted namespace could get the cache of a new namespace with the same name.
+    // The namespace's UID selects the directory of cached downloads. If the namespace was deleted and
+    // recreated, the UID fetched above is the new one, and a task from the old namespace must not use it.
+    // Rule that out by checking, after the fetch, that the task still exists.
     const current = await client.get(Task, { namespace, name });
     if (current.metadata.uid !== uid) throw new Error(`task "${name}" was deleted`);
     return metadata.uid ?? '';

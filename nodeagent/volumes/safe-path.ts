@@ -102,10 +102,11 @@ export function handlePath({ fd }: FileHandle): string {
 }
 
 /**
- * Creates the mount point `place` and bind-mounts the open file there. The mount source is the file's path
- * under /proc/PID/fd. `--no-canonicalize` stops mount(8) from resolving that source to the file's ordinary
- * path. Using the ordinary path would be unsafe, because a task could have added a symlink to it since the
- * file was opened.
+ * Bind-mounts an open file or directory at the path `place`, and creates that mount point first.
+ *
+ * The mount source is the descriptor's entry in /proc/PID/fd, which always refers to the file that was
+ * opened. Without `--no-canonicalize`, mount(8) would resolve that entry to an ordinary path. A task could
+ * have replaced a directory in that path with a symlink, and so get a different file mounted.
  */
 export async function bindHandle(handle: FileHandle, place: string): Promise<void> {
   await mkdir(dirname(place), { recursive: true, mode: 0o711 });

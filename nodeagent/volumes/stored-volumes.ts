@@ -27,8 +27,9 @@ const recordFile = (rootDirectory: string, name: string): string =>
   join(recordDirectoryIn(rootDirectory), `${name}.json`);
 
 /**
- * Saves a PersistentVolume's spec on the node's disk, unless it is unchanged. If the volume's claim was
- * deleted, `claimRef` is omitted.
+ * Saves a copy of a PersistentVolume's spec on the node's disk. The copy lets `gantry down` and `gantry
+ * leave` show which PersistentVolumeClaim uses the volume, even if the API server is unreachable. For a
+ * Released volume, the copy omits `claimRef`, because that PersistentVolumeClaim no longer exists.
  */
 export async function recordVolume(
   rootDirectory: string,

@@ -200,8 +200,9 @@ export class TaskVolumes {
       if ((await currentVersion(directory)) === undefined) throw error;
     });
     if (files) await this.#write(directory, volume, files);
-    // `#setups` holds this volume's promise only while the files are being written, so that concurrent
-    // callers share one write. Remove the promise so that the next call writes the files again.
+    // The ConfigMaps, Secrets or tokens in this volume can change, so a later call must write the files
+    // again. Forget this finished setup. It was remembered only so that concurrent callers could share one
+    // write.
     this.#setups.delete(name);
     return directory;
   }

@@ -1,7 +1,8 @@
 /**
  * Applies `fsGroup` to an existing volume. This sets the group of all files, lets the group read and write
- * them, and sets the setgid bit on directories. The group ID is the one stored on disk. A container with a
- * user namespace sees it through an idmapped mount.
+ * them, and sets the setgid bit on directories. The group ID is written to disk unchanged, even for a
+ * container in a user namespace. Such a container accesses the volume through an idmapped mount, which
+ * translates the ID.
  *
  * Invariant: symlinks are never followed, because other tasks may write to the volume concurrently. The
  * volume's root directory is changed last. So if the root has the right group, the whole volume was

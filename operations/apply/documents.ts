@@ -105,8 +105,9 @@ function* secondValues(text: string): Generator<number> {
 
 function parsed({ text, file }: SourceText): Document.Parsed[] {
   try {
-    // Concatenated files can have a byte order mark in the middle. Replacing it with a newline keeps all
-    // offsets unchanged.
+    // Concatenating files can leave a byte order mark in the middle of the text. Replace it with a newline
+    // instead of deleting it. Error messages locate a problem by its character offset, so the text must keep
+    // its length.
     const documents = parseAllDocuments(text.replace(/^\uFEFF/gm, '\n'), {
       ...kubernetesYaml,
       // Disable the YAML parser's duplicate key check, which takes quadratic time. `requireUniqueKeys` checks
@@ -131,9 +132,11 @@ function yamlMessage({ code, message }: YAMLError): string {
 }
 
 /**
- * Validates the syntax tree of a YAML document. The tree is used because it has the source positions for
- * error messages. Returns whether the document has an unquoted scalar, such as `no`, that the author may have
- * meant as a string.
+ * Throws if a YAML document has duplicate or non-scalar keys, undefined aliases, non-finite numbers or too
+ * much nesting. The checks run on the syntax tree, so that errors can give a position in the file.
+ *
+ * Returns true if the document has an unquoted value such as `no`, which YAML parses as a boolean. The caller
+ * then knows to convert such values back to text in fields that expect a string.
  */
 function checkTree(document: Document.Parsed, source: SourceText): boolean {
   let hasAmbiguousScalars = false;
@@ -171,7 +174,8 @@ function requireUniqueKeys({ items }: YAMLMap, source: SourceText): void {
 /** Converts a document to a plain JSON value, without aliases, dates or cycles. */
 export function plainValue({ document, source }: Pick<SourceDocument, 'document' | 'source'>): unknown {
   try {
-    // A round trip through JSON text expands aliases and detects cycles.
+    // A YAML alias (`*name`) makes two fields share one object. Serializing to JSON and parsing again gives
+    // each field its own copy. It also throws if an alias makes an object contain itself.
     return JSON.parse(JSON.stringify(document.toJS({ maxAliasCount })));
   } catch (error) {
     const place = document.contents ? placeOf(document.contents, source) : source.placeAt(0);

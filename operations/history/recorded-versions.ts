@@ -16,8 +16,9 @@ export interface Edit {
   /** The field manager (client program) that made the change. */
   manager?: string;
   /**
-   * The object's labels and annotations immediately after this change. The current labels and annotations may
-   * differ, because editing them does not create a new version.
+   * The labels that the object had right after this edit. The next field holds its annotations at that time.
+   * Both may have changed since, because the object's history does not record edits that touch only labels or
+   * annotations.
    */
   labels?: Record<string, string>;
   annotations?: Record<string, string>;

@@ -77,7 +77,10 @@ export async function queryTimeline(
 }
 
 interface Selection {
-  /** Whether any target is cluster-scoped. */
+  /**
+   * Whether the user asked about any cluster-scoped object, such as a node. If so, the history request must
+   * not be limited to one namespace.
+   */
   isCluster: boolean;
   /**
    * Asks the API server to return only the history entries about this object. Set only if the query names

@@ -104,9 +104,13 @@ function refuseReclaim(
 }
 
 /**
- * Returns the version of the job that actually ran. One change by a user can create two versions. The first
- * is the user's change. The second follows when the job controller writes the current ConfigMap and Secret
- * revisions into the job's template. If `job` is the first of such a pair, this returns the second.
+ * Returns the version of the job to roll back to, including the ConfigMap and Secret revisions that its tasks
+ * used.
+ *
+ * A user's edit may lack those revisions, because the job controller adds them to the template in a follow-up
+ * edit. For example, the user writes generation 4, and the controller completes it as generation 5. Given
+ * generation 4, this function returns generation 5. If there was no such follow-up edit, it returns `job`
+ * unchanged.
  */
 async function asItRan(client: Client, located: Located, job: AnyObject): Promise<AnyObject> {
   if (!awaitsSettings(job)) return job;
@@ -129,8 +133,9 @@ async function write(client: Client, own: Write, back: SettingsRestore | undefin
 }
 
 /**
- * Returns the object at a version (`v11`) or store revision. Throws ApiError NotFound if that version is no
- * longer recorded.
+ * Returns the past state of the object that the user chose from `gantry history`. `text` is either `v` and a
+ * `metadata.generation`, such as `v11`, or a store revision, such as `1234`. Throws ApiError NotFound if the
+ * history no longer has that state.
  */
 async function chosenVersion(client: Client, located: Located, text: string): Promise<AnyObject> {
   const [, generation] = /^v(\d+)$/.exec(text) ?? [];

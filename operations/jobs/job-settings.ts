@@ -29,8 +29,9 @@ export function formatLocalTime(time: string, nowMs?: number): string {
 }
 
 /**
- * Lists the ConfigMaps and Secrets that changed in the job's current rolling update. Each item includes the
- * time of the change, as in `configmap/conf of 14:02`.
+ * Lists the changed ConfigMaps and Secrets that the job is currently rolling out to its tasks, for progress
+ * messages. For example, the item `configmap/conf of 14:02` means the contents that the ConfigMap `conf` got
+ * at 14:02.
  */
 export function newSettings({ spec, status }: Job, nowMs: number): string[] {
   const before = parseConfigPins(status.stableTemplate?.metadata ?? {});
@@ -90,8 +91,9 @@ export interface SettingsRestore {
   annotations: Record<string, string>;
   writes: Write[];
   /**
-   * A message for the user about each ConfigMap or Secret that is restored. Each message also names the other
-   * jobs that use that ConfigMap or Secret.
+   * One line of output for each ConfigMap or Secret that is rolled back together with a job, such as
+   * `configmap/conf as of 14:02`. If more jobs use the same ConfigMap or Secret, the line names them, because
+   * the rollback affects them too.
    */
   descriptions: string[];
 }

@@ -26,7 +26,10 @@ export async function restartWorkload(
 
 export interface Promotion {
   job: string;
-  /** Whether a canary update was promoted. False if no update was waiting for promotion. */
+  /**
+   * True if this request let the job's rollout continue past its canary tasks. False if the job had no
+   * rollout that was waiting for promotion.
+   */
   promoted: boolean;
 }
 

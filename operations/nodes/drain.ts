@@ -203,12 +203,12 @@ class Drain {
   }
 
   /**
-   * Returns whether the task must be deleted now to meet the drain's deadline.
+   * Reports whether the task must be deleted now to meet the drain's deadline.
    *
-   * The drain gives each priority band its own time window before the deadline. A task is deleted early
-   * enough for its grace period to end with its band's window, but never in the first half of the window. For
-   * example, in a 100 s window, a task with a 30 s grace period is deleted after 70 s. One with an 80 s grace
-   * period is deleted after 50 s.
+   * The drain divides its time into windows, one for each priority band. A task must be gone when its window
+   * closes, so it is deleted one grace period before then. However, no task is deleted in the first half of
+   * its window. For example, in a 100 s window, a task with a 30 s grace period is deleted after 70 s. One
+   * with an 80 s grace period is deleted after 50 s.
    */
   #isUrgent({ spec }: Task): boolean {
     const { startMs, endMs } = this.#band;

@@ -29,8 +29,8 @@ export interface ObjectQuery {
   fieldSelector?: string;
   pageSize?: number;
   /**
-   * If set, the objects are read as they were in the past. The value is either a store revision, or `@`
-   * followed by a numeric timestamp.
+   * Reads the objects as they were at a point in the past. The value is either a store revision, such as
+   * `1234`, or `@` followed by a Unix time in milliseconds.
    */
   at?: string;
 }

@@ -1,6 +1,7 @@
 /**
- * Parses the objects named on a command line: `jobs,tasks`, `job web api` or `job/web task/web-0-0`. Names
- * are validated here, because they become part of request paths.
+ * Parses the objects named on a command line: `jobs,tasks`, `job web api` or `job/web task/web-0-0`. Each
+ * name ends up in the URL of an API request. Names such as `..` or `a?b` are rejected, because they would
+ * send the request to a different URL.
  */
 import { ApiError } from '../../api/meta/api-error.ts';
 import { UsageError } from '../../lib/usage-error.ts';

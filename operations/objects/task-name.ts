@@ -76,7 +76,7 @@ export async function tasksSelector(
   throw new ApiError('NotFound', `service ${name} selects no tasks`);
 }
 
-/** Parses `NAME` or `TYPE/NAME`. Throws UsageError for anything longer. */
+/** Parses `NAME` or `TYPE/NAME`. Throws UsageError if the text has more than one slash. */
 export async function parseReference(text: string, discovery: Discovery): Promise<ObjectReference> {
   const [first = '', second, ...more] = text.split('/');
   checkName(second ?? first);

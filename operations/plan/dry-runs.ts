@@ -82,9 +82,10 @@ export class DryRuns {
   }
 
   /**
-   * Priority classes that do not exist yet are left out of the object that is sent for a dry run. This method
-   * puts their names back into the dry run's result. For a task or Pod, it also sets `spec.priority` to the
-   * class's value.
+   * Puts `priorityClassName` back into the result of a dry run. The field is removed from the request if it
+   * names a PriorityClass that the same manifest creates, because the API server does not know that class
+   * yet. For a task or Pod, this method also sets `spec.priority` to the value that the manifest gives the
+   * class.
    */
   #restorePriorityClasses(stored: object, asked: object, path = ''): void {
     const target = stored as Json;

@@ -80,20 +80,21 @@ export interface SkippedJob {
   job: string;
   why: string;
   /**
-   * Describes how placement would improve if rebalancing moved a task of this job. If rebalancing skipped
-   * several of the job's tasks, this describes only the first.
+   * Tells the user what the cluster would gain from a task move that was skipped because it would cause
+   * downtime. If several moves were skipped for this job, the text describes only the first.
    */
   gain: string;
 }
 
 /**
- * Lists the service jobs that rebalancing skips. Moving the tasks of these jobs would improve placement, but
- * would cause downtime.
+ * Lists the long-running jobs (`spec.type: Service`) that rebalancing leaves alone to avoid downtime. Moving
+ * their tasks would improve placement, but each task would have to stop before its replacement could start.
  */
 async function heldBack(request: RebalanceRequest): Promise<SkippedJob[]> {
   if (request.allowGaps) return [];
-  // Plan the rebalance a second time, now allowing moves that cause downtime. Ignore the warnings, because
-  // the first plan has already reported them.
+  // To find out which moves were skipped because they cause downtime, plan again with such moves allowed.
+  // This second plan is only reported, never carried out. Ignore its warnings, because the real plan has
+  // already shown them.
   const moves = await movesNow({ ...request, allowGaps: true, onWarning: () => {} }, { atMost: maxExamined });
   const gapped = moves.filter(({ standIn }) => !standIn);
   if (gapped.length === 0) return [];

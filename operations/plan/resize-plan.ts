@@ -38,8 +38,9 @@ export interface ResizePlan {
   /** The number of active jobs whose resource requests are already close to the recommended values. */
   rightSized: number;
   /**
-   * The active jobs that autoscale horizontally based on their resource requests. The plan leaves the
-   * requests for those resources unchanged.
+   * The active jobs that a HorizontalPodAutoscaler scales on the utilization of a resource, such as CPU. The
+   * plan does not change a job's request for that resource. A lower request would free nothing, because
+   * utilization would rise and the autoscaler would add tasks.
    */
   autoscaled: Job[];
   /** The active jobs for which there is no recommendation of resource requests yet. */

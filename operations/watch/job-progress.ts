@@ -43,8 +43,12 @@ export function progressOf(
 }
 
 /**
- * Summarizes the task counts of a long-running job (`spec.type: Service`). `nowMs` is set only during an
- * update. If it is set, the summary also names the ConfigMap and Secret revisions that are being rolled out.
+ * Formats the progress of a long-running job (`spec.type: Service`), such as `2 of 3 tasks up to date, 3
+ * ready`.
+ *
+ * While the job is rolling out a changed ConfigMap or Secret, the text names that object and the time of its
+ * change. `nowMs` is the current time, used to omit the date for a change made today. Pass undefined once the
+ * rollout is done, to get only the task counts.
  */
 function serviceText(job: Job, nowMs: number | undefined): string {
   const { replicas = 0, updatedReplicas = 0, readyReplicas = 0 } = job.status;

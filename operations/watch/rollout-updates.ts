@@ -74,9 +74,12 @@ export function jobRollout(
 }
 
 /**
- * Returns an observable that completes when the rollout is done. It fails with ApiError NotFound if the
- * workload does not exist, and with Conflict if the rollout is stuck. It fails with Timeout after
- * `timeoutMs`, or when the signal aborts.
+ * Streams the progress of a rollout, and completes when the rollout is done. The stream fails with one of
+ * these ApiErrors:
+ * - NotFound, if the workload does not exist.
+ * - Conflict, if the rollout is stuck.
+ * - Timeout, if the wait ends before the rollout does. Either `rollout.timeoutMs` has passed, or the caller
+ *   has canceled the wait through the context's AbortSignal.
  */
 export function rolloutUpdates(context: WatchContext, rollout: Rollout): Observable<RolloutUpdate> {
   const readReasons = (): Promise<string[]> => blockingReasons(context.client, rollout.tasks);
@@ -100,9 +103,9 @@ export function rolloutUpdates(context: WatchContext, rollout: Rollout): Observa
       );
       const stalls = steps.pipe(
         switchMap(() => stalled),
-        // Do not report a stalled rollout until a reason for the stall is known. The stream starts with a
-        // dummy update that has no reasons, so `distinctUntilChanged` drops any further updates without
-        // reasons that follow it. `skip` removes the dummy itself.
+        // Report a stalled rollout only when the reasons for the stall differ from the previous reasons. The
+        // placeholder below makes "no reasons" the starting point, so nothing is reported until a reason is
+        // known. The placeholder itself is never emitted.
         startWith<RolloutUpdate>({ summary: '', reasons: [] }),
         distinctUntilChanged((left, right) => left.reasons.join('\n') === right.reasons.join('\n')),
         skip(1),

@@ -12,10 +12,14 @@ export interface RowsChanged {
 const retryMs = 1000;
 
 /**
- * Streams the changes to a table's rows. The first value is the initial list. When the watch ends, the stream
- * lists the rows again and emits those that changed. It emits one `disconnected` event for each API server
- * outage.
- * The stream completes when the signal aborts, and fails if the initial list request fails.
+ * Streams the row changes for a table of objects that is being watched. The stream first emits all current
+ * rows.
+ *
+ * If the watch connection to the API server closes, the stream continues: it lists the objects again, and
+ * emits only the rows that changed meanwhile. It also emits `disconnected` once for each API server outage.
+ *
+ * The stream completes when the caller cancels it through the context's AbortSignal. It fails if the first
+ * list request fails.
  */
 export function tableChanges(context: WatchContext, query: Query): Observable<RowsChanged | Disconnected> {
   const listAndWatch = defer(() => fetchTable(context, query)).pipe(

@@ -23,8 +23,9 @@ export interface LogSource {
   task: Task;
   container: string;
   /**
-   * Whether the task has been deleted. The log request for a deleted task also specifies the task's UID and
-   * node (see ended-tasks.ts).
+   * Whether the task has been deleted. The API server can no longer look up where such a task ran, so the
+   * client adds the task's UID and node name to the log request. The CLI recovers both from the cluster's
+   * history (cli/tasks/ended-tasks.ts).
    */
   isGone?: boolean;
 }

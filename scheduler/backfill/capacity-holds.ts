@@ -42,7 +42,10 @@ export class CapacityHolds {
   /** The capacity that is set aside for each pending task, keyed by the task's UID. */
   readonly #holds = new Map<string, CapacityHold>();
 
-  /** For each priority, the creation timestamp of the newest task that has been placed with that priority. */
+  /**
+   * Used to detect starvation, where a task stays pending while newer tasks are scheduled ahead of it. Maps
+   * each priority to the creation timestamp of the newest task that was scheduled with that priority.
+   */
   readonly #newestPlaced = new Map<number, string>();
 
   constructor({ table, residents, placed }: CapacityHoldsOptions) {
@@ -64,9 +67,12 @@ export class CapacityHolds {
   }
 
   /**
-   * Reports whether a pending task can start on the node where capacity is held (set aside) for it. The
-   * node's allocated total already includes the held capacity. The task therefore fits once that total is
-   * within the node's allocatable resources. Capacity held for lower-priority tasks is left out of the total.
+   * Reports whether the capacity that is set aside on a node for a pending task has become free, so that the
+   * task can start.
+   *
+   * For example, 2 CPUs are set aside on a 4-CPU node. The task can start once the other tasks there request
+   * at most 2 CPUs. Capacity set aside for other pending tasks counts as requested too, unless those tasks
+   * have a lower priority.
    */
   isReady(uid: string): boolean {
     const hold = this.#holds.get(uid);
@@ -161,8 +167,9 @@ export class CapacityHolds {
   }
 
   /**
-   * A capacity hold sets capacity on a node aside for a pending task. Returns the holds whose capacity is
-   * still used by running tasks, and will become free when those tasks reach their deadlines.
+   * Lists the cases in which a pending task is waiting for running tasks on a node to reach their deadlines.
+   * The capacity that those tasks free is set aside for the pending task. The scheduler uses this list for
+   * backfill: a short task may borrow that capacity if it will finish before the pending task needs it.
    */
   awaitingDeadlines(): readonly CapacityHold[] {
     if (this.#holds.size === 0) return [];

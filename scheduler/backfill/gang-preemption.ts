@@ -68,8 +68,9 @@ function holdWithinDomain(
 }
 
 /**
- * Holds capacity for each gang member, one after another. Returns undefined as soon as a member cannot be
- * placed.
+ * Finds a node for each member that the gang needs in order to start, using preemption where necessary. Each
+ * member's capacity is set aside at once, so that later members cannot take it. Returns each member's node
+ * and preemption victims, keyed by the member's UID. Returns undefined if any of these members fits nowhere.
  */
 function placesWithin(
   { schedule, preempt, addHold }: GangTools,

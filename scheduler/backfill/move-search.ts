@@ -94,8 +94,8 @@ interface Candidate {
  */
 export function findMoves(tools: SimulationContext, task: SchedulingTask): Preemption | undefined {
   const { snapshot } = tools.state;
-  // Do not search for a pending task that requests GPUs. This search only sums resource amounts, so it cannot
-  // tell which individual GPU a moved task would free.
+  // Never move tasks to make room for a task that requests GPUs. The code below compares only resource
+  // totals, so it cannot tell which individual GPU a move would free.
   if (task.requests[gpuMilli] !== undefined) return undefined;
   const candidates: Candidate[] = [];
   for (let slot = 0; slot < snapshot.size; slot++) {
@@ -145,9 +145,11 @@ function candidateOn(state: ClusterState, task: SchedulingTask, slot: number): C
 }
 
 /**
- * Reports whether a running task may be evicted to free capacity for the pending task. A task is evicted only
- * if its job can recreate it on another node. This rules out gang members, and tasks that use a
- * PersistentVolumeClaim or a Reservation.
+ * Reports whether a running task may be evicted to make room for the pending task. The running task must
+ * belong to a job, which then recreates it on another node. These tasks are never chosen:
+ * - Gang members, because a gang is scheduled as a unit.
+ * - Tasks that use a PersistentVolumeClaim, because the volume may exist only on the current node.
+ * - Tasks that use a Reservation, because the reserved capacity is on the current node.
  */
 function mayLeave(
   { task, ending, priority, job, gang, footprint }: PlacedTask,

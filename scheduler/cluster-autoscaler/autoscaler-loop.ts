@@ -1,11 +1,15 @@
 /**
  * Runs the cluster autoscaler while this process is the leader. It evaluates the node pools every ten
- * seconds, and shortly after a task becomes unschedulable or a pool is created or changed. It writes the
- * desired size to each pool's status, and a controller provisions and deprovisions the machines.
+ * seconds, and shortly after a task becomes unschedulable or a pool is created or changed.
  *
- *   informers ──▶ copy of the cluster ──reconcile──▶ status.wanted, status.leaving, status.reason
+ * The autoscaler only decides. A separate controller provisions and deprovisions the machines, based on what
+ * the autoscaler writes to each pool's status:
+ * - `status.wanted`: the desired number of machines.
+ * - `status.leaving`: the names of the nodes to drain and remove.
+ * - `status.reason`: why the pool's size changed.
  *
- * If there are no node pools, it keeps no copy of the cluster and does nothing.
+ * The decisions use an in-memory copy of the cluster, which informers keep up to date. If there are no node
+ * pools, the autoscaler keeps no such copy and does nothing.
  */
 import { Node, NodePool, PersistentVolume, Task } from '../../api/kinds/resources.ts';
 import { nodeWithDataOf } from '../../api/kinds/storage/volume-names.ts';

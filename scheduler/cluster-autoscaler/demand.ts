@@ -10,7 +10,10 @@ import type { SchedulingTask } from '../core/snapshot/scheduling-task.ts';
 import { type Cover, coverOf, type Demand, isBetter, type MachineKind } from './machine-cover.ts';
 import type { PlacementSimulation } from './placement-simulation.ts';
 
-/** The machines that a node pool can still provision. */
+/**
+ * One option for a scale-up: a node pool, its machine type and cost, and the maximum number of machines that
+ * it may still add.
+ */
 export interface Supply {
   pool: string;
   /**
@@ -50,9 +53,12 @@ export function classesOf({ state }: PlacementSimulation, tasks: readonly Schedu
 }
 
 /**
- * Estimates how many machines to provision from each node pool in `supplies`, to run the tasks at the lowest
- * cost. The estimate compares only total resource requests with total capacity. For each group of equivalent
- * tasks, `limits` gives the maximum number of those tasks that may run on one machine.
+ * Estimates the cheapest scale-up that can run the pending tasks. Returns the number of machines to add from
+ * each node pool, in the order in which `supplies` lists the pools.
+ *
+ * The estimate packs tasks onto machines by their resource requests, without simulating each placement.
+ * `limits` can cap that packing: for a group of equivalent tasks, it gives the most tasks that may share one
+ * machine.
  */
 export function machinesFor(
   trial: PlacementSimulation,

@@ -105,8 +105,9 @@ export class DrainSimulation {
   }
 
   /**
-   * Undoes the simulated drain by restoring the drained nodes and putting their tasks back. The caller must
-   * first revert all of the simulation's task placements.
+   * Undoes the simulated drains: uncordons the nodes, and puts each moved task back on its original node.
+   * This method does not remove the moved tasks from their new nodes. The caller must do that first, through
+   * the PlacementSimulation that put them there.
    */
   undo(): void {
     for (const task of this.#moved.splice(0)) this.#fork.state.setTask(task);

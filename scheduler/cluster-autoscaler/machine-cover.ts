@@ -47,9 +47,11 @@ interface Fill {
    */
   counts: readonly (readonly [demand: number, count: number])[];
   /**
-   * How cost-efficient this packing is: the sum of `taskCost` over the packed tasks, divided by the machine's
-   * cost. A task's `taskCost` is the cost of the share of a machine that it needs, on the machine type where
-   * that cost is lowest.
+   * How much work this machine does for its price, so that machine types can be compared. Higher is better.
+   * It is the total value of the machine's tasks, divided by the machine's cost.
+   *
+   * A task's value is what it would cost on the machine type that is cheapest for it. For example, a task
+   * that needs a quarter of a machine that costs 8 has a value of 2.
    */
   yield: number;
 }
@@ -124,9 +126,9 @@ function cover(kinds: readonly MachineKind[], demands: readonly Sized[], choice:
   const fills = new Map<number, Fill>();
   const fillWith = (kind: number): Fill => {
     const known = fills.get(kind);
-    // `fills` caches one packing per machine type. A packing says how many pending tasks from each group of
-    // equivalent tasks go onto one machine. Reuse the cached packing if each of its groups still has that
-    // many unplaced tasks.
+    // Reuse the mix of tasks that was last chosen for this machine type, if enough tasks are left to fill
+    // another machine the same way. For example, a mix of 3 web tasks and 1 database task needs at least 3
+    // and 1 of them still unplaced.
     if (known?.counts.every(([at, count]) => left[at]! >= count)) return known;
     const fill = fillOf(kinds[kind]!, { kind, demands, left });
     fills.set(kind, fill);

@@ -42,9 +42,9 @@ export class PendingMachines {
     }
     while (sinceMs.length < missing) sinceMs.push(nowMs);
     const isLate = nowMs - (sinceMs[0] ?? nowMs) > arrivesWithinMs;
-    // An outage of the machine provider puts the node pool in backoff, but does not extend a backoff that is
-    // already running. No further delay is needed. During backoff, the pool is used only for tasks that no
-    // other pool can run. Also, the node pool controller already pauses between provisioning attempts.
+    // An outage of the machine provider starts a backoff for the node pool, but does not extend one that is
+    // in progress. Extending it is unnecessary for two reasons. A pool in backoff is already used only as a
+    // last resort. Also, the node pool controller already pauses between its attempts to provision a machine.
     const hasFailed = outage !== undefined && sinceMs.length > 0 && nowMs >= expected.backoffUntilMs;
     if (!isLate && !hasFailed) return;
     expected.late = `${sinceMs.length} ${sinceMs.length === 1 ? 'machine' : 'machines'} did not join the cluster (${outage ?? 'timed out'}); the autoscaler is backing off, and uses this pool only for tasks that no other pool can run`;

@@ -57,7 +57,10 @@ export class PoolScaler {
   evaluate({ pools, waiting, nowMs }: ScalingInput): ScalingOutcome {
     this.#arrivals.forgetAllBut(new Set(pools.map(({ name }) => name)));
     const emptying = new DrainSimulation(this.#fork, this.#trial);
-    /** The node pool of each machine that has not joined yet, by simulated node name. */
+    /**
+     * The simulation adds a placeholder node for each machine that has not joined the cluster yet, so that
+     * pending tasks can be placed on it. This maps the name of each placeholder node to its node pool.
+     */
     const provisioning = new Map<string, string>();
     try {
       for (const pool of pools) {

@@ -10,8 +10,9 @@ const counted = ['cpu', 'memory'] as const;
 
 export class RecentDemand {
   /**
-   * For each resource, the recent peaks in the total amount that tasks request, oldest first. Each peak is
-   * lower than the one before it.
+   * The samples needed to compute the highest total request for each resource over the last ten minutes (a
+   * sliding-window maximum). Samples are stored oldest first. A sample is dropped once a later one is at
+   * least as high, so the first sample is always the maximum.
    */
   readonly #peaks = new Map<string, { atMs: number; amount: number }[]>();
 

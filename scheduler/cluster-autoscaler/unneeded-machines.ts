@@ -148,9 +148,12 @@ export class UnneededMachines {
 }
 
 /**
- * While the cluster runs batch tasks, a machine is drained only if its utilization is at most this fraction.
- * The limit exists because a drain can delay other scale-downs. A machine that runs only batch tasks becomes
- * empty when they finish. If a drain moves service tasks onto that machine, it stays in use.
+ * While batch tasks are running, the autoscaler drains only machines whose utilization is at most this
+ * fraction.
+ *
+ * Draining machine A can move long-running tasks onto machine B. If B ran only batch tasks, it would have
+ * become empty and removable, but now it stays in use. Draining only lightly used machines moves few tasks,
+ * which limits that risk.
  */
 const maxUtilizationWithBatch = 1 / 3;
 

@@ -27,9 +27,12 @@ export class ClassIndex {
   readonly #profile: Profile;
   readonly #snapshot: Snapshot;
   /**
-   * Two LRU caches of node scores, with one entry per class of equivalent tasks. The most recently used entry
-   * is last. `#ofJobs` holds the classes whose scores depend on how a job's tasks are spread over topology
-   * domains, such as zones. `#others` holds all other classes.
+   * An LRU cache of node scores for tasks that the scheduler spreads over racks or zones along with the rest
+   * of their job. Tasks with identical scheduling requirements share an entry, and the most recently used
+   * entry is last.
+   *
+   * The next field is the same kind of cache for all other tasks, such as tasks without a job. The two are
+   * separate because the cache key does not say whether a task is spread.
    */
   readonly #ofJobs = new Map<string, EquivalenceClass>();
   readonly #others = new Map<string, EquivalenceClass>();

@@ -11,10 +11,12 @@ import type { Topology } from './snapshot/topology.ts';
 export class DomainCounts {
   readonly topology: Topology;
   /**
-   * For each topology domain, the sum of the task counts or weights of its nodes. Indexed by domain number.
+   * For each topology domain (such as a zone), the number of tasks there that match one topology spread or
+   * affinity rule. For a preferred affinity rule, each task counts as the rule's weight instead of 1. Indexed
+   * by domain number.
    */
   readonly sums: Float64Array;
-  /** The sum of the task counts or weights over all topology domains. */
+  /** The per-domain sums above, added up over the whole cluster. */
   total = 0;
   /**
    * The number of topology domains that have at least one eligible node. The caller decides which nodes are
@@ -26,8 +28,9 @@ export class DomainCounts {
   /** The number of eligible nodes in each domain. */
   readonly #nodes: Int32Array;
   /**
-   * Each topology domain (such as a zone) has a sum of task counts or weights. This map counts the domains
-   * that have each sum. For example, if three zones have 2, 2 and 5 tasks, it maps 2 to 2 and 5 to 1.
+   * A histogram of the number of matching tasks per topology domain. For example, if three zones have 2, 2
+   * and 5 tasks, it maps 2 to 2 and 5 to 1. Topology spread needs the lowest count of any domain, and the
+   * histogram gives it without a scan of all domains.
    */
   readonly #levels = new Map<number, number>();
   #least = Number.POSITIVE_INFINITY;
@@ -59,8 +62,11 @@ export class DomainCounts {
   }
 
   /**
-   * Adds `amount` to a node's task count or weight. Each topology domain (such as a zone) has a sum over its
-   * nodes. Returns whether the sum of this node's domain changed.
+   * Records that tasks matching a topology spread or affinity rule were added to a node, or removed if
+   * `amount` is negative. Each task counts as 1, or as the rule's weight for a preferred affinity rule.
+   *
+   * Returns true if the total for the node's topology domain changed, so that results cached for that domain
+   * may be outdated. The total does not change if the rule excludes this node from counting.
    */
   add(slot: number, amount: number): boolean {
     this.#amounts[slot]! += amount;

@@ -1,10 +1,11 @@
 /**
- * Lets preemption check whether a node would pass a topology spread or anti-affinity filter after some of its
- * tasks are removed. These filters depend on task counts in whole topology domains, so this class wraps a
- * filter and adjusts the counts. It corresponds to kube-scheduler's PreFilterExtensions.
+ * Lets preemption ask whether a node would pass a topology spread or anti-affinity filter if some of its
+ * tasks were evicted. These filters count tasks per topology domain, such as a zone. This class keeps a
+ * private copy of the counts, from which preemption can subtract candidate victims. It corresponds to
+ * kube-scheduler's PreFilterExtensions.
  *
- * Invariant: no other code uses the wrapper's counts. A caller that removes a task with `removeResident` must
- * restore it with `putBack`.
+ * Invariant: changing the copy affects no other scheduling decision. The copy is reused for other nodes, so
+ * the caller must add back every task that it subtracts.
  */
 
 import type { DomainLedger } from './domain-ledger.ts';

@@ -14,8 +14,10 @@ import type { TaskIdentity } from './snapshot/task-identity.ts';
 export interface Dimension {
   topologyKey: string;
   /**
-   * Returns how much one task adds to the count of its topology domain. `identity` holds the task's
-   * namespace, labels and affinity terms.
+   * A topology spread or affinity rule counts the matching tasks in each topology domain, such as a zone.
+   * Returns how much one task counts: usually 1 if it matches the rule, and 0 if not. For a preferred
+   * affinity rule, a matching task counts as the rule's weight. `identity` holds the task's namespace, labels
+   * and affinity terms.
    */
   amountOf(identity: TaskIdentity): number;
   /** Whether terminating tasks are counted. */
@@ -28,24 +30,29 @@ export interface Dimension {
 }
 
 /**
- * The maximum number of nodes in a small topology domain. The scheduler caches scores per group of equivalent
- * nodes. Small domains share a group if they have equal task counts. Each larger domain has a group of its
- * own.
+ * The maximum number of nodes in a topology domain that counts as small.
+ *
+ * The scheduler runs a topology spread or affinity rule once for each group of nodes that must get the same
+ * result. Normally a group is one domain, such as a zone. With tiny domains, such as one per hostname, that
+ * would save nothing. Nodes in small domains are therefore grouped by how many tasks in their domain match
+ * the rule.
  */
 const smallDomain = 8;
 /**
- * The ledger caches how much a task adds to each topology domain count. This is the maximum number of cache
- * entries. The cache key is the task's namespace, labels and affinity terms. If labels contain task names,
- * every task has its own key, so an unlimited cache would grow forever.
+ * The size limit of the cache that remembers which topology spread and affinity rules a task matches. Tasks
+ * with the same namespace, labels and affinity terms share an entry. If a label contains the task's name,
+ * every task gets its own entry, so an unlimited cache would grow forever.
  */
 const maxRemembered = 100_000;
 
 export class DomainLedger {
   readonly counts: readonly DomainCounts[];
   /**
-   * The nodes whose grouping key (see `partOf`) may have changed. The scheduler caches scores per group of
-   * nodes, so these nodes may have to move to another group. Each entry is a row number in the node table.
-   * The caller clears the list.
+   * The nodes that the scheduler may need to regroup, as node indexes. The caller regroups them and then
+   * clears this list.
+   *
+   * To save work, the scheduler evaluates some nodes as one group because their topology domains have the
+   * same number of matching tasks. When that number changes in a domain, the domain's nodes are added here.
    */
   readonly moved: number[] = [];
   readonly #snapshot: Snapshot;
@@ -70,8 +77,9 @@ export class DomainLedger {
   }
 
   /**
-   * Applies one entry of the node table's change log to the task counts per topology domain. `number` is the
-   * entry's sequence number.
+   * Updates the task counts per topology domain for one cluster change, such as a task being added to a node
+   * or removed from it. The scheduler numbers such changes consecutively and keeps them in a log. `number`
+   * says which change to apply.
    */
   follow(number: number): void {
     const change = this.#snapshot.taskChange(number);
@@ -87,9 +95,12 @@ export class DomainLedger {
   }
 
   /**
-   * Returns a key that groups nodes that are equivalent for topology spread and affinity rules. For example,
-   * with a rule on zones, all nodes in one zone get the same key. Nodes in two different zones also get the
-   * same key if the zones have equal task counts and at most `smallDomain` nodes each.
+   * Returns a key such that nodes with the same key get the same result from the topology spread and affinity
+   * rules. The scheduler then runs the rules once per group of such nodes, not once per node.
+   *
+   * In a large topology domain, such as a zone, the key names the domain, so it stays the same as tasks are
+   * placed. In a small domain, such as a single host, the key is the domain's number of matching tasks.
+   * Otherwise every host would be a group of its own.
    */
   partOf(slot: number): string {
     let part = '';

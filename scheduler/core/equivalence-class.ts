@@ -1,14 +1,15 @@
 /**
- * Caches the ranking of nodes for all tasks with identical scheduling requirements (the same `signature`).
- * Each call to `place` first updates the cache for the nodes that changed since the previous call.
+ * Speeds up scheduling by sharing filter results and node scores among tasks with identical scheduling
+ * requirements. Before each task is placed, only the nodes that changed since the previous task are evaluated
+ * again.
  *
- * The results of two kinds of plugin are not cached:
- * - Score plugins that depend on the task's job. They implement `exceptions`, and run for each task.
- * - Plugins whose result for one node depends on other nodes. They run for each task, once per group of
- *   equivalent nodes.
+ * Two kinds of result cannot be shared, and are computed for each task:
+ * - Scores that depend on the task's job, such as the score that spreads a job over nodes.
+ * - Results that depend on other nodes, such as topology spread. To keep this cheap, the plugin checks only
+ *   one node from each group that must get the same result, such as nodes in one zone.
  *
- * Invariant: node changes are numbered, and `#cursor` is the last one applied to the cache. The cached values
- * equal what scheduleTask would compute after that change.
+ * Invariant: the cache records the last cluster change that it has applied. Its values equal what a full scan
+ * of all nodes would have computed right after that change.
  */
 
 import type { DomainLedger } from './domain-ledger.ts';
@@ -52,13 +53,15 @@ export interface ClassRules extends SlotForms {
 }
 
 /**
- * The default node score for plugins whose score depends on the task's job. Such a plugin implements
- * `exceptions`, which lists the nodes that may score lower. All other nodes get this score.
+ * The score of most nodes under a plugin that penalizes only a few. For example, job spreading lowers the
+ * score only on nodes that already run a task of the same job. The scheduler assumes this score for every
+ * other node, and so does not have to run the plugin on them.
  */
 const usualScore = 100;
 /**
- * An empty array that is passed to score plugins in place of the filter results. This is safe, because
- * plugins that score one node at a time never read the filter results.
+ * A placeholder for the argument that tells a score plugin which nodes passed the filters. This file scores
+ * nodes one at a time, so it never builds that array. The placeholder is safe, because plugins read the array
+ * only when they score all nodes in one call.
  */
 const noVerdicts = new Uint8Array(0);
 
@@ -70,17 +73,16 @@ export class EquivalenceClass {
   readonly filterStates: readonly unknown[];
   readonly #snapshot: Snapshot;
   /**
-   * The score plugins that may apply to this class of equivalent tasks. Some plugins' scores depend on the
-   * task's job. The state of those plugins is computed for each task instead of being cached.
+   * The score plugins to run for these tasks, each with its weight and its cached PreScore result. A plugin
+   * whose score depends on the task's job has no cached result, because the tasks may belong to different
+   * jobs. Its PreScore step runs again for each task.
    */
   readonly #scorers: readonly ScoreRule[];
   readonly #ranking: Ranking;
   /**
-   * `#parts` is set only if some plugin's result for one node depends on other nodes, as with topology
-   * spread. Nodes in the same topology domains then form a group, and `#parts` finds the best node of each
-   * group.
-   *
-   * `#ledgers` holds the task counts per topology domain, which determine each node's group.
+   * Finds the best node for tasks that have topology spread or affinity rules, or that are spread over racks
+   * or zones. It groups the nodes that must get the same result from those rules, such as nodes in one zone,
+   * so that the rules run once per group. Undefined if no such rule applies.
    */
   readonly #parts: GroupRanking | undefined;
   readonly #ledgers: readonly DomainLedger[];
@@ -99,9 +101,11 @@ export class EquivalenceClass {
   readonly #layout: number;
   #cursor = 0;
   /**
-   * `#factFilters` and `#factScorers` are the plugins that read only a node's own attributes, and not the
-   * tasks on it. `#factTotals` caches their combined result for each node. That result is the total score, or
-   * `infeasible` if a filter rejects the node.
+   * The filter plugins that read only the node itself, such as its labels and taints, and not the tasks on
+   * it. They are kept apart so that they need not run again each time a task is added to the node or removed.
+   *
+   * The next two fields hold the score plugins of the same kind, and each node's cached total score from
+   * them. A node that these filters reject is cached as `infeasible`.
    */
   readonly #factFilters: FilterRule[];
   readonly #factScorers: ScoreRule[];
@@ -205,8 +209,10 @@ export class EquivalenceClass {
   }
 
   /**
-   * Runs the plugins whose result for a node depends on other nodes, such as topology spread. They run once
-   * for each group of equivalent nodes. `slots` holds one representative node from each group.
+   * Runs the filter and score plugins that look at a whole topology domain, such as topology spread. Nodes
+   * are grouped so that these plugins give the same result throughout a group, as for nodes in one zone. One
+   * node per group is therefore enough. `slots` holds the indexes of those nodes, and `raises` receives each
+   * group's score.
    */
   #evaluate(slots: readonly number[], raises: number[]): void {
     const snapshot = this.#snapshot;
@@ -330,10 +336,12 @@ function isPerTask({ plugin }: { plugin: SlotScorer }): boolean {
 }
 
 /**
- * Returns a function that maps a node to a grouping key. Two nodes get the same key if both of these hold:
- * - They are in the same domain of each topology in `domains`, for example the same zone and the same rack.
- * - Every entry of `ledgers` puts them in the same group. A ledger counts tasks per topology domain and
- *   groups the nodes by those counts.
+ * Returns a function that gives each node a key. The scheduler runs topology spread and affinity plugins once
+ * for a group of nodes with the same key, so those plugins must not be able to tell the nodes apart. Two
+ * nodes get the same key if both of these hold:
+ * - They share a domain at every level in `domains`, for example the same zone and the same rack.
+ * - They are interchangeable under the task's spread and affinity rules. `ledgers` decides this from the
+ *   number of matching tasks in each domain.
  */
 function partKeys(ledgers: readonly DomainLedger[], domains: readonly Topology[]): GroupRules['keyOf'] {
   const numberOf = (slot: number): number =>

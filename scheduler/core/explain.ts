@@ -78,8 +78,10 @@ function countIn(groups: Map<string, Map<string, RejectedNodes>>, filter: string
 }
 
 /**
- * Rates how close a task came to fitting on a node. Returns undefined if the node was rejected for any reason
- * other than insufficient resources.
+ * Measures how far a node is from fitting the task, so that the "unschedulable" message can name the closest
+ * node. The distance is the missing fraction of each request, summed over the resources, so lower is closer.
+ * For example, lacking 1 of 4 requested CPUs gives 0.25. Returns undefined if the node was rejected for any
+ * reason other than insufficient resources.
  */
 function candidate(slot: number, rejections: readonly Rejection[]): Candidate | undefined {
   const shortages = rejections.flatMap(({ shortage }) => (shortage ? [shortage] : []));

@@ -33,8 +33,8 @@ const freeOn =
     snapshot.resource(resource)?.free[slot] ?? 0;
 
 /**
- * The node labels of the topology domains in which to try placing a gang, from the smallest domain to the
- * largest.
+ * The node label keys that define how close together a gang is placed, in order of preference. The scheduler
+ * first tries to fit the gang in one rack, and then in one zone.
  */
 const topologyKeys = [rackLabel, zoneLabel];
 /**

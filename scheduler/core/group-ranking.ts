@@ -1,15 +1,19 @@
 /**
- * Finds the best node for a task that has topology spread or affinity rules. With these rules, placing one
- * task can change the feasibility and score of every node in a topology domain, such as a zone.
+ * Quickly finds the best node for a task that has topology spread or affinity rules.
  *
- * To avoid evaluating all those nodes again, nodes that the rules treat identically are stored in small
- * groups. Each group tracks its best node, and the spread and affinity plugins run once per group. A
- * scheduling decision scans the list of groups, but examines individual nodes in only a few groups. Placing a
- * task updates one group.
+ * A node's score has two parts. Its own part, such as how well the task fits, changes only when that node
+ * changes. Its shared part comes from the spread and affinity rules, and placing one task can change it for a
+ * whole zone.
  *
- * Invariant: all nodes in a group have the same key (see `keyOf`), and between calls each group knows its
- * best feasible node. Each node has a rank, which breaks ties. The caller may renumber the ranks between
- * calls, as long as their order stays the same.
+ * Only the own part is cached. Nodes that must have the same shared part, such as nodes in one zone, are
+ * stored in small groups. Each decision computes the shared part once per group, and then looks at individual
+ * nodes in only the most promising groups.
+ *
+ * Invariant: the rules treat all nodes of a group alike. Between calls, each group knows which of its
+ * feasible nodes has the best own score.
+ *
+ * Ties are broken by a number per node (`rank`) that the caller supplies. The caller may change those numbers
+ * between calls, as long as their order stays the same.
  */
 import { infeasible, type Ranking, type ScorePenalty } from './score-tree.ts';
 
@@ -20,12 +24,13 @@ export interface GroupRules {
    */
   keyOf(slot: number): string | number;
   /**
-   * Filters and scores groups of equivalent nodes. Both arrays have one entry per group: `slots` holds a
-   * representative node, and `raises` holds a running score.
+   * Runs the topology spread and affinity plugins once for each group of nodes that they treat alike. Both
+   * arrays have one entry per group:
+   * - `slots` is the input: the index of one node that stands for the group.
+   * - `raises` is the output: add the group's score to the entry. If the group fails a filter, set the entry
+   *   to `closed` (negative infinity), which rules the group out.
    *
-   * An implementation adds each group's score to its entry in `raises`, or sets the entry to `closed` if the
-   * group fails a filter. It must skip entries that are already `closed`, because those groups have no
-   * representative node.
+   * Skip groups that are already ruled out on entry. They have no feasible node to evaluate.
    */
   evaluate(slots: readonly number[], raises: number[]): void;
 }
@@ -39,9 +44,9 @@ export const closed = Number.NEGATIVE_INFINITY;
 
 const unset = -1;
 /**
- * The scheduler ranks equivalent nodes in groups, and tracks the best node of each group. This is the maximum
- * group size. It is a trade-off: larger groups take longer to search for a new best node, and smaller groups
- * give each scheduling decision more groups to evaluate.
+ * The maximum number of nodes in a group. Nodes in a group get the same topology spread and affinity score,
+ * but differ in other scores, so each group tracks its best node. A larger group takes longer to search for
+ * that node. Smaller groups mean more groups to evaluate for each task.
  */
 const groupSize = 32;
 
@@ -49,8 +54,9 @@ export class GroupRanking implements Ranking {
   readonly values: Float64Array;
   readonly #rules: GroupRules;
   /**
-   * The group number of each node, indexed by the node's row in the node table. It is -1 if the node has
-   * never been feasible.
+   * For each node index, the ID of the node's group. A group holds nodes that topology spread and affinity
+   * rules treat alike, such as nodes in one zone. The ID is -1 until the node first passes the other filters
+   * for the tasks that share this ranking.
    */
   readonly #groupOf: Int32Array;
   /**
@@ -61,10 +67,11 @@ export class GroupRanking implements Ranking {
   readonly #groups: Group[] = [];
   readonly #empty: number[] = [];
   /**
-   * Nodes are ranked in groups, and these three arrays have one entry per group:
-   * - `#firsts`: the group's best node, as a row of the node table, or -1 if there is none.
-   * - `#tops`: the score of that node.
-   * - `#raises`: the amount that is added to all of the group's scores for the task that is being scheduled.
+   * For each group, the index of its best feasible node, or -1 if it has none. A group holds nodes that get
+   * the same score from topology spread and affinity rules, such as nodes in one zone.
+   *
+   * The next two arrays hold the two parts of that node's total score: the cached score from the other
+   * plugins, and the spread and affinity score for the current task.
    */
   readonly #firsts: number[] = [];
   readonly #tops: number[] = [];
@@ -77,9 +84,9 @@ export class GroupRanking implements Ranking {
   }
 
   set(slot: number, value: number, rank: Int32Array): void {
-    // Return early only if the node in this row of the node table was infeasible and still is. An unchanged
-    // score is not enough to skip the update, because the row may now hold a different node, which has a
-    // different tie-breaking rank.
+    // Do nothing if the node was infeasible and still is. A feasible node must be processed even if its score
+    // is unchanged. Node indexes are reused, so `slot` may now refer to a different node, which can win or
+    // lose ties differently.
     if (value === infeasible && this.values[slot] === infeasible) return;
     this.values[slot] = value;
     const group = this.#groupOf[slot]!;
@@ -94,8 +101,9 @@ export class GroupRanking implements Ranking {
   }
 
   /**
-   * Nodes are ranked in groups, and all nodes in a group have the same grouping key. If the key of the node
-   * in row `slot` has changed, this method moves the node to a group with the new key.
+   * Moves the node with index `slot` to another group if it no longer belongs in its current one. Topology
+   * spread and affinity rules run only once per group, so they must treat all of its nodes alike. For
+   * example, a node leaves a group of hosts that run no matching task when it gets such a task.
    */
   move(slot: number, rank: Int32Array): void {
     const group = this.#groupOf[slot]!;
@@ -132,9 +140,12 @@ export class GroupRanking implements Ranking {
   }
 
   /**
-   * Nodes are ranked in groups. Returns the group that is most likely to contain the best node. A group's
-   * rating is the score of its best node, plus the topology spread and affinity score that its nodes share.
-   * Searching this group first lets the scheduler skip most other groups.
+   * Picks the group of nodes to search first. Finding a high-scoring node early lets the search skip most
+   * other groups.
+   *
+   * A group holds nodes that share a topology spread and affinity score. The pick is the group in which that
+   * score, plus the highest cached score of any member, is largest. It is only a guess, because job-specific
+   * penalties on single nodes are applied later.
    */
   #mostPromising(): number {
     const tops = this.#tops;

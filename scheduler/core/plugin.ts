@@ -47,9 +47,9 @@ export interface FilterResults {
    */
   readonly column: Uint8Array;
   /**
-   * The number that identifies the running filter plugin. `column` holds one filter result per node, and the
-   * plugin rejects a node by writing this number to that node's entry. It may overwrite only entries that are
-   * still `feasible`.
+   * The value that a filter plugin writes into the array above to reject a node. Each filter gets a different
+   * value, so the scheduler can later tell which filter rejected the node. A filter must not overwrite the
+   * entry of a node that is already rejected or absent.
    */
   readonly mark: number;
 }
@@ -151,9 +151,10 @@ export interface Plugin<FilterState = unknown, ScoreState = unknown> {
   /** The single-node form of `filter`. Returns true if the node passes. */
   admits?(state: FilterState, snapshot: Snapshot, slot: number): boolean;
   /**
-   * Returns a version of the filter's state for evaluating preemption. The scheduler uses it to check whether
-   * a node would pass this filter once the node's tasks are preempted. Returns undefined if every node would
-   * then pass.
+   * Lets preemption skip nodes that would fail this filter even with all their tasks evicted. Takes the
+   * result of `preFilter`, and returns a copy without the requirements that evictions could satisfy. For
+   * example, the volume filter drops its need for free disk space, but still requires the node that holds an
+   * existing volume. Returns undefined if no requirement remains, as for host ports.
    *
    * Implement this method if the filter's result depends on which tasks run on a node. It need not cover
    * resource totals, which the scheduler checks separately.
@@ -197,36 +198,42 @@ export interface Plugin<FilterState = unknown, ScoreState = unknown> {
    */
   scoreSlot?(state: ScoreState, snapshot: Snapshot, slot: number): number;
   /**
-   * Normalizes a raw score relative to the other feasible nodes. If this is implemented, `scoreSlot` returns
-   * raw scores.
+   * Scales one node's raw score to the range 0 to 100, given the lowest and highest raw scores of all
+   * feasible nodes. It corresponds to kube-scheduler's NormalizeScore. Without this method, the single-node
+   * scoring method above must itself produce a score from 0 to 100.
    */
   normalize?(raw: number, bounds: ScoreBounds): number;
   /**
-   * Returns the plugin's task counts per topology domain. A plugin implements this method only if its result
-   * for one node depends on other nodes. The scheduler keeps the counts up to date while it caches the
-   * plugin's state.
+   * Implement this method only if the plugin's result for a node depends on tasks on other nodes, as with
+   * topology spread. Returns the plugin's counts of matching tasks per topology domain, such as per zone. The
+   * scheduler keeps those counts up to date for as long as it caches the plugin's state.
    *
-   * The scheduler treats two nodes as equivalent if `DomainLedger.partOf` returns the same key for both. The
-   * plugin's per-node filter (`admits`) and per-node score (`scoreSlot`) must give the same results for such
-   * nodes.
+   * The scheduler also uses the counts to evaluate just one node in place of many. The plugin must therefore
+   * give two nodes the same filter result and score if they are in the same domains, or in small domains with
+   * equal counts (see domain-ledger.ts).
    */
   ledgerOf?(state: FilterState | ScoreState): DomainLedger;
   /**
-   * Returns the nodes that this plugin may score below 100. The map's keys are row numbers in the scheduler's
-   * node table. All other nodes score exactly 100.
-   *
    * Implement this method if the plugin's score depends on the task's job. The scheduler shares cached scores
-   * among tasks with identical requirements, even across jobs, so it cannot take such a score from that
-   * cache.
+   * between jobs, so it must compute such a score again for each task. This method limits that work to a few
+   * nodes.
+   *
+   * Returns a map whose keys are the indexes of the nodes that may score below 100. For example, job
+   * spreading lists the nodes that already run a task of the job. The map's values are ignored. Every other
+   * node must score exactly 100.
    */
   exceptions?(state: ScoreState): ReadonlyMap<number, unknown>;
   /**
-   * Returns the topologies, such as zone and rack, that determine this plugin's score. For example, if the
-   * result is zone and rack, all nodes in the same zone and rack get the same score. A plugin whose score
-   * depends on the task's job implements either this method or `exceptions`.
+   * Implement this method if the plugin's score depends on the task's job, and is the same throughout a rack
+   * or zone. An example is spreading a job's tasks over zones. The scheduler cannot cache such a score across
+   * jobs, but it can score one node in place of many. If the score differs from node to node, implement the
+   * method above instead.
    *
-   * The result must be the same for all equivalent tasks (tasks with the same scheduling signature). As the
-   * only exception, the result is empty for a task whose job does not affect the score.
+   * Returns the topology levels that determine the score. For example, zone and rack means that nodes in the
+   * same zone and rack score the same.
+   *
+   * Returns an empty list for a task whose job does not affect the score. Apart from that, tasks with
+   * identical scheduling requirements must get the same list.
    */
   domainsFor?(task: SchedulingTask, snapshot: Snapshot): readonly Topology[];
 }

@@ -85,9 +85,11 @@ export class PreemptionIndex {
   }
 
   /**
-   * Returns the cheapest preemption for the task. Returns undefined if preemption cannot help. Also returns
-   * undefined if a plugin in the scheduling profile can only evaluate all nodes together, and not one node at
-   * a time.
+   * Finds the node on which making room for the task is cheapest, and the tasks to evict there. Returns
+   * undefined if no eviction would make the task fit.
+   *
+   * The search evaluates one node at a time. If any configured plugin cannot evaluate a single node,
+   * preemption is unavailable and the result is always undefined.
    */
   find(task: SchedulingTask): Preemption | undefined {
     if (!this.#profile.slotForms) return undefined;

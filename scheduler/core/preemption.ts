@@ -44,9 +44,11 @@ export interface PreemptionCandidate {
    */
   sum: number;
   /**
-   * The work that the victims would lose: their runtime in seconds, multiplied by their number of CPUs and
-   * GPUs. Runtime is measured up to the preempting task's creation time, rounded up to a full hour. The
-   * current time is not used, so that cached costs stay valid.
+   * The work that evicting the victims would throw away, in seconds × (CPUs + GPUs). For example, a victim
+   * with 2 CPUs and 1 GPU that has run for 60 seconds adds 180.
+   *
+   * Running time is measured up to a fixed moment: the end of the hour in which the preempting task was
+   * created. With the current time, the value would keep growing and could not be cached.
    */
   lost: number;
   count: number;
@@ -329,9 +331,11 @@ function lostWork({ startedMs, requests }: Resident, nowMs: number): number {
 }
 
 /**
- * Returns a task's creation time in hours since 1970, rounded up. The cost of a preemption depends on how
- * long the victims have been running. To compute that cost, the scheduler uses the preempting task's creation
- * hour in place of the current time. Cached costs therefore stay valid as time passes.
+ * Converts a timestamp to hours since 1970, rounded up.
+ *
+ * Preemption measures how long each victim has run up to a fixed moment: the creation time of the preempting
+ * task, rounded by this function. With the current time, the measurements would keep growing and could not be
+ * cached. The rounding lets preempting tasks that were created in the same hour share the cached results.
  */
 export function hourOf(created: string): number {
   return Math.ceil((Date.parse(created) || 0) / 3_600_000);

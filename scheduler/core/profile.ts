@@ -155,8 +155,10 @@ export class Profile {
   readonly filters: readonly Filter[];
   readonly scorers: readonly WeightedScorer[];
   /**
-   * The names of the score plugins whose unrounded score can break a tie between nodes. The scheduler uses
-   * the first of these plugins that applies to the task.
+   * The names of the score plugins that can break a tie between nodes, in order of preference. A plugin's
+   * score is rounded down before it is added to a node's total, so nodes that differ slightly can tie. The
+   * scheduler then compares the exact scores from one of these plugins: the first one that did not skip
+   * scoring for the task.
    */
   readonly tieBreakers: readonly string[];
   /**
@@ -196,8 +198,9 @@ export class Profile {
   }
 
   /**
-   * Returns the task, with its labels appended to `signature` if any plugin reads task labels. The signature
-   * is the key under which equivalent tasks share cached results.
+   * Prevents tasks with different labels from sharing cached scheduling results when a plugin reads task
+   * labels. Results are cached under `task.signature`, so this method returns a copy of the task whose
+   * signature includes the labels. If no plugin reads task labels, it returns the task unchanged.
    */
   sign(task: SchedulingTask): SchedulingTask {
     if (!this.plugins.some(({ readsTaskLabels }) => readsTaskLabels)) return task;

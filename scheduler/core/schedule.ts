@@ -1,10 +1,11 @@
 /**
- * Makes one scheduling decision: picks a node for a task, or explains why none fits. The result depends only
- * on the snapshot and the task, and neither is modified.
+ * Makes one scheduling decision: picks a node for a task, or explains why no node fits. The result depends
+ * only on the task and the snapshot of the cluster, and neither is modified.
  *
- *   preFilter → filter → (explain) | preScore → score → select
+ * As in kube-scheduler, filter plugins first rule out nodes, and score plugins then rate the remaining nodes.
+ * Each score is rounded down and multiplied by its plugin's weight. The node with the highest total wins.
  *
- * The highest total of rounded, weighted scores wins. Ties go to the tighter fit, then to the node order
+ * A tie goes to the node that the task fits more tightly. Any remaining tie is broken by a fixed node order
  * (node-order.ts), which is by name for the default scheduler.
  */
 
@@ -25,7 +26,10 @@ export type Decision = Placement | NoPlacement;
 export interface Placement {
   node: string;
   slot: number;
-  /** The chosen node's weighted total score. `scores` holds each plugin's rounded score. */
+  /**
+   * The chosen node's total score: the sum of the per-plugin scores below, each multiplied by the weight of
+   * its plugin.
+   */
   score: number;
   scores: { plugin: string; score: number }[];
 }

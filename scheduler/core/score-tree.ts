@@ -1,13 +1,13 @@
 /**
- * A tournament tree that tracks the cluster node with the highest score. A cluster node is identified by its
- * slot, which is its row in the node table. Each cluster node also has a rank, which breaks ties.
+ * Finds the highest-scoring cluster node without rescanning all nodes whenever one score changes.
  *
- * Updating a score repeats only the comparisons whose outcome can change. Each leaf of the tree covers a
- * group of adjacent slots, so most updates touch only one group's memory.
+ * The data structure is a binary tree that works like a knockout tournament. Each leaf covers 16 cluster
+ * nodes and stores the best of them. Each parent stores the better of its two children, so the root stores
+ * the overall winner. When a score changes, only the comparisons that it can affect are repeated. The 16
+ * scores of a leaf are adjacent in memory, which keeps most updates cheap.
  *
- * Invariant: after `set` or `build`, each leaf holds the best slot of its group. Each inner vertex holds the
- * better of its two children. The caller may renumber the ranks between calls. If that changes a slot's
- * relative order, the caller must call `set` for the slot.
+ * The caller supplies a node order (`rank`) that decides between equal scores. If a node moves in that order
+ * relative to the others, the caller must set that node's score again.
  */
 
 /** The score of a node that cannot be chosen. All other scores are at least 0. */
@@ -16,8 +16,9 @@ const noSlot = -1;
 const groupBits = 4;
 
 /**
- * Returns 0, or a negative amount that makes a node less attractive for the task being placed. The amount is
- * added to the node's score during one search, and is not stored. `slot` is the node's row in the node table.
+ * Lowers a node's score for the one task that is being placed, for example because the node already runs
+ * tasks of the same job. The penalty is not stored, so other tasks can still share the cached scores. Takes
+ * the node's index, and returns the amount to add to its score: 0 or a negative number.
  */
 export type ScorePenalty = (slot: number) => number;
 
@@ -31,9 +32,10 @@ export interface Ranking {
   set(slot: number, value: number, rank: Int32Array): void;
   build(rank: Int32Array): void;
   /**
-   * Finds the node with the highest score, after adding the penalty `handicap(slot)` to each node's score. A
-   * penalty is zero or negative. Returns the node's row in the scheduler's table of nodes, or -1 if no node
-   * is feasible.
+   * Returns the index of the node with the highest score, or -1 if no node is feasible.
+   *
+   * The optional `handicap` function lowers some scores for this search only. For example, it can steer a
+   * task away from nodes that already run tasks of the same job.
    */
   bestWith(handicap: ScorePenalty | undefined, rank: Int32Array): number;
 }
@@ -41,9 +43,12 @@ export interface Ranking {
 export class ScoreTree implements Ranking {
   readonly values: Float64Array;
   /**
-   * A tournament tree, stored as an array, that finds the node with the highest score. Each entry holds the
-   * winner of its subtree, as a row number in the scheduler's node table. The children of entry n are entries
-   * 2n and 2n+1. The leaves start at index `#groups`.
+   * The results of a knockout tournament that finds the cluster node with the highest score. Each entry is
+   * the index of the cluster node that won one match.
+   *
+   * The array is laid out like a binary heap: entry 1 is the final, and entry n is the match between the
+   * winners in entries 2n and 2n+1. The second half of the array is the first round, in which 16 cluster
+   * nodes compete for each entry.
    */
   readonly #winners: Int32Array;
   readonly #groups: number;
@@ -83,8 +88,11 @@ export class ScoreTree implements Ranking {
   }
 
   /**
-   * Returns the node table row of the best node. The caller can pass per-node penalties, which lower the
-   * nodes' scores for this search only. The search is branch-and-bound, starting at the root of the tree.
+   * Returns the index of the node with the highest score. The optional `handicap` function lowers some scores
+   * for this search only, for example on nodes that already run tasks of the same job.
+   *
+   * A handicap never raises a score. The search can therefore skip any range of nodes whose highest stored
+   * score does not beat the best result so far.
    */
   bestWith(handicap: ScorePenalty | undefined, rank: Int32Array): number {
     const { values } = this;
@@ -108,9 +116,10 @@ export class ScoreTree implements Ranking {
       if (handicap(winner) === 0) {
         consider(winner);
       } else if (at < groups) {
-        // The highest-scoring cluster node in this subtree has a score penalty for the current task, so
-        // another cluster node may beat it. Search both children. Start with the child that does not contain
-        // the penalized node, because a good score there may let the search skip parts of the other child.
+        // This step of the search covers a range of nodes. The range's top scorer loses points for the task
+        // being placed, so another node in the range may now be better. Search both halves of the range.
+        // Start with the half that does not contain the top scorer, because a good result there may let the
+        // search skip much of the other half.
         const side = winners[2 * at] === winner ? 1 : 0;
         search(2 * at + side);
         search(2 * at + 1 - side);

@@ -7,7 +7,10 @@ import type { OfferedNode } from './offered-nodes.ts';
 
 type NamedNode = Pick<OfferedNode, 'name' | 'labels'>;
 
-/** An autoscaled group of identical nodes. A node is idle if it runs no tasks. */
+/**
+ * A group of identical nodes that is autoscaled to keep some spare nodes ready for new tasks. The settings
+ * below call a spare node "idle", which means that it runs no tasks.
+ */
 export interface NodeGroup {
   name: string;
   /** A node belongs to the group if it has all of these labels. */
@@ -85,8 +88,9 @@ export function decideGroup(group: NodeGroup, state: GroupState): ScalingDecisio
 }
 
 /**
- * Picks `count` idle nodes to remove. The nodes are grouped by their value of `label`, and each pick comes
- * from the largest remaining group. If `label` is undefined, picks the nodes whose names sort last.
+ * Picks `count` idle nodes to remove in a scale-down, so that the remaining idle nodes are spread evenly over
+ * the values of `label`. For example, with a zone label, each pick comes from the zone that has the most idle
+ * nodes left. Without a label, the nodes whose names sort last are picked.
  */
 function leaving(idle: readonly NamedNode[], count: number, label: string | undefined): string[] {
   const domains = new Map<string, string[]>();

@@ -16,8 +16,9 @@ import type { NodeFacts } from '../core/snapshot/node-facts.ts';
 import type { SchedulingTask } from '../core/snapshot/scheduling-task.ts';
 
 /**
- * The name of a synthetic resource that counts ports. For a node, the amount is the number of ports that the
- * node offers. For a task, it is the number of ports that the task needs.
+ * The name of a synthetic resource that represents a number of ports. A task asks for a number of ports, and
+ * a Mesos-style resource offer lists ranges of free ports. Counting both as a resource lets the scheduler
+ * check for enough ports in the same way as for enough CPU.
  */
 export const portCount = 'ports';
 
@@ -118,8 +119,10 @@ export class OfferedNodes {
   }
 
   /**
-   * Marks a node for removal. The mark expires at the time `leavingMs`, and until then no tasks are placed on
-   * the node. Returns the node's outstanding offers.
+   * Stops placing tasks on a node that autoscaling has chosen to remove. The caller has until `leavingMs` to
+   * remove the node. If the node still exists after that time, it can receive tasks again.
+   *
+   * Returns the node's unused resource offers, so that they can be declined.
    */
   markForRemoval(name: string, nowMs: number, leavingMs: number): Offer[] {
     const node = this.get(name);
@@ -133,10 +136,10 @@ export class OfferedNodes {
     for (const node of this.#changed) {
       const isEmpty = node.offers.size + node.running.size === 0;
       const isOld = nowMs - (node.offeredMs ?? Number.NEGATIVE_INFINITY) >= this.#rememberMs;
-      // Remove the node from `#changed`, unless the next call must check it again. That is needed in two
-      // cases:
-      // - The node is marked for removal, and the mark has not expired.
-      // - The node has no offers and no tasks, and its last offer was less than `#rememberMs` ago.
+      // Take the node off the list of nodes to update, unless it is waiting for one of two timeouts. No event
+      // reports these timeouts, so the node must stay on the list to be checked again:
+      // - A node that was chosen for scale-down becomes usable again if it is not removed in time.
+      // - A node without resource offers or tasks is forgotten some time after its last offer.
       if (node.leavingMs <= nowMs && (!isEmpty || isOld)) this.#changed.delete(node);
       if (!isEmpty || !isOld) {
         this.#show(node, nowMs);

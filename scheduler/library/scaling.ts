@@ -36,8 +36,10 @@ export class Scaling {
   }
 
   /**
-   * Decides how to scale each node group. `refused` lists the unschedulable tasks. The result's `leaving`
-   * field lists the outstanding resource offers of the nodes that were chosen for removal.
+   * Decides which node groups to grow or shrink, given the tasks that could not be placed (`refused`).
+   *
+   * The scheduler may still have Mesos-style resource offers from the nodes that it chooses to remove. It
+   * will not use those offers, so it returns them along with the decisions, for the caller to decline.
    */
   decide(
     refused: readonly SchedulingTask[],

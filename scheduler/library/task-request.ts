@@ -39,9 +39,9 @@ export type Constraint =
   /** Requires a node on which the label `label` has one of the given `values`. */
   | { label: string; values: readonly string[] }
   /**
-   * Places similar tasks on nodes with different values of this node label. For example, a zone label allows
-   * at most one such task per zone. Another task is similar if it has all the labels of the task being
-   * placed.
+   * Keeps the task apart from other tasks that have all of its labels. The value is the key of a node label.
+   * For example, if a task is labeled `app=db`, then `uniqueBy: 'zone'` rules out zones that already run an
+   * `app=db` task. In `softConstraints`, such zones are only avoided if possible.
    */
   | { uniqueBy: string }
   /**

@@ -1,10 +1,12 @@
 /**
- * The scheduler as a library, for programs that place their own tasks:
+ * The scheduler as a library, for programs that launch their own tasks, such as Mesos frameworks.
  *
- *   tasks, offers ──scheduleOnce──▶ assignments, unplaced tasks with reasons, offers to decline
+ * The program calls `scheduleOnce` with its pending tasks and with resource offers. An offer describes the
+ * free resources of one node. The result says which tasks to launch on which nodes, why the other tasks did
+ * not fit, and which offers were not needed.
  *
- * An assigned task counts as running until the caller reports it with `ended`. The library starts no tasks
- * and makes no requests.
+ * An assigned task counts as running until the program calls `ended` for it. The library itself starts no
+ * tasks and sends no network requests.
  */
 import { ApiError } from '../../api/meta/api-error.ts';
 import type { Offer } from '../../client/framework/offer.ts';
@@ -186,8 +188,9 @@ class OfferScheduler implements TaskScheduler {
 
   withdraw(offerId: string): void {
     const offer = this.#nodes.withdraw(offerId);
-    // The Mesos master has rescinded the offer, so another framework may be using those resources. Clear the
-    // node's last offer time, so that autoscaling does not count the node as idle.
+    // The offer was rescinded, so another Mesos framework may now be using the node. Autoscaling must not
+    // mistake the node for an idle one. Clearing the offer time prevents that, because autoscaling ignores a
+    // node that has no offer time and runs none of our tasks.
     if (offer) this.#nodes.get(offer.node).offeredMs = undefined;
   }
 }

@@ -11,9 +11,9 @@ import type { MoveSimulation, Relocation } from './move-simulation.ts';
 import type { Objective } from './objective.ts';
 
 /**
- * To free capacity for a pending task, the scheduler searches for running tasks to move off a node. The
- * search runs in rounds, and each entry is the maximum number of tasks to move in that round. Solutions that
- * move few tasks are therefore tried on all candidate nodes first.
+ * Limits on how many running tasks to move off a node to make room for a pending task. The search first tries
+ * to move just 1 task, on all candidate nodes. If that fails, it allows up to 3, and then up to 8. This order
+ * favors solutions that disrupt few tasks.
  */
 const rounds = [1, 3, 8] as const;
 /**
@@ -70,9 +70,11 @@ function byNode(cluster: MoveSimulation): Movable[][] {
 }
 
 /**
- * Returns candidate sets of tasks to move to other nodes. `nodes` holds one list of movable tasks per node.
- * The result normally has one set per node, with up to `most` of that node's tasks. If `most` is 1, each task
- * forms its own set.
+ * Lists the alternatives to try when making room for a pending task. Each alternative is a set of at most
+ * `most` tasks to move off one node. The input has one list of movable tasks per node.
+ *
+ * If `most` is 1, each task is an alternative of its own, up to a fixed limit. Otherwise each node
+ * contributes one alternative: the first tasks in its list.
  */
 function groupsOf(nodes: readonly Movable[][], most: number): Movable[][] {
   return most === 1

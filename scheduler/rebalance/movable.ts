@@ -45,8 +45,8 @@ export function movablesOf(
 }
 
 /**
- * Reports whether the job has type Service, all of its replicas are ready, and no change to it is in
- * progress.
+ * Reports whether a job is stable enough for rebalancing to move its tasks. The job must be a long-running
+ * service whose replicas are all ready, and no update or deletion may be in progress.
  */
 function isStableService(job: Job): boolean {
   const { spec, status, metadata } = job;

@@ -70,7 +70,10 @@ export class MoveSimulation {
     return this.#places.get(metadata.uid ?? '') ?? '';
   }
 
-  /** Reports whether the task can still be moved. Each task moves at most once. */
+  /**
+   * Reports whether this simulation has not moved the task yet. One rebalancing plan never moves a task
+   * twice.
+   */
   mayMove({ task }: Movable): boolean {
     return !this.#moved.has(task);
   }

@@ -13,9 +13,9 @@ import { simulate } from './simulation.ts';
 export interface Compaction {
   nodes: number;
   /**
-   * The number of nodes that the workload needs. It is measured in several trials, each of which removes
-   * nodes in a different random order. `needed` is the 90th percentile of the trial results, and `trials`
-   * lists all of them in ascending order.
+   * How many nodes the cluster could shrink to and still fit its tasks. The answer depends on which nodes are
+   * dropped, so the simulation runs several trials that each drop nodes in a different random order. This
+   * value is the 90th percentile of the trial results, which the field below lists in ascending order.
    */
   needed: number;
   trials: number[];

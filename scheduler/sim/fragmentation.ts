@@ -65,8 +65,9 @@ function takeDevices(
 }
 
 /**
- * Counts the workload's tasks by their resource requests. Requests that differ only in memory are counted
- * together.
+ * Counts how often each kind of task occurs, in order to find the most common kinds for the estimate of GPU
+ * fragmentation. Tasks are of the same kind if they request the same CPU, GPUs and GPU models. Memory is
+ * ignored, because the estimate does not take it into account.
  */
 function countedShapes(workload: readonly GpuShape[]): Iterable<{ shape: GpuShape; count: number }> {
   const counts = new Map<string, { shape: GpuShape; count: number }>();

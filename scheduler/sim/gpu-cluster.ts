@@ -45,10 +45,7 @@ export class GpuCluster {
    * node, in node order.
    */
   readonly deviceFree: Int16Array;
-  /**
-   * The cluster's total GPU capacity, in thousandths of a GPU. `allocated` is the part of that capacity that
-   * tasks use.
-   */
+  /** The total capacity of all GPUs in the cluster, in thousandths of a GPU. */
   readonly capacity: number;
   allocated = 0;
   /**
@@ -57,8 +54,9 @@ export class GpuCluster {
    */
   readonly changes: number[] = [];
   /**
-   * For each node, the distinct GPU request sizes of its tasks. A size is a number of whole GPUs, or `share`
-   * for any fraction of a GPU.
+   * For each node, the GPU request sizes of the tasks on it. One placement policy uses this to put tasks of
+   * the same size together. A size is a string: '2' means two whole GPUs, and 'share' means any fraction of
+   * one GPU.
    */
   readonly kinds: Set<string>[];
 

@@ -10,8 +10,10 @@ import { type GpuCluster, type GpuShape, isShared, kindOf, maxGpus, wholeGpu } f
 export interface GpuPolicy {
   readonly name: string;
   /**
-   * Returns a feasible node's score, which must be below 2^15. The score must depend only on the node and the
-   * task's resource requests, because it is cached until the node changes.
+   * Rates a node on which the task fits. The node with the highest score wins.
+   *
+   * Scores are cached as 16-bit signed integers, so they must be below 2^15. A cached score is reused until
+   * the node changes, so it must depend only on the node and the task's resource requests.
    */
   score(cluster: GpuCluster, node: number, shape: GpuShape): number;
   /**

@@ -14,8 +14,10 @@ import type { GpuPolicy } from './gpu-policies.ts';
 
 export interface GpuStudyResult {
   /**
-   * The percentage of GPU capacity that is allocated as tasks arrive. Entry N is recorded when the tasks so
-   * far have requested N% of the capacity, for N from 0 to 130. Empty if the cluster has no GPUs.
+   * A curve of GPU allocation against demand, with one entry per percent of demand. For example,
+   * `allocation[100] = 95` means that 95% of the GPU capacity was allocated when the tasks submitted so far
+   * had requested 100% of it. The study submits tasks until demand reaches 130%. Empty if the cluster has no
+   * GPUs.
    */
   allocation: number[];
   placed: number;
@@ -26,8 +28,8 @@ export interface GpuStudyResult {
 const unfit = -1;
 
 /**
- * The cached node scores, shared by all tasks that have the same resource requests. `seen` is the number of
- * placements that had been made when the scores were last updated.
+ * Cached node scores for one combination of resource requests. The cache remembers how many placements it has
+ * `seen`, so that an update has to rescore only the nodes that received a task since then.
  */
 interface ShapeScores {
   scores: Int16Array;

@@ -253,8 +253,8 @@ export function rejectUnknownResources(nodes: readonly Node[], trace: readonly S
       task.spec.containers.flatMap(({ resources }) => Object.keys(resources?.requests ?? {})),
     ),
   );
-  // Do not reject extended resources that no node has. For example, a trace may request a GPU from a cluster
-  // without GPUs.
+  // Do not throw the error below for extended resources, whose names contain a slash. For example, it is
+  // valid to simulate GPU tasks on a cluster without GPUs. Those tasks just stay pending.
   const unknown = [...asked].find((name) => !offered.has(name) && !name.includes('/'));
   if (unknown === undefined || nodes.length === 0) return;
   const has = [...offered].join(', ');

@@ -44,8 +44,9 @@ export function isolatedPlugin({ sandbox, description, onFailure }: IsolatedPlug
   let isOff = false;
 
   /**
-   * Returns the sequence number of the node's latest change, ignoring changes to data that the plugin does
-   * not read.
+   * Returns a version number for the node data that this plugin reads. The plugin's cached result for the
+   * node is valid as long as the number stays the same. Changes to the node's free resources count only if
+   * the plugin reads them.
    */
   function changeOf({ generation, factsGeneration }: Snapshot, slot: number): number {
     return (readsFree ? generation : factsGeneration)[slot]!;

@@ -31,9 +31,11 @@ export function whyGangPending(cluster: PlanInput, task: Task, members: readonly
   ].slice(0, maxTries);
   const counterfactuals: Counterfactual[] = [];
   /**
-   * The categories of change, such as `uncordon`, that have already been suggested to make the gang
-   * schedulable. Each category gets one suggestion: its smallest change. The exception is waiting for a job
-   * to finish, which is suggested once per job.
+   * The kinds of fix, such as uncordoning a node, that have already been suggested. This set keeps the user
+   * from seeing many variants of one fix. Smaller variants are tried first, so the smallest one that works is
+   * shown.
+   *
+   * Suggestions of the form "wait until job X finishes" are exempt, because each names a different job.
    */
   const suggestedKinds = new Set<string>();
   for (const { kind, text, assumption } of ideas) {

@@ -84,8 +84,10 @@ function oneOfEachShape(nodes: readonly Node[]): Node[] {
 }
 
 /**
- * Suggests jobs that the pending task could wait for. Returns one suggestion per job that has running tasks,
- * except for the task's own job. Jobs with fewer tasks come first.
+ * Lists scenarios of the form "job X finishes and frees its resources", which the caller tests to see whether
+ * the pending task would then fit. There is one scenario for each job that has running tasks, except the
+ * pending task's own job. Jobs with fewer tasks come first, because they are the smaller change to the
+ * cluster.
  */
 function jobEndings({ tasks }: WhatIfCluster, { metadata, spec }: Task): Idea[] {
   const jobs = new Map<string, Task[]>();

@@ -19,8 +19,8 @@ import type { WhatIfCluster } from './what-if-cluster.ts';
 
 export interface StartEstimate {
   /**
-   * The earliest time at which the task could start, in milliseconds from now. The next field, `toMs`, is the
-   * latest such time, assuming that nothing else in the cluster changes.
+   * The lower bound of the estimate: the task is expected to start between `fromMs` and `toMs` milliseconds
+   * from now. The estimate assumes that nothing else in the cluster changes.
    */
   fromMs: number;
   toMs: number;
@@ -34,10 +34,11 @@ export interface StartEstimateTimes {
   /** How long a task must be pending before other tasks may be moved for it. */
   movesAfterMs: number;
   /**
-   * The longest time that a competing task may run: the largest `activeDeadlineSeconds` among the competing
-   * tasks, in milliseconds. It matters because such tasks can be placed ahead of the pending task until the
-   * scheduler holds capacity for it. Unset if no competing task with a deadline is expected. See
-   * longestCompetingDeadlineMs.
+   * How long another task could occupy the capacity that the pending task is waiting for, in milliseconds.
+   * The scheduler sets capacity aside for a task only after a long wait, so other tasks can get there first.
+   *
+   * The value is the largest `activeDeadlineSeconds` among the other pending tasks and the tasks that batch
+   * jobs have yet to create. Unset if none of them has a deadline.
    */
   futureTaskDurationMs?: number | undefined;
 }
@@ -202,8 +203,9 @@ function byMoves(
     0,
     ...leaving.map((one) => one.task?.spec.terminationGracePeriodSeconds ?? 0),
   );
-  // The scheduler retries a long-pending task only once every `movesAfterMs`. Add that interval to the latest
-  // start time, because the task may have to wait for its next retry.
+  // The scheduler considers moving other tasks only when it retries the pending task. At worst, that retry
+  // comes one full retry interval (`movesAfterMs`) after moves become allowed. Add that interval to the upper
+  // bound of the estimate, along with the time that the moved tasks may take to terminate.
   const toMs = fromMs + movesAfterMs + graceSeconds * 1000;
   return { fromMs, toMs, node: relocation.node, how: 'move', leaving };
 }
@@ -228,9 +230,12 @@ function awaitingDeadlines(
 }
 
 /**
- * Returns how long this pending task could be delayed by other tasks that are scheduled ahead of it. The
- * scheduler sets capacity aside for a task only after the task has been pending for a long time. Until then,
- * other tasks can take any capacity that becomes free, and keep it until their own deadlines.
+ * Returns the worst-case delay, in milliseconds from now, if other tasks take the capacity that this pending
+ * task is waiting for.
+ *
+ * The scheduler sets capacity aside for a task only after a long wait. At worst, another task starts just
+ * before that wait ends, and runs for its full `activeDeadlineSeconds`. The result is the rest of the wait
+ * plus that running time. It is 0 if the wait is over, or if no such task is expected.
  */
 function overtakenForMs(
   { created }: SchedulingTask,

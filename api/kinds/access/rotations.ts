@@ -40,8 +40,9 @@ export interface ServerReport {
 export const stepOf = ({ id, phase }: Rotation<string>): string => `${id}/${phase}`;
 
 /**
- * Returns the ConfigMap key under which a server reports its progress in a rotation. Colons in the server's
- * address are replaced, because ConfigMap keys cannot contain them.
+ * While the cluster CA or the service account keys are being rotated, each control plane server reports its
+ * progress in a shared ConfigMap. Returns the ConfigMap key for the server at `address`. Colons become
+ * dashes, because ConfigMap keys cannot contain colons.
  */
 export const reportKey = ({ reportPrefix }: RotationNames, address: string): string =>
   reportPrefix + address.replaceAll(':', '-');
@@ -95,8 +96,9 @@ export const tokenKeyRotation: RotationNames = {
  */
 export interface TokenKeyRotation extends Rotation<'Sign' | 'Reissue' | 'Retire'> {
   /**
-   * The ID of the oldest key rotation that is still trusted. Signing keys from earlier rotations are
-   * rejected. A key that did not come from any rotation has rotation ID 0.
+   * Determines which keys are still accepted as signers of service account tokens. Key rotations are
+   * numbered, and each key carries the number of the rotation that generated it, or 0 if none did. A token is
+   * rejected if its key's number is lower than this value.
    */
   oldestAccepted: number;
 }

@@ -122,7 +122,10 @@ function resourceCauses(resources: readonly string[], path: string): Cause[] {
   ];
 }
 
-/** The CEL variables that match conditions may use, and the type that a match condition must return. */
+/**
+ * The options for compiling the CEL expressions in the `matchConditions` field of an admission webhook or
+ * policy.
+ */
 export const conditionTerms: CelCompileOptions = {
   variables: { object: 'dyn', oldObject: 'dyn', request: 'dyn', authorizer: 'Authorizer' },
   result: 'bool',

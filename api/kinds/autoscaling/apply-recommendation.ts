@@ -39,9 +39,11 @@ export type SizedResource = (typeof sizedResources)[number];
 const limitSteps: Record<string, number> = { memory: 1024 ** 2 };
 
 /**
- * Returns the job's vertical autoscaling policy, which is normally `spec.resources`. If the job runs a
- * Kubernetes workload, such as a Deployment, the user sets the policy in an annotation on that workload. This
- * function then returns the copy of that policy in the job's `status.recommendation.resources`.
+ * Returns the job's vertical autoscaling policy. Normally the user sets it in `spec.resources`.
+ *
+ * For a job that runs a Kubernetes workload, such as a Deployment, the user annotates the workload instead.
+ * The vertical autoscaler copies that annotation to the job's `status.recommendation.resources`. Despite its
+ * name, that field holds the policy, not recommended amounts.
  */
 export function sizingPolicy({ spec, status }: Sized): JobResources | undefined {
   return spec.resources ?? status.recommendation?.resources;

@@ -45,9 +45,11 @@ interface PendingMachines {
 }
 
 /**
- * Returns how many more machines the node pool should request. If a requested machine has not joined the
- * cluster in the expected time, the pool requests an extra machine. The pool waits for at most two machines
- * for each node that it needs, because a machine costs money even if it never joins.
+ * Returns how many more machines the node pool should request. A machine that is late in joining the cluster
+ * may never join, so the pool requests an extra one in its place.
+ *
+ * A machine costs money even if it never joins, so the extras are limited to one per missing node. For
+ * example, a pool that is 3 nodes short has at most 6 machine requests outstanding.
  */
 export function machinesToRequest({ missing, awaitedSeconds, arrivalSeconds }: PendingMachines): number {
   const overdue = awaitedSeconds.filter((seconds) => seconds >= overdueAfterSeconds(arrivalSeconds)).length;

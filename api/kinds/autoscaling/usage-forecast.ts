@@ -67,7 +67,11 @@ export interface UsageSamples {
    * that amount was in use.
    */
   times: readonly { amount: number; seconds: number }[];
-  /** The current peak usage. */
+  /**
+   * The usage level at time `atMs`. If the samples come from several tasks, this is one high value that
+   * represents them all, such as the largest memory usage of any task. The forecast's peak rises to this
+   * value at once, or falls towards it slowly.
+   */
   peak: number;
   atMs: number;
 }

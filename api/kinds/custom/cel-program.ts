@@ -144,7 +144,11 @@ interface Shape {
    * list with one item for each character of a string.
    */
   splits: boolean;
-  /** Whether the expression can produce strings longer than any in the input. */
+  /**
+   * Whether the expression calls `replace`, `join` or `format`. These functions can build a string that is
+   * longer than any string passed to the expression, so the CEL cost estimate must assume the maximum string
+   * length.
+   */
   canGrowStrings: boolean;
   names: Set<string>;
 }

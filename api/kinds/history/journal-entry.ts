@@ -27,7 +27,10 @@ export interface JournalEntry {
   /** The names of the containers that ran in the task. */
   containers?: string[];
   queue?: string;
-  /** The task's reserved resources and typical usage, in millicores and bytes. */
+  /**
+   * The task's resource requests. CPU is in millicores and memory is in bytes. `used`, below, is the task's
+   * median measured usage in the same units.
+   */
   reserved?: { cpu: number; memory: number };
   used?: { cpu: number; memory: number };
 }

@@ -57,8 +57,10 @@ interface DecidedCounts {
 }
 
 /**
- * Returns the job's desired number of tasks: replicas for a Service, eligible nodes for PerNode, and
- * completions for Batch.
+ * Returns the job's desired number of tasks, which depends on the job's `spec.type`:
+ * - `type: Service` (long-running tasks): the number of replicas.
+ * - `type: PerNode` (like a DaemonSet): the number of eligible nodes.
+ * - `type: Batch` (tasks that run to completion): the number of completions.
  */
 export function desiredTaskCount({ spec, status }: { spec: DesiredCounts; status?: DecidedCounts }): number {
   if (spec.type === 'PerNode') return status?.nodes ?? 0;

@@ -1,10 +1,12 @@
 /**
- * Job is a set of identical tasks, as in Borg. One kind covers both services and batch work. Tasks are named
- * `<job>-<index>-<attempt>`.
+ * A Gantry Job is a set of identical tasks, as in Borg. Tasks are named `<job>-<index>-<attempt>`. The job's
+ * `spec.type` determines how the tasks run:
  *
- * - Service keeps `replicas` tasks running indefinitely.
- * - PerNode keeps one task on every eligible node, including nodes that join later.
- * - Batch runs indexes 0 to completions-1 until they succeed, and finishes as Complete or Failed.
+ * - `type: Service` is like a Deployment. It keeps `replicas` tasks running indefinitely.
+ * - `type: PerNode` is like a DaemonSet. It keeps one task on every eligible node, including nodes that join
+ *   later.
+ * - `type: Batch` is like a Kubernetes Job. It runs indexes 0 to completions-1 until they succeed, and
+ *   finishes as Complete or Failed.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Static } from 'typebox';
@@ -208,7 +210,11 @@ const jobStatusShape = closedObject(
     lastProgressTime: optional(
       time('For a Service job, the last time at which the number of updated or ready tasks increased.'),
     ),
-    /** For a Service job, the most recent template for which all tasks were ready. */
+    /**
+     * The last task template that rolled out completely. If a later rollout gets stuck and
+     * `spec.update.autoRevert` is set, the job rolls back to this template. Only for long-running jobs
+     * (`type: Service`).
+     */
     stableTemplate: optional(templateShape),
     admission: optional(admissionShape),
     recommendation: optional(recommendationShape),

@@ -8,8 +8,8 @@ import type { Task } from '../tasks/task.ts';
 import { queueLabel } from './job-labels.ts';
 
 /**
- * The API server sets this label on a task that is in a queue but belongs to no job. A separate label,
- * `queueLabel`, names the queue.
+ * Marks a task that is in a queue but belongs to no job, such as a bare Pod. The API server sets this label
+ * to "true". The queue controller selects on it to find the tasks that it must admit individually.
  */
 export const standaloneLabel = 'gantry.dev/standalone';
 

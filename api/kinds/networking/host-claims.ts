@@ -30,8 +30,10 @@ export const anyHostClaim = '*';
  */
 export const defaultBackendClaim = 'defaultBackend';
 /**
- * The API server records when an Ingress first requested each host name, keyed by host. Hosts from `spec.tls`
- * get this key prefix, so that they are recorded separately from the same hosts in `spec.rules`.
+ * If several Ingresses list the same host name, the one that listed it first owns the host. The API server
+ * therefore records in an annotation when an Ingress first listed each host. This prefix marks the entries
+ * for hosts in `spec.tls` (`tls:example.com`), as opposed to hosts in `spec.rules` (`example.com`). The two
+ * are kept apart because only a rule can reserve all hosts that match a wildcard.
  */
 export const tlsClaimPrefix = 'tls:';
 

@@ -7,14 +7,16 @@
 import type { KubeObject } from '../../meta/object-meta.ts';
 
 /**
- * The annotation that tells Gantry which of the object's other annotations it may ignore. The value is a
- * comma-separated list.
+ * Gantry warns about annotations that are meant for other ingress controllers, and refuses to serve an
+ * Ingress if such an annotation restricts access. A user can turn off both the warning and the refusal by
+ * listing the annotation keys, separated by commas, in this annotation.
  */
 export const ignoreAnnotationsAnnotation = 'gantry.dev/ignore-annotations';
 
 /**
- * Matches the annotation prefixes of ingress-nginx, F5 NGINX, both HAProxy controllers, Traefik, Kong, cloud
- * load balancers and others.
+ * Recognizes annotations that are meant for other ingress controllers, so that Gantry can tell the user that
+ * it does not implement them. Matches the part of the key before the slash. Covers ingress-nginx, F5 NGINX,
+ * both HAProxy controllers, Traefik, Kong, cloud load balancers and others.
  */
 const controllerDomain =
   /(?:^|\.)(?:ingress\.kubernetes\.io|nginx\.(?:org|com)|appprotect\.f5\.com|haproxy\.(?:org|com)|haproxy-ingress\.github\.io|konghq\.com|projectcontour\.io|apisix\.apache\.org|ingress\.pomerium\.io|higress\.io|ingress\.citrix\.com|zalando\.org|ingress\.appscode\.com|k8s\.ngrok\.com|ingress\.cilium\.io)$/;
@@ -30,14 +32,16 @@ const accessNames: readonly RegExp[] = [
   /^(?:inbound-cidrs|security-groups|security-group-prefix-lists|mutual-authentication)$/,
   /^(?:policy|allowed_(?:users|groups|domains|idp_claims)|allow_any_authenticated_user)$/,
   /^(?:waf|modsecurity|enable-modsecurity|enable-owasp|app-protect|web-acl)/,
-  // Other ingress controllers use these annotations to refer to a separate configuration object. That object
-  // may require clients to authenticate. Assume therefore that these annotations restrict client access.
+  // Annotations such as Traefik's `router.middlewares` or Kong's `plugins` only name a separate configuration
+  // object, which may require clients to log in. Assume that it does, so that Gantry refuses to serve the
+  // Ingress rather than expose it unprotected.
   /^(?:router\.middlewares|router\.tls\.options|plugins|plugin-config-name|policies|modules|traffic-policy)$/,
 ];
 
 /**
- * Ingress annotations that restrict client access only if they have certain values. Each entry holds two
- * patterns: one matches the annotation's name, and the other matches its value.
+ * Gantry refuses to serve an Ingress whose annotations ask for access control that Gantry does not enforce.
+ * For the annotations listed here, the name alone does not show this, so the value must match too. For
+ * example, an nginx `configuration-snippet` counts if it contains `deny`, but not if it only sets a header.
  */
 const accessValues: readonly (readonly [name: RegExp, value: RegExp])[] = [
   [

@@ -7,8 +7,8 @@ export const ingressClassAnnotation = 'kubernetes.io/ingress.class';
 export const defaultIngressClassAnnotation = 'ingressclass.kubernetes.io/is-default-class';
 
 /**
- * `ingressController` is the controller name of the IngressClasses that Gantry implements.
- * `builtInIngressClass` is the IngressClass that exists in every cluster.
+ * The `spec.controller` of the IngressClasses that Gantry implements, including the `gantry` class that
+ * exists in every cluster.
  */
 export const ingressController = 'gantry.dev/ingress';
 export const builtInIngressClass = 'gantry';

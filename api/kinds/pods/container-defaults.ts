@@ -11,8 +11,9 @@ const containerFields = ['initContainers', 'containers', 'ephemeralContainers'];
 
 function defaultsOf({ image }: Json): Json {
   const name = typeof image === 'string' ? parseReference(image) : undefined;
-  // Do not show a default imagePullPolicy if the image has the `latest` tag. For that tag, the default policy
-  // depends on how the node obtained the image: by pulling it, or by loading it from an archive.
+  // Leave imagePullPolicy unset in the Pod if the image tag is `latest`, because only the node knows the
+  // default for that tag. It is normally Always. It is IfNotPresent if a user loaded the image onto the node
+  // from an archive, so that a pull does not overwrite that image.
   const isFixed = name !== undefined && name.tag !== 'latest';
   return {
     terminationMessagePath: '/dev/termination-log',

@@ -13,8 +13,9 @@ import { workloadAnnotation } from '../names.ts';
 type Metadata = Partial<KubeObject['metadata']>;
 
 /**
- * Returns the value of the workload annotation on a workload's tasks: its apiVersion, kind, name and UID,
- * separated by spaces.
+ * Each task of a Kubernetes workload has an annotation that identifies the workload, so that clients can be
+ * shown the workload as the Pod's owner. Returns the annotation value for the given workload, such as
+ * `apps/v1 Deployment web <uid>`.
  */
 export function workloadAnnotationValue({
   apiVersion,

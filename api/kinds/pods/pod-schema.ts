@@ -46,8 +46,12 @@ const flag = (description: string): Schema => ({ type: 'boolean', description })
 const count = (description: string): Schema => ({ type: 'integer', minimum: 0, description });
 const texts = (description: string): Schema => ({ type: 'array', items: { type: 'string' }, description });
 /**
- * Marks a field of the Pod schema in which an omitted value is the same as an empty one (such as false or 0),
- * as in Kubernetes. The mark applies even if omitting the same field in a Task means something else.
+ * Marks a Pod field in which an empty value, such as false or 0, means the same as no value, as in
+ * Kubernetes. Go clients drop such values when they update a Pod. For a marked field, the API server does not
+ * count that as a change.
+ *
+ * The Pod schema is built from the Task schema. This mark overrides whatever the Task schema says about
+ * omitting the field.
  */
 const emptyWhenAbsent = (schema: Schema): Schema => ({ ...schema, [absentMeans]: 'empty' });
 /**
@@ -301,7 +305,11 @@ export const podSchema: TSchema = objectShape(
 /** The Task spec schema, used to determine which Pod fields a task can store. */
 export const taskSpecSchema: Schema = taskSpecShape as unknown as Schema;
 
-/** Recursively merges two schemas. Where both define a keyword, `known` takes precedence over `more`. */
+/**
+ * Builds part of the Pod schema by recursively merging the Task schema (`known`) with the Pod-specific
+ * additions (`more`). If both set the same JSON Schema keyword, the Task schema wins. The exception is the
+ * mark that says what an omitted field means, which the Pod additions override.
+ */
 function mergeSchemas(known: Schema | TSchema, more: Schema): Schema {
   const { properties, items, ...rest } = known as Schema;
   return {

@@ -118,8 +118,9 @@ const isEmpty = (value: unknown): boolean =>
 const derivedFields: ReadonlySet<string> = new Set(['podIP', 'podIPs', 'hostIPs', 'nominatedNodeName']);
 
 /**
- * Copies the fields `pid` and `failedProbe` from the stored container status to the new one, and returns the
- * result. A Task has these fields, but a Pod does not.
+ * Prevents a status update through the Pod API from erasing a container's `pid` and `failedProbe`. Only Tasks
+ * have these fields, so a client that writes a Pod never sends them. Returns the new container status with
+ * both fields copied from the stored container statuses (`before`).
  */
 function withTaskOnlyFields(status: Json, before: unknown): Json {
   const known = Array.isArray(before) ? before.find(({ name }: Json) => name === status['name']) : undefined;

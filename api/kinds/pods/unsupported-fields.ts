@@ -141,8 +141,9 @@ export function fieldsWithoutEffect(spec: Json): string[] {
 const gateOf = ({ field }: Rule): string => `unsupported.gantry.dev/${field}`;
 
 /**
- * Returns the spec with scheduling gates added, if the pod depends on fields that Gantry does not support.
- * Each such field gets its own gate.
+ * Keeps a pod Pending if it needs a field that Gantry does not support, so that the pod never runs
+ * differently than specified. Returns the spec with one scheduling gate added for each such field, named
+ * `unsupported.gantry.dev/<field>`.
  */
 export function withUnsupportedFieldGates<T extends { schedulingGates?: { name: string }[] }>(spec: T): T {
   const { schedulingGates = [] } = spec;

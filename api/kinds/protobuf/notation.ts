@@ -32,8 +32,10 @@ export interface FieldRule {
   /** The field's type: either a ScalarType or the name of a protobuf message. */
   type: string;
   /**
-   * The field's cardinality. `inlined` fields are merged into the parent message, and `ignored` fields are
-   * skipped.
+   * How the protobuf field is decoded to JSON:
+   * - `one`, `list`, `map`: as a single value, an array, or a map.
+   * - `inlined`: the field is a nested message, and its contents go directly into the parent object.
+   * - `ignored`: the field is dropped.
    */
   form: 'one' | 'list' | 'map' | 'inlined' | 'ignored';
   /**

@@ -11,8 +11,9 @@ import type { Task } from '../tasks/task-schema.ts';
 import { reservationFor } from './reservation-units.ts';
 
 /**
- * Some tasks cannot be created with `spec.nodeName` set, and must be bound to their node in a separate
- * request. For such a task, returns the reason. Otherwise returns undefined.
+ * Returns why the task cannot be created with `spec.nodeName` already set, or undefined if it can. For
+ * example, GPUs and dynamic host ports are assigned when an existing task is bound to a node. A task that
+ * needs them must be created first, and bound in a separate request.
  */
 export function whyBoundLater(task: Pick<Task, 'metadata' | 'spec'>): string | undefined {
   const { containers, initContainers = [], schedulingGates = [] } = task.spec;

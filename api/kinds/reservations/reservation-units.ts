@@ -82,9 +82,9 @@ export function unitCapacities(tasks: readonly Pick<Task, 'metadata' | 'spec'>[]
 }
 
 /**
- * Returns the reserved capacity in which the task runs, or undefined if there is none. A Reservation holds
- * capacity with placeholder tasks, called units. `units` has the capacity of each one, keyed by
- * `namespace/name`.
+ * A Reservation holds capacity on nodes by means of placeholder tasks, called units. A real task uses that
+ * capacity by naming a unit in `spec.unit`. Returns that unit's entry in `units`, which is keyed by
+ * `namespace/name`. Returns undefined if the task names no unit, or if the unit is not in the map.
  */
 export function unitIn(
   units: ReadonlyMap<string, UnitCapacity>,
@@ -110,9 +110,10 @@ export function freeInUnit({ size, inside }: UnitCapacity, resource: string): nu
 }
 
 /**
- * Returns the amount by which the tasks in a unit exceed the unit's size. A unit is the capacity that a
- * Reservation holds on one node. Each task had to fit in the unit when it was bound, but a later resize can
- * cause an excess.
+ * A Reservation holds resources in blocks, called units, each on one node. Returns, for each resource, how
+ * much more the tasks that use this unit request than the unit holds. For example, if they request 3 CPUs of
+ * a 2-CPU unit, the result is 1 CPU. Tasks must fit when they are bound, so only a later resize can cause
+ * this.
  */
 export function unitOverflow(unit: UnitCapacity): ResourceAmounts {
   const beyond: ResourceAmounts = {};
@@ -131,9 +132,9 @@ export function fitsInUnit(unit: UnitCapacity, requests: ResourceAmounts): boole
 }
 
 /**
- * Chooses the unit in which to run a task. A unit is the capacity that a Reservation holds on one node. Among
- * the units that fit `requests`, the one with the least free capacity wins, so that other units stay empty.
- * Ties are broken by name.
+ * A Reservation holds resources in blocks, called units, each on one node. Returns the unit that a task with
+ * these `requests` should use, or undefined if none has room. Picks the fullest unit that has room, which
+ * leaves the emptier ones for larger tasks. Ties are broken by name.
  */
 export function chooseUnit(
   units: Iterable<UnitCapacity>,

@@ -176,8 +176,15 @@ export const reservationKind = defineKind<Reservation>({
 });
 
 /**
- * Returns the STATUS column, which is the reason of the Accepted condition: Waiting, Planned, Kept, NoRoom,
- * TooLarge, NotAllowed or Over.
+ * Returns the STATUS column of a Reservation, which is the reason of its Accepted condition:
+ * - New: the condition is not set yet.
+ * - Waiting: some of the requested capacity is not held yet.
+ * - Planned: the reservation is accepted, and starts in the future.
+ * - Kept: the reservation has started, and all of its capacity is held.
+ * - NoRoom: too little capacity will be free at the start time.
+ * - TooLarge: the reservation would not fit even in an empty cluster.
+ * - NotAllowed: the API server rejected the placeholder tasks that would hold the capacity.
+ * - Over: the reservation has expired.
  */
 function statusCell({ status }: Reservation): string {
   return conditionOf(status.conditions, acceptedCondition)?.reason ?? 'New';

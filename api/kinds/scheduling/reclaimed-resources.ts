@@ -15,8 +15,9 @@ import { taskRequests } from '../tasks/task-request.ts';
 import { bandOf } from './priority-bands.ts';
 
 /**
- * If a task requests more CPU or memory than it uses, the unused part can be reclaimed for other tasks.
- * Reclaimed amounts are counted as separate resources. This map gives the name of each.
+ * CPU and memory that tasks have requested but do not use can be reclaimed and lent to other tasks. This
+ * capacity is counted separately from regular CPU and memory, under its own resource names. Maps each regular
+ * resource name to the name of its reclaimed counterpart.
  */
 export const reclaimedResourceNames = { cpu: 'lent cpu', memory: 'lent memory' } as const;
 const reclaimableNames = Object.keys(reclaimedResourceNames) as (keyof typeof reclaimedResourceNames)[];
@@ -75,8 +76,11 @@ export function mayBorrow(task: {
 }
 
 /**
- * Returns the task's requests. A task can run on reclaimed resources, which other tasks have requested but do
- * not use. The cpu and memory requests of such a task are listed as `lent cpu` and `lent memory` instead.
+ * Returns the task's requests, under the resource names that they are counted against on the node. For most
+ * tasks, these are the usual names.
+ *
+ * If `spec.lent` is true, the task borrows capacity that other tasks have requested but do not use. Borrowed
+ * capacity is counted separately, so `cpu` and `memory` are renamed to `lent cpu` and `lent memory`.
  */
 export function accountedRequests({ spec }: Pick<Task, 'spec'>): ResourceAmounts {
   const requests = taskRequests(spec);

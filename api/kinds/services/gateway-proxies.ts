@@ -10,8 +10,9 @@ import { splitKey } from '../../meta/object-meta.ts';
 import { systemNamespace } from '../names.ts';
 
 /**
- * Label on the job that runs a Gateway's proxies, and on the Service in front of them. It identifies the
- * Gateway. The Gateway's full name may be too long for a label, so that name is stored in an annotation.
+ * The label that links the job running a Gateway's proxies, and the Service in front of those proxies, to the
+ * Gateway. The value is a short hash of the Gateway's `namespace/name`, because the full name may be too long
+ * for a label.
  */
 export const gatewayLabel = 'gantry.dev/gateway';
 /**

@@ -38,9 +38,10 @@ export const announcingNodeAnnotation = 'gantry.dev/answering-node';
 export const builtInLoadBalancerClass = 'gantry.dev/load-balancer';
 
 /**
- * Two annotations on a node's Lease. The first lists the networks that the node is directly connected to,
- * such as `10.0.0.0/24,192.168.1.0/24`. The second reports whether the node is currently announcing load
- * balancer addresses on the local network.
+ * A node reports to the built-in load balancer through annotations on its Lease:
+ * - `gantry.dev/links` lists the networks that the node is directly connected to, such as
+ *   `10.0.0.0/24,192.168.1.0/24`.
+ * - `gantry.dev/answers` is "true" while the node is announcing load balancer addresses on the local network.
  */
 export const linksAnnotation = 'gantry.dev/links';
 export const announcingAnnotation = 'gantry.dev/answers';
@@ -77,8 +78,9 @@ export function balancedAddresses({ spec, status }: Pick<Service, 'spec' | 'stat
 }
 
 /**
- * Returns the Service's load balancer addresses that no other Service may use. Only addresses from the
- * cluster's own pool are exclusive in this way. Other load balancers may share an address between Services.
+ * Returns the load balancer IP addresses to reserve for this Service, so that the API server cannot give the
+ * same address to two Services. Only addresses from the pool of Gantry's built-in load balancer are reserved.
+ * A third-party load balancer is free to share one address between Services.
  */
 export function allocatedAddressClaims(service: Partial<Balanced>): Claim[] {
   const addresses = service.status ? allocatedAddresses({ status: service.status }) : [];

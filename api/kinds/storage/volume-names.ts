@@ -16,8 +16,8 @@ export const defaultClassAnnotation = 'storageclass.kubernetes.io/is-default-cla
 export const provisionedByAnnotation = 'pv.kubernetes.io/provisioned-by';
 
 /**
- * Two finalizers. `claimProtection` blocks the deletion of a PersistentVolumeClaim while a task uses the
- * claim. `volumeProtection` blocks the deletion of a PersistentVolume while the volume is bound.
+ * The finalizer that blocks the deletion of a PersistentVolumeClaim while a task uses it. The next finalizer
+ * does the same for a PersistentVolume that is still bound.
  */
 export const claimProtection = 'kubernetes.io/pvc-protection';
 export const volumeProtection = 'kubernetes.io/pv-protection';

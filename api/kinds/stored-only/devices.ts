@@ -1,6 +1,7 @@
 /**
- * Dynamic resource allocation kinds (resource.k8s.io/v1), stored for compatibility. Tasks get devices through
- * CDI files instead.
+ * Defines the Kubernetes dynamic resource allocation kinds (resource.k8s.io/v1), such as ResourceClaim. The
+ * API server accepts and stores these objects so that Kubernetes clients keep working, but the objects have
+ * no effect on tasks. Gantry gives tasks their devices through Container Device Interface (CDI) files.
  */
 import type { KubeObject } from '../../meta/object-meta.ts';
 import { names } from '../names.ts';

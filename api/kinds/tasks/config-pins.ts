@@ -8,8 +8,9 @@ import { taskReferences } from './task-references.ts';
 import type { TemplateSpec } from './task-spec.ts';
 
 /**
- * Annotation that lists the ConfigMap and Secret versions to which a job's template and its tasks are pinned.
- * An example value is `configmap/conf@1234@2026-12-24T14:02:00Z secret/db@…`.
+ * The annotation that pins a job's template, and its tasks, to specific versions of ConfigMaps and Secrets.
+ * The value is a space-separated list. Each entry has the form `<kind>/<name>@<store revision>@<time when
+ * that version was written>`, for example `configmap/conf@1234@2026-12-24T14:02:00Z`.
  */
 export const settingsAnnotation = 'gantry.dev/settings';
 

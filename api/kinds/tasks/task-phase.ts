@@ -60,11 +60,12 @@ export function whyNotRunning(status: WaitingState): string | undefined {
 }
 
 /**
- * The condition that the node lifecycle controller sets on a task in the Unknown phase. If the condition
- * stays True until a timeout expires, the task is declared lost.
+ * The type of the task condition that starts the countdown to replacing a task on an unreachable node. The
+ * node lifecycle controller sets this condition on tasks in the Unknown phase.
  *
- * Declaring tasks lost is unsafe when all nodes become unreachable at once. In that case the controller sets
- * the condition to False, which cancels the timeout.
+ * - True: the countdown is running. When it ends, the job controller treats the task as lost.
+ * - False: the countdown is cancelled. This is used when all nodes become unreachable at once, because it is
+ *   then unsafe to assume that their tasks are lost.
  */
 export const disconnectedCondition = 'Disconnected';
 

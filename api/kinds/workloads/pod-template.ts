@@ -94,8 +94,10 @@ interface Templated {
 }
 
 /**
- * Gantry validates some pod fields more strictly than Kubernetes does. Returns a copy of the pod spec with
- * those fields removed or replaced, so that the stricter checks pass.
+ * Returns a copy of the pod spec that is used only for validation, and is never stored. Gantry should accept
+ * any workload template that Kubernetes accepts, but Gantry's validator is stricter about some fields, such
+ * as `workingDir`. The copy has those fields removed or replaced with valid values. The real values are
+ * checked later, when a pod is created.
  */
 function withoutGantryOnlyChecks(spec: Pod['spec']): Pod['spec'] {
   const lenient = ({
@@ -108,8 +110,9 @@ function withoutGantryOnlyChecks(spec: Pod['spec']): Pod['spec'] {
     ...rest,
     ...(image === undefined ? {} : { image: image.trim() }),
     ...(securityContext ? { securityContext: { ...securityContext, capabilities: undefined } } : {}),
-    // In this copy of the pod spec, replace each mount path with its hex encoding. Any path then passes
-    // Gantry's path validation, and duplicate paths are still detected.
+    // Kubernetes accepts mount paths that Gantry's validator rejects, so validate a hex-encoded stand-in for
+    // each path. The stand-in is always a valid path. Equal paths get equal stand-ins, so duplicates are
+    // still reported.
     volumeMounts: volumeMounts?.map((mount) => ({
       ...mount,
       mountPath: `/${Buffer.from(mount.mountPath).toString('hex')}`,

@@ -45,7 +45,10 @@ export class ClientConnections {
     this.#bundle = bundle;
   }
 
-  /** Tracks the connections that the server accepts from now on. */
+  /**
+   * Starts recording the client certificate of each new TLS connection to `server`, so that the connection
+   * can be closed if its certificate is later revoked or no longer trusted.
+   */
   track(server: Server): void {
     server.on('secureConnection', (socket) => {
       const certificate = certificateOf(socket);

@@ -8,14 +8,19 @@ import { type Clock, sleep, type Timer } from '../../../lib/clock.ts';
 export interface LivenessMonitorOptions {
   clock: Clock;
   /**
-   * Probes the peer, and rejects if it is unreachable. The signal aborts when the result is no longer needed.
+   * Sends a small health check request to the remote server. The promise must reject if the server is
+   * unreachable. The monitor cancels the request through the AbortSignal argument once it no longer needs the
+   * response.
    */
   probe: (signal: AbortSignal) => Promise<unknown>;
   /** The probe timeout. If this is a function, it is called before each probe to get the timeout. */
   timeoutMs: number | (() => number);
   /** Returns how long the peer may be idle before it is probed. */
   quietMs: () => number;
-  /** Called when the peer fails a probe. It should abort the work in flight. */
+  /**
+   * Called when the remote server fails the health check. The callback should abort all pending requests and
+   * streams to that server.
+   */
   onUnresponsive: () => void;
 }
 
@@ -82,8 +87,9 @@ export class LivenessMonitor {
   }
 
   /**
-   * Waits for the probe timeout. If the timer fired late because this process was stalled, waits a little
-   * longer so that a pending response can be read.
+   * Waits for as long as the remote server is allowed to take to answer a health check request. If the timer
+   * fires late, this process was stalled, and the answer may have arrived without being read. In that case,
+   * waits a little longer.
    */
   async #wait(signal: AbortSignal): Promise<void> {
     const { clock, timeoutMs: timeout } = this.#options;

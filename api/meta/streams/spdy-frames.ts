@@ -1,10 +1,14 @@
 /**
  * Encodes and decodes SPDY/3.1 frames. Does no I/O, and treats its input as untrusted.
  *
- *   control   1 | version 15 | type 16        data   0 | stream 31
- *             flags 8 | length 24                    flags 8 | length 24
+ * Each frame starts with an 8-byte header. The first bit is 1 for a control frame and 0 for a data frame. The
+ * remaining header fields are:
  *
- * Invariant: at most one incomplete control frame is buffered; data is passed on as it arrives.
+ *   control frame:  version (15 bits), type (16 bits), flags (8 bits), length (24 bits)
+ *   data frame:     stream ID (31 bits), flags (8 bits), length (24 bits)
+ *
+ * Invariant: the decoder buffers at most one incomplete control frame. It passes on the payload of data
+ * frames as it arrives.
  */
 import { ApiError } from '../api-error.ts';
 

@@ -59,8 +59,8 @@ export function attachQuery({ stdin, stdout, stderr, tty }: AttachRequest): URLS
 const maxPorts = 16;
 
 /**
- * Parses the ports of a port-forward request, given as `ports=80,443` (the Kubernetes name) or as repeated
- * parameters. Throws ApiError BadRequest if they are invalid.
+ * Parses the port numbers in the query string of a port-forward request. Accepts both `ports=80,443`, as
+ * Kubernetes does, and `port=80&port=443`. Throws ApiError BadRequest if the ports are invalid.
  */
 export function portsOf(query: URLSearchParams): number[] {
   const texts = [...query.getAll('ports'), ...query.getAll('port')].flatMap((text) => text.split(','));

@@ -120,7 +120,8 @@ const controllerRules: readonly Rule[] = [
     group: '',
     resources: ['configmaps', 'persistentvolumeclaims', 'secrets', 'serviceaccounts'],
   },
-  // Controllers create a Service in kube-system to expose each Gateway.
+  // Allow the controllers to create Services in kube-system, because they expose each Gateway through a
+  // Service there.
   { verbs: ['create'], group: '', resources: ['services'], namespace: systemNamespace },
   { verbs: ['create'], group: 'coordination.k8s.io', resources: ['leases'] },
   eventRule,
@@ -194,8 +195,9 @@ const ingressRules: readonly Rule[] = [
 function nodeRules(name: string): readonly Rule[] {
   return [
     { verbs: [...read, 'patch', 'delete'], group: 'gantry.dev', resources: ['tasks'] },
-    // The node agent needs the tasks/resize subresource to retry a deferred resize. It may only retry the
-    // resize, and may not choose different resource requests.
+    // Allow the node agent to write tasks/resize, so that it can retry a deferred resize by sending an update
+    // that changes nothing. This rule does not let the agent choose new resource requests, because
+    // node-restriction.ts rejects any change to the task's spec.
     {
       verbs: ['get', 'update', 'patch'],
       group: 'gantry.dev',

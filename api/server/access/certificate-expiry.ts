@@ -33,7 +33,10 @@ export class CertificateExpiryTracker {
     this.#own = own;
   }
 
-  /** Records the validity period of a user's client certificate, which the cluster CA has signed. */
+  /**
+   * Remembers in memory when a user's client certificate expires, so that the API server can report
+   * certificates that are about to expire. Call this only for certificates that the cluster CA has signed.
+   */
   note(user: string, validity: Validity): void {
     this.#clients.delete(user);
     this.#clients.set(user, validity);

@@ -82,9 +82,11 @@ function routeTimes({ backend: { clock } }: Call, object: AnyObject, old: AnyObj
 type Times = Map<string, number>;
 
 /**
- * Compares the hosts that an Ingress or route lists before and after a write. In the result, `added` holds
- * the new hosts. `times` covers the hosts that were kept, and gives the time at which the object first listed
- * each one.
+ * If several Ingresses or routes list the same host name, the one that listed it first takes precedence. An
+ * update must therefore preserve the time at which the object first listed each host.
+ *
+ * Compares the object's hosts after the update (`claims`) with its hosts `before`. Returns the recorded
+ * `times` of the hosts that remain, and the hosts that were `added`, which have no time yet.
  */
 function compare(claims: string[], before: string[], old?: AnyObject): { times: Times; added: string[] } {
   const [wanted, had] = [new Set(claims), new Set(before)];

@@ -50,10 +50,12 @@ function pinned(kind: string, object: AnyObject): Set<string> {
   const templates = jobSpecsOf(kind, object).flatMap(({ spec }) => templatesOf(spec));
   const annotated = kind === kindId(names.Task) ? [object] : templates.map(({ template }) => template);
   const pins = annotated.flatMap(({ metadata }) => [...parseConfigPins(metadata)]);
-  // A job with `spec.update.follow: settings` rolls out changes to its ConfigMaps and Secrets. An annotation
-  // on the job lists the revisions that were last rolled out. If one of those objects is deleted, the job
-  // keeps using the listed revision. Editing the annotation is therefore another way to pin a revision, and
-  // needs the same permission check.
+  // A user who points a job at an old revision of a ConfigMap or Secret could read the old content through
+  // the job's tasks. That user must therefore have `get` permission on the ConfigMap or Secret.
+  //
+  // Besides the task template, one annotation on the job can select old revisions, so include it too. With
+  // `spec.update.follow: settings`, the annotation lists the revisions that were last rolled out. The job
+  // keeps using a listed revision if the ConfigMap or Secret is deleted.
   if (kind === kindId(names.Job)) pins.push(...parseConfigPins(object.metadata, followedAnnotation));
   return new Set(pins.map(([name, { revision }]) => `${name}@${revision}`));
 }

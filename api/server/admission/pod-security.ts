@@ -46,8 +46,9 @@ export function admitSecurity(call: Call, object: AnyObject, old?: AnyObject): v
   const { namespace = '' } = object.metadata;
   const labels = call.backend.cache.kind(names.Namespace).get(namespace)?.fact(labelsOf) ?? {};
   const broken = brokenRules(rulesOf(labels, 'enforce'), places);
-  // As in Kubernetes, a workload such as a Deployment is accepted with a warning, and its pods are rejected
-  // later.
+  // Reject the object if it violates the namespace's enforced security policy, unless it is a Kubernetes
+  // workload such as a Deployment. As in Kubernetes, a violating workload only gets a warning here, and its
+  // pods are rejected later.
   if (broken.length > 0 && workloadSpecsOf(kind, object).length === 0)
     throw forbiddenError(call, object, broken);
   if (isTask && !old && forbidsHostNetwork(labels)) (object.spec ??= {})['hostNetwork'] ??= false;
@@ -60,8 +61,9 @@ export function admitSecurity(call: Call, object: AnyObject, old?: AnyObject): v
 }
 
 /**
- * Returns the task spec to check against the namespace's security policy. Returns an empty list if the task
- * only holds node capacity for a Reservation, because such a task is never started.
+ * Returns the list of specs in a task that must be checked against the namespace's security policy, each with
+ * its field path. The list normally has one entry, the task's own spec. It is empty for a placeholder task
+ * that only holds node capacity for a Reservation, because such a task is never started.
  */
 function taskPlaces(task: AnyObject, isStored: boolean): TaskSpecLocation[] {
   const spec = task.spec as TaskSpec;
@@ -75,8 +77,9 @@ function taskPlaces(task: AnyObject, isStored: boolean): TaskSpecLocation[] {
     activeDeadlineSeconds: _deadline,
     ...rest
   } = spec;
-  // Admission defaults `hostNetwork` to false only when a task is created. If an existing task leaves the
-  // field unset, the task uses the host network.
+  // A task that leaves `hostNetwork` unset runs on the host network, so check this existing task as if the
+  // field were true. New tasks do not need this. If the namespace forbids the host network, admission sets
+  // the field to false when they are created.
   return [{ spec: { ...rest, hostNetwork: spec.hostNetwork ?? true }, path: 'spec' }];
 }
 

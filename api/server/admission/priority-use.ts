@@ -23,8 +23,9 @@ interface ClassUse {
   /** The field path of the spec that contains `priorityClassName`. */
   path: string;
   /**
-   * The task spec or workload spec that names the PriorityClass, without its replica count. If an update
-   * leaves this value unchanged, the user needs no permission for the class.
+   * The task spec that runs with this PriorityClass. It is compared before and after an update: the user
+   * needs the RBAC verb `use` on the class only if the spec has changed. The replica count is not part of
+   * this value, so that scaling does not require that verb.
    */
   content: unknown;
 }
@@ -44,9 +45,9 @@ export function admitPriority(call: Call, object: AnyObject, old?: AnyObject): v
     const { className, content } = use;
     if (className === undefined) continue;
     const isGuarded = backend.cache.kind(names.PriorityClass).get(className)?.fact(isGuardedClass);
-    // Require the `use` permission for a task template even if its PriorityClass does not exist, because the
-    // class could later be created with any priority. A Task with a missing class needs no check here,
-    // because it is rejected elsewhere.
+    // If a task template names a PriorityClass that does not exist, still require the RBAC verb `use` on that
+    // class. Someone could later create the class with a high priority. A Task that names a missing class can
+    // skip this check, because another admission step rejects it.
     if (!(isGuarded ?? !isTask) || mayUse(call, className)) continue;
     const isSame = (one: ClassUse): boolean =>
       one.className === className && isDeepStrictEqual(one.content, content);

@@ -84,8 +84,10 @@ function admitTask(call: Call, object: AnyObject, old?: AnyObject): void {
   refuseLabel(call, object);
   const queue = namespaceQueue(call, object);
   if (queue === undefined) return;
-  // A namespace can name a queue in a label. Only standalone tasks join that queue. A job's tasks use the
-  // job's queue, and a Mesos framework's tasks use the queue of the framework's role.
+  // The namespace has a default queue. Add the new task to that queue, unless the task is already accounted
+  // for in another way:
+  // - A task that a job creates counts against the job's queue, which may well be the same queue.
+  // - A task that is launched for a Mesos framework counts against the queue of the framework's role.
   if (
     isController ? task.spec.reservation === undefined : isOfFramework(object) && mayUpdateQueueStatus(call)
   )
@@ -117,9 +119,9 @@ function isOfFramework(object: AnyObject): boolean {
 }
 
 /**
- * Returns whether the user may update the status of Queues. Admission uses this permission to recognize the
- * component that launches tasks for Mesos frameworks. That component needs the permission because it updates
- * a queue's usage whenever it creates a task, in the same transaction.
+ * Returns whether the user may update the status of Queues. Only such a user is trusted to create tasks for
+ * Mesos frameworks that bypass the namespace's default queue. The component that launches those tasks has
+ * this permission, because it charges each task to a queue itself, in the transaction that creates the task.
  */
 function mayUpdateQueueStatus({ user, backend }: Call): boolean {
   const { group, plural: resource } = names.Queue;
@@ -150,8 +152,10 @@ export function admitResizeInQueue({ backend, served }: Call, next: Task, before
 }
 
 /**
- * Returns the resources that the job's queue is charged for each of the job's tasks. These are the requests
- * in the task template, capped at the amounts in `status.admission.requests`.
+ * Returns the requests up to which one of the job's tasks may be resized without exceeding what the job's
+ * queue has granted. For each resource, this is the lower of two amounts: the request in the job's task
+ * template, and the per-task request that the queue approved (`status.admission.requests`). The two can
+ * differ if the template has changed since that approval.
  */
 function countedOf(object: AnyObject): ResourceAmounts {
   const { spec, status } = object as Job;

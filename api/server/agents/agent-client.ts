@@ -8,7 +8,10 @@ import { openAgentStream } from './agent-stream.ts';
 import type { NodeClient } from './node-client.ts';
 
 export interface AgentClientOptions {
-  /** The API server's PEM-encoded client certificate. `key` and `ca` are also PEM. */
+  /**
+   * The client certificate that the API server presents to node agents, in PEM format like the other fields
+   * here.
+   */
   cert: string;
   key: string;
   ca: string;

@@ -110,9 +110,11 @@ export class ApiServices {
     const { name } = metadata;
     if (this.#documents.isOwn(spec.group, spec.version)) return this.#report(service, localCondition);
     if (!spec.service) {
-      // This API server does not serve the APIService's API version. Delete the APIService only if it was
-      // created for custom resources. Keep the APIService of a built-in API version, because another API
-      // server that runs a different Gantry release may still serve that version.
+      // This APIService has no `spec.service`, so it stands for an API version that the API server itself
+      // should serve. But this server does not serve that version.
+      // - If the APIService was generated for a CRD, it is obsolete, so delete it.
+      // - Otherwise keep it. An API server that runs a different Gantry release may still serve that built-in
+      //   version.
       if (metadata.labels?.[automanaged] === ofCustomKinds)
         await this.#change(name, () => ({ type: 'remove' }));
       return;

@@ -17,9 +17,11 @@ import type { TrackedView } from './tracked-view.ts';
 type Children = ReadonlyMap<string, Child> | undefined;
 
 /**
- * Returns the set of fields that a server-side apply configuration specifies. For example, `{ spec: {
- * replicas: 3 } }` yields `spec.replicas`, but not `spec` itself. An enclosing object or list is included
- * only if it is empty, or if it is itself a list item or a map value.
+ * Returns the fields that a client comes to own by sending this configuration in a server-side apply. For
+ * example, with `{ spec: { replicas: 3 } }` the client owns `spec.replicas`, but not `spec` itself.
+ *
+ * The client owns an object or list itself in only three cases: it is empty, it is a list item (such as one
+ * container), or it is an entry in a map with user-chosen keys.
  */
 export function fieldsOf(schema: JsonSchema, configuration: unknown): FieldSet {
   return fieldsAmong(childrenOf(schema, configuration));
@@ -42,9 +44,9 @@ export function changedFields(schema: JsonSchema, old: unknown, next: unknown): 
 }
 
 /**
- * Returns the fields that a field manager owns when it creates an object, in sorted order. These are all of
- * the object's fields. The manager does not own the root object or `metadata` as a whole, only the fields
- * inside them.
+ * Returns the managedFields set for the client that creates `object`, with keys in sorted order. That client
+ * owns every field that it has set. A nested object such as `spec` also gets a `.` entry, which means that
+ * the client owns the nested object itself. The top level and `metadata` get no `.` entry.
  */
 export function fieldsOfNew(schema: JsonSchema, object: TrackedView): FieldSet {
   const fields: Record<string, FieldSet> = {};
@@ -69,9 +71,9 @@ function specNode(schema: JsonSchema, spec: unknown): FieldSet {
 }
 
 /**
- * Returns the task spec with an empty `nodeName`. The result is the key under which the spec's set of managed
- * fields is cached. That set does not depend on the node name, so tasks on different nodes can share one
- * cache entry.
+ * Lets tasks that differ only in their node share one cached managedFields set. That set records which fields
+ * are present, not their values. The cache uses the spec object as its key, so this function returns the spec
+ * with `nodeName` replaced by an empty string.
  */
 function withoutNode(spec: unknown): unknown {
   const { nodeName } = (spec ?? {}) as { nodeName?: unknown };

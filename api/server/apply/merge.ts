@@ -63,9 +63,9 @@ function mergeLists(schema: JsonSchema, live: readonly unknown[], applied: reado
 }
 
 /**
- * The two field sets that determine which fields a server-side apply removes. `before` holds the fields that
- * the applying field manager owned before the apply. `owned` holds the fields that any field manager owns
- * now.
+ * Determines which fields a server-side apply removes from an object. A field is removed if the applying
+ * field manager owned it before the apply (`before`), and no manager at all owns it after the apply
+ * (`owned`).
  */
 export interface Removal {
   before: FieldSet;
@@ -99,8 +99,9 @@ function remainingItems(schema: JsonSchema, list: readonly unknown[], removal: R
 }
 
 /**
- * Removes the nested fields that have lost their last field manager from a field's value, and returns the
- * rest. Returns undefined if the whole field is removed.
+ * Returns what is left of one field or list item after a server-side apply, or undefined if nothing is left.
+ * The apply removes anything that the client no longer specifies and that no other field manager owns. That
+ * can be the whole value, or only parts nested in it.
  */
 function remaining({ schema, value, item }: Child, element: string, { before, owned }: Removal): unknown {
   const was = before[element];

@@ -73,8 +73,8 @@ class SameClusterRestore {
   readonly #staying = new Map<Item, boolean>();
   readonly #claimNamespaces: Set<string | undefined>;
   /**
-   * `#restored` holds the keys of the objects that will be restored from the backup. `#retained` holds the
-   * keys of the objects that keep their current state.
+   * The store keys of the objects that this restore takes from the backup. These objects get back the IP
+   * addresses and ports that they had in the backup. The objects in the next set keep their current ones.
    */
   readonly #restored = new Set<string>();
   readonly #retained = new Set<string>();

@@ -16,20 +16,24 @@ const secret = (name: string): string => storeKey(names.Secret, `${systemNamespa
 const keys = new Set([
   configMap(storeRecord.name),
   storeKey(names.ConfigMap, `${publicNamespace}/${clusterInfo}`),
-  // This ConfigMap holds two CA certificates: the cluster's client CA and the front proxy CA. The front proxy
-  // CA signed the certificate in the front-proxy-client Secret.
+  // A restore must keep both of the next two objects as they are, because they have to match each other and
+  // the cluster's current CAs. The ConfigMap holds the client CA and the front proxy CA. The Secret holds a
+  // certificate that the front proxy CA signed.
   configMap('extension-apiserver-authentication'),
   secret('front-proxy-client'),
 ]);
 
 /**
- * Returns whether a backup restore must leave this store key unchanged. This applies to objects that describe
- * the cluster's current machines and their credentials, such as bootstrap token Secrets. `exists` is whether
- * the cluster currently has an object at this key.
+ * Returns whether a restore must leave this store key unchanged, because the object describes the cluster's
+ * current machines or their credentials. Bootstrap token Secrets are an example.
+ *
+ * `exists` says whether the key is currently in the store. It matters only for the ConfigMaps that record the
+ * removal of a node. An existing one is left unchanged, but a missing one is restored from the backup.
  */
 export function isMachineRecord(key: string, exists: boolean): boolean {
   if (keys.has(key) || key.startsWith(secret(bootstrapSecretName('')))) return true;
-  // Do not restore or delete the ConfigMap that records when a node was removed from the cluster. Deleting
-  // it, or restoring an older removal time, would make the node's revoked certificates valid again.
+  // When a node is removed from the cluster, a ConfigMap records the time, which revokes the node's
+  // certificates. A restore skips such a ConfigMap if it exists. If the restore deleted it or wrote back an
+  // earlier time, the revoked certificates would become valid again.
   return exists && key.startsWith(configMap(removalPrefix));
 }

@@ -31,9 +31,9 @@ const transientKinds = new Set([
 export function isTransient({ key, leaseId = 0 }: { key: string; leaseId?: number }): boolean {
   const parsed = parseStoreKey(key);
   if (parsed.type === 'object') return leaseId !== 0 || transientKinds.has(parsed.kindId);
-  // This store key is not an API object. Of such keys, a backup includes only those that must stay consistent
-  // with the objects: each node's allocated resources, and the allocated IP addresses and ports. All other
-  // such keys hold temporary state with which API servers coordinate.
+  // The store also holds data other than API objects. A backup includes only the data that must stay
+  // consistent with the objects: the resources allocated on each node, and the allocated IP addresses and
+  // ports. The rest is temporary state that API servers use to coordinate.
   return !isAllocationKey(key) && !isClaimKey(key);
 }
 

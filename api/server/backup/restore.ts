@@ -9,8 +9,11 @@
  * Invariants: clients see the state either before or after the restore, never a partial state. Resource
  * versions only increase, so watches and preconditions from before the restore become invalid.
  *
- * If this process dies, the `restoring` key expires with its lease. The restore can then be repeated, because
- * the ID that identifies the cluster is written last.
+ * If this process dies, the `restoring` key expires with its lease, and the restore can be run again.
+ *
+ * A backup from another cluster is restored by different rules than one from this cluster. The UID of the
+ * kube-system Namespace tells the two cases apart. That Namespace is therefore written last, so that a second
+ * attempt follows the same rules as the interrupted one.
  */
 
 import { sleep } from '../../../lib/clock.ts';
@@ -93,8 +96,9 @@ export async function restore(backend: Backend, backup: Backup): Promise<Step[]>
       for (const batch of batchesOf(steps)) await write(backend.store, batch);
     }
     const { kv: restored } = await backend.store.get(clusterKey);
-    // If the restore changed the cluster ID, the backup is from another cluster. In that case, also restore
-    // the object history from the backup.
+    // Restore the previous versions of objects only if the backup is from another cluster. The cluster that
+    // the backup was taken from still has them. The UID of the kube-system Namespace identifies a cluster, so
+    // the backup is from another cluster if restoring it changed that UID.
     if (uidOf(known) !== uidOf(restored)) await putVersions(backend.store, backup.entries.filter(isVersion));
     return written ?? [];
   } finally {
@@ -108,8 +112,9 @@ function uidOf(kv: KeyValue | undefined): string | undefined {
 }
 
 /**
- * Takes the cluster-wide lock for restoring a backup. While the lock is held, every API server rejects reads
- * and writes. Call `open` on the result to release the lock.
+ * Closes the API to clients for the duration of a restore, by taking a cluster-wide lock. While the lock is
+ * held, every API server rejects reads and writes. The returned `open` function reopens the API by releasing
+ * the lock.
  */
 async function acquireRestoreLock({
   store,

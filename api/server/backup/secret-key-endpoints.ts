@@ -20,7 +20,7 @@ interface KeysRequest {
 }
 
 /**
- * Returns whether the request comes from another API server and fetches the Secret encryption keys. Such a
+ * Returns whether this is a request in which another API server downloads the Secret encryption keys. Such a
  * request needs no further authorization.
  */
 export function isKeyExchange({ request, path, user }: KeysRequest): boolean {

@@ -59,8 +59,9 @@ export class ClaimSnapshots {
   }
 
   /**
-   * Remembers a PersistentVolumeClaim that was just read from the store, and also reads the PersistentVolume
-   * that it is bound to.
+   * Replaces this class's possibly stale copy of a PersistentVolumeClaim with `kv`, which the caller has just
+   * read from the store. The next attempt to bind tasks to nodes then works with current data. If the
+   * PersistentVolumeClaim has a PersistentVolume, reloads that volume too.
    */
   async learn(key: string, kv: KeyValue | undefined): Promise<void> {
     const claim = kv && CachedObject.fromStore(key, kv);
@@ -160,9 +161,11 @@ export class ClaimPlan {
   }
 
   /**
-   * The preconditions for the store transaction that binds the tasks. Those for PersistentVolumeClaims must
-   * come before those for PersistentVolumes. A failed transaction returns the current value of each key in
-   * the same order, and the `learn` method relies on that order.
+   * The preconditions for the store transaction that binds the tasks: their PersistentVolumeClaims must be
+   * unchanged, and the new PersistentVolumes must not exist yet.
+   *
+   * The PersistentVolumeClaims must stay first in this list. A failed transaction returns the current value
+   * of each key in list order, and the retry code picks out the PersistentVolumeClaims by position.
    */
   get compares(): Compare[] {
     return [

@@ -272,9 +272,10 @@ export class BindTransaction {
       this.#tasks.set(task.key, kv && CachedObject.fromStore(task.key, kv));
     }
     await claims.learn(current.slice(2 * count + accepted.length));
-    // The failed store transaction returned current values only for the tasks that were part of it. Some
-    // binds may have been rejected earlier, based on cached state, so their tasks were left out. The current
-    // values of those tasks must still be read from the store.
+    // The failed transaction returned up-to-date copies of the tasks that it tried to bind. It did not cover
+    // tasks that this server had already rejected based on its cache. The cache may be stale, so such a
+    // rejection is final only after the task is read from the store. The data therefore counts as fresh only
+    // if no task was rejected.
     this.#fresh = accepted.length === this.#open.length;
   }
 
@@ -318,8 +319,9 @@ function abortedWithPlan({ name }: BindRequest, refused: ReadonlyMap<BindRequest
 }
 
 /**
- * Returns the resources that a node offers to tasks. Pass this function to `CachedObject.fact`, which caches
- * the result for each version of the Node.
+ * Extracts from a Node what is needed to check whether tasks fit on it, such as its schedulable capacity and
+ * its devices. Current allocations are not subtracted. The watch cache can memoize the result for each
+ * version of the Node: call `cachedNode.fact(nodeSupplyOf)`.
  */
 export function nodeSupplyOf(node: AnyObject): Omit<NodeSpace, 'allocation' | 'used'> {
   const { status } = node as Node;
@@ -401,9 +403,11 @@ function fitOf(
 }
 
 /**
- * Returns the resources that must be free on the node for a task: the requests that no Reservation covers,
- * plus the disk space of the task's new volumes. The volumes always count against the node, because they keep
- * their space after the task is deleted.
+ * Returns the resources that must be free on the node to bind a task. These are the `requests` that no
+ * Reservation covers, plus `bytes` of disk space for the task's new volumes.
+ *
+ * Even if the task uses a Reservation, its volumes are charged to the node and not to the Reservation. The
+ * reason is that volumes keep their disk space after the task is deleted.
  */
 function requiredFromNode(
   { unit: _unit, ...own }: TaskAllocation,

@@ -67,9 +67,9 @@ export async function evictAndNominate(backend: BindBackend, requests: Requests)
     commitWithRetries(guard, backend, requests),
   );
   const victims = written.filter(({ metadata }) => metadata.deletionTimestamp !== undefined);
-  // Each eviction Event names a scheduler as its source. Use the scheduler of the first task in `written`.
-  // That list has the preempting tasks before the victims, so this is normally the scheduler that requested
-  // the preemption. If the list has only victims, it is the first victim's scheduler.
+  // Name the scheduler that requested the preemption as the source of the eviction Events. The updated tasks
+  // start with the preempting ones, so take the first task's scheduler. If no preempting task was updated,
+  // this falls back to the scheduler of the first victim.
   const component = written[0]?.spec.schedulerName ?? '';
   await reportEvictions(backend, victims, { component, type: 'Warning' });
 }
@@ -169,9 +169,11 @@ function nominated(task: Task, { name, uid, node }: BindRequest): Task {
 }
 
 /**
- * Returns a copy of the task that is marked for deletion, or undefined if the task needs no eviction. The
- * grace period is at least one second, so that the API server does not remove the task at once. It waits for
- * the node agent to report that the task has terminated.
+ * Evicts a task by returning a copy with `deletionTimestamp` set. Returns undefined if the task needs no
+ * eviction.
+ *
+ * The grace period is at least one second. With a grace period of zero, the API server would remove the task
+ * at once, instead of waiting for the node agent to report that the task has terminated.
  */
 function evicted(
   task: Task,

@@ -33,9 +33,8 @@ export interface Plan {
   revision: number | undefined;
   binds: readonly PlannedBind[];
   /**
-   * A scheduler sends its binds (task-to-node assignments) as one plan. These evictions free capacity for the
-   * plan as a whole. Each bind may also have evictions of its own. Only an AllOrNothing plan has plan-wide
-   * evictions.
+   * The tasks to evict in order to make room for the plan as a whole, rather than for one particular task in
+   * `binds`. Only a plan in AllOrNothing mode has such evictions.
    */
   evictions: readonly EvictionRequest[];
 }

@@ -19,8 +19,9 @@ interface ComputedKind extends ServedKind {
 const readVerbs = ['get', 'list', 'watch'];
 
 /**
- * Returns the computed kind at the path, or undefined if there is none. Throws ApiError MethodNotAllowed if
- * the kind does not support the verb.
+ * Some kinds, such as ComponentStatus, are generated on each read instead of being stored. If the request
+ * path refers to one of them, returns that kind. Otherwise returns undefined. Throws ApiError
+ * MethodNotAllowed if the kind does not support the verb.
  */
 export function computedKind({ group, version, resource }: ResourcePath, verb: Verb): ServedKind | undefined {
   const computed = kinds.get(`${group}/${version}/${resource}`);

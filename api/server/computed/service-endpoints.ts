@@ -23,9 +23,11 @@ import { KindCache } from '../watch/kind-cache.ts';
 import type { WatchCache } from '../watch/watch-cache.ts';
 
 /**
- * The API server computes Endpoints objects from Services and EndpointSlices. This function starts that
- * computation when a client first requests Endpoints. Requests from Gantry's controllers do not start it,
- * because the controllers need only the Endpoints objects that are in the store.
+ * There are two sources of Endpoints objects. Those that users create are in the store. For all other
+ * Services, the API server generates them in memory from EndpointSlices.
+ *
+ * This function starts generating them when a client first requests Endpoints. Requests from Gantry's
+ * controllers do not count, because the controllers need only the stored objects.
  */
 export function serveEndpoints(
   { cache, hubs }: Pick<Backend, 'cache' | 'hubs'>,

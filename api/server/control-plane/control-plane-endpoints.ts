@@ -96,9 +96,9 @@ async function reportApiServers(backend: Backend): Promise<ApiServerReport[]> {
       ...(problem ? { problem } : {}),
     };
   });
-  // Omit an API server that is unreachable and is not a recorded member of the cluster. It has left the
-  // cluster or changed its address. It is listed here only because its registration stays in the store for a
-  // few more seconds.
+  // An API server that leaves the cluster or changes its address stays registered in the store for a few more
+  // seconds. Do not report such a leftover as an unhealthy server. An entry is a leftover if its address does
+  // not respond and is missing from the cluster's member list (`recorded`).
   const present = (await Promise.all(running)).filter(
     ({ name, problem }) => name !== undefined || problem !== unresponsive || recorded.length === 0,
   );

@@ -88,9 +88,13 @@ function propertiesMessage(properties: Record<string, JsonSchema>): Buffer {
 }
 
 /**
- * Encodes the schema's `x-…` extension keywords as protobuf. Each keyword becomes a NamedAny message under
- * the field number `field`. The message holds the keyword's name and its value as YAML text, in field 2 of a
- * nested Any. The text is written as JSON, which is valid YAML.
+ * Encodes a schema's vendor extensions, such as `x-kubernetes-list-type`, for the protobuf form of OpenAPI
+ * v2. `field` is the protobuf field number that the enclosing message uses for its extensions. Each extension
+ * becomes one NamedAny message:
+ *
+ *   NamedAny { name: 'x-kubernetes-list-type', value: Any { yaml: '"map"' } }
+ *
+ * `yaml` is field number 2 of Any. Its text is written as JSON, which is valid YAML.
  */
 function extensions(schema: JsonSchema, field: number): ProtobufField[] {
   return Object.entries(schema)

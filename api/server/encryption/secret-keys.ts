@@ -217,8 +217,9 @@ export class SecretKeys {
   }
 
   /**
-   * Returns true if there is no need to allow for a rollback to a Gantry release that cannot read encrypted
-   * Secrets. This is the case if the cluster is new, or if any API server already has an encryption key.
+   * Encryption of Secrets normally starts after a delay, so that an upgrade can still be rolled back to a
+   * Gantry release without encryption support. Returns true if that delay can be skipped, because the cluster
+   * is new or because some API server already has an encryption key.
    */
   async #hasNoEarlierRelease(): Promise<boolean> {
     const { store, keys } = this.#parts;

@@ -10,8 +10,9 @@ export class SharedChunks {
   #chunk: Buffer = Buffer.alloc(0);
 
   /**
-   * Wraps `piece` in HTTP chunked encoding. Only the most recent result is cached. That is enough, because
-   * the server sends one piece to all of its recipients before it moves on to the next piece.
+   * Returns `piece`, such as a batch of watch events, framed as one HTTP chunk. The server sends the same
+   * buffer to many watchers, so the result is cached. Caching only the last result is enough, because the
+   * server writes one buffer to all watchers before it starts on the next.
    */
   chunkOf(piece: Buffer): Buffer {
     if (piece === this.#piece) return this.#chunk;

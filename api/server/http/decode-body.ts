@@ -51,8 +51,9 @@ function malformed(problem: string): ApiError {
 }
 
 /**
- * Returns the total number of object fields, counted in one pass over the bytes. Throws if the body is too
- * deep or has too many values.
+ * Checks a raw JSON body before it is parsed, in one pass over the bytes. Throws if the JSON is nested too
+ * deeply or has too many elements. Returns the number of `"key": value` pairs at all depths, which the caller
+ * uses to detect duplicate keys.
  */
 function scan(body: Buffer): number {
   let depth = 0;

@@ -47,8 +47,9 @@ export interface ApiResponse {
   headers: Record<string, string | string[]>;
   body: Buffer | AsyncIterable<Buffer>;
   /**
-   * If the client is connected by WebSocket, this specifies where to split the body into messages. If unset,
-   * the body is sent as a plain HTTP response.
+   * Allows a streamed body to be sent over a WebSocket, if the client asks for one. With `lines`, each line
+   * of the body becomes one WebSocket message. With `chunks`, each buffer does. If this field is unset, the
+   * body is always sent as a plain HTTP response.
    */
   messages?: MessageBoundary;
   /**

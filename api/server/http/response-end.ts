@@ -20,16 +20,17 @@ export function onResponseEnd(request: ApiRequest, response: ApiResponse, listen
     request.signal.removeEventListener('abort', end);
     listener();
   };
-  // The request's abort signal fires at the end of every response, including successful ones, and not only
-  // when the client disconnects.
+  // This one listener detects both a client disconnect and a normal finish, because the HTTP layer aborts
+  // `request.signal` at the end of every response.
   request.signal.addEventListener('abort', end);
   if (Buffer.isBuffer(body))
     response.onStreamEnd = () => {
       onStreamEnd?.();
       end();
     };
-  // Wrap a streamed body to detect its end. Do not wrap the body of a watch, because the wrapper would add
-  // overhead to every event. The abort signal alone detects the end of a watch.
+  // Wrap a streamed body, so that `listener` is called as soon as the body ends. Watches (`messages ===
+  // 'lines'`) are not wrapped, because the wrapper would slow down every event. For them, the 'abort' event
+  // handler above calls `listener`.
   else if (messages !== 'lines') response.body = followedBy(body, end);
 }
 

@@ -116,8 +116,9 @@ function ofTask(
 }
 
 /**
- * Returns why the task was removed, if its status records a reason. The reason is the message of the task's
- * Leaving condition. That condition marks a task that keeps running while its replacement starts.
+ * Returns the explanation to put in the journal for a task that was deleted because another task replaced it.
+ * While the replacement starts, the old task gets a Leaving condition, whose message says why it is being
+ * replaced. Returns that message as a one-item list, or an empty list if there is no such message.
  */
 function removalReason({ status }: Task): string[] {
   const { message } = conditionOf(status.conditions, leavingCondition) ?? {};

@@ -215,8 +215,9 @@ async function entriesWithSizes(
 }
 
 /**
- * Journal entries are stored in batches. This function replaces the entries of one stored batch. The batch
- * stays attached to its store lease, so its expiry time does not change. Returns false if the batch has
+ * Journal entries are stored in batches, one batch per store key. To trim the journal, this function
+ * overwrites a batch with only the `entries` to keep, or deletes the batch if there are none. The batch keeps
+ * its store lease, so its expiry time does not change. Returns false, and writes nothing, if the batch has
  * changed since it was read.
  */
 async function replaceBundle(

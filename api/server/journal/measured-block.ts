@@ -71,8 +71,9 @@ export function withSample({ times, objects }: Block, atMs: number, sample: Samp
 }
 
 /**
- * Downsamples a range of samples to one: the mean, minimum and maximum for CPU and memory usage, and the last
- * value for all other metrics.
+ * Merges consecutive metrics samples into a single sample, to lower the resolution. For CPU and memory usage,
+ * the merged sample keeps the mean, the minimum and the maximum. For every other metric, it keeps the last
+ * value.
  */
 function oneStepOf(columns: Columns, from: number, to: number): Measured {
   const within = (measure: Measure): number[] =>

@@ -36,8 +36,8 @@ interface TaskFacts {
   uid: string;
   node: string | undefined;
   /**
-   * The groups whose metric totals include this task, apart from the whole cluster. Each entry holds a group
-   * type, such as `job`, and the key that identifies that job or other object.
+   * The task's namespace, and its queue and job if it has them. The task's metrics are added to the totals of
+   * each. Example: `[['namespace', 'prod'], ['job', 'prod/web']]`.
    */
   groups: [MeasurementScope, string][];
   state: 'pending' | 'running' | 'succeeded' | 'failed' | 'unknown';

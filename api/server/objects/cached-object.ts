@@ -21,8 +21,9 @@ interface SelectableMeta {
 type Reader<T> = (object: AnyObject) => T;
 
 /**
- * Caches the labels and fields that selectors can match on, for objects that are about to be stored. The key
- * is the buffer that holds the serialized object.
+ * Saves the watch cache from parsing JSON that this server has just serialized. The watch cache needs each
+ * object's labels and selectable fields to evaluate selectors. A write leaves them in this map, keyed by the
+ * buffer that holds the object's JSON.
  */
 const described = new WeakMap<Buffer, readonly SelectableMeta[]>();
 
@@ -42,10 +43,12 @@ export class CachedObject {
   /** The serialized JSON, including the resourceVersion. */
   readonly bytes: Buffer;
   /**
-   * Caches this object's labels and fields for selector matching, newest entry first. One stored object can
-   * be served as several kinds, such as Task and Pod, or in several API versions. Its fields can differ
-   * between these forms, and can change when a CRD is updated. Each form that a client requests therefore
-   * gets its own entry.
+   * This object's labels and selectable fields, cached so that matching a selector does not have to parse the
+   * JSON.
+   *
+   * The list has one entry for each kind or API version in which the object was recently requested, because
+   * the fields can differ between them. For example, one stored object is served both as a Task and as a Pod.
+   * A CRD update can also change the fields. The newest entry comes first.
    */
   #metas: readonly SelectableMeta[] = [];
   #facts: Map<Reader<unknown>, unknown> | undefined;
@@ -68,8 +71,9 @@ export class CachedObject {
     const object = new CachedObject(key, modRevision, withRevision(value, modRevision));
     const metas = described.get(value);
     if (metas) object.#metas = metas;
-    // The object has taken over the labels and fields that `describeValue` cached for this buffer. Delete the
-    // WeakMap entry explicitly, because an in-process store can keep the buffer alive for a long time.
+    // The write that produced this JSON left the object's labels and selectable fields in a temporary map, to
+    // save parsing. They have now been copied, so delete the map entry. Garbage collection would remove it
+    // only when the JSON buffer is freed, and an in-process store can keep that buffer for a long time.
     if (metas) described.delete(value);
     return object;
   }
@@ -101,8 +105,8 @@ export class CachedObject {
   }
 
   /**
-   * One stored object can be served as several kinds, such as Task and Pod. These are the kinds for which the
-   * object has already cached the labels and fields that selectors match on.
+   * Lists the kinds for which this object has selector data (labels and selectable fields) cached, for
+   * example Task and Pod. An update uses the list to precompute that data for the updated object.
    */
   get kinds(): AnyKind[] {
     return this.#metas.map(({ kind }) => kind);
@@ -129,8 +133,9 @@ export class CachedObject {
   }
 
   /**
-   * Returns the result of `read` for this object. Results are cached by function identity, so do not pass a
-   * newly created closure.
+   * Computes a value from this object once and caches it, so that later calls do not parse the JSON again.
+   * `read` is the caller's function that takes the parsed object and computes the value. That function is
+   * also the cache key, so pass the same one every time, not a new closure.
    */
   fact<T>(read: Reader<T>): T {
     this.#facts ??= new Map();

@@ -1,7 +1,6 @@
 /**
- * Divides a storage budget, in bytes, fairly among namespaces. The API server uses the result to limit the
- * space that old object versions take. It limits the journal (the entries that `gantry timeline` shows) in
- * the same way.
+ * Divides a storage budget, in bytes, fairly among namespaces. The API server has two such budgets: one for
+ * the past states of objects (`gantry history`), and one for the entries that `gantry timeline` shows.
  */
 
 /**

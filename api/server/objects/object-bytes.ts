@@ -12,8 +12,9 @@ const metadataOpening = '"metadata":{';
 const versionOpening = '"resourceVersion":"';
 
 /**
- * Serializes an object for the store, in the kind and API version in which it is stored. For an update,
- * `before` is a function that returns the currently stored object.
+ * Serializes an object for the store, after converting it to the kind and API version in which it is stored.
+ * For example, a Pod is stored as a Task. A Task has fields that a Pod lacks, and an update must not lose
+ * them. They are copied from the currently stored object, which the `before` callback provides.
  */
 export function encodeObject(
   { group, storageVersion, view }: Pick<AnyKind, 'group' | 'storageVersion' | 'view'>,

@@ -1,9 +1,9 @@
 /**
- * Manages the server-owned fields of an object: their initial values, what an update cannot change, and the
- * steps of deletion. Pure functions that apply to every kind.
+ * Manages the fields that the server owns in objects of every kind: their initial values, which of them an
+ * update cannot change, and how deletion changes them. All functions are pure.
  *
- *   created ──▶ live ──delete──▶ terminating (grace or finalizers) ──▶ removed
- *                 └────────────── delete, nothing to wait for ───────▶ removed
+ * A delete request removes an object at once, unless the object has a grace period or finalizers. Such an
+ * object is first marked as terminating, and is removed later.
  */
 
 import type { Random } from '../../../lib/random.ts';
@@ -180,9 +180,10 @@ function deadlineAfter(
       deletionGracePeriodSeconds: wanted,
     };
   }
-  // The object is already being deleted. Move its deletion deadline only if this request shortens the grace
-  // period. A request without gracePeriodSeconds does so in only one case: the object's default grace period
-  // has dropped to 0 since the first delete request.
+  // The object is already terminating, so this request can only bring the deadline forward. Normally that
+  // takes an explicit, shorter gracePeriodSeconds. The exception is an object that no longer needs any grace
+  // period, such as a task that has exited since the first delete request. Any delete request cuts its grace
+  // period to 0.
   if (wanted >= granted || (gracePeriodSeconds === undefined && usual > 0)) return {};
   const deadlineMs = Date.parse(deletionTimestamp) - (granted - wanted) * 1000;
   return { deletionTimestamp: timestamp(deadlineMs), deletionGracePeriodSeconds: wanted };

@@ -12,8 +12,9 @@ import { maxDepth } from '../http/decode-body.ts';
 /** The maximum number of operations in a patch, as in Kubernetes. */
 const maxOperations = 10_000;
 /**
- * The maximum total number of bytes that the `copy` operations of one patch may add to the object. Each
- * copied value that is not a string counts as a fixed number of bytes, `memberBytes`.
+ * Limits how much data the `copy` operations of one patch may add, because a short patch can double an
+ * object's size again and again. The size of a copy is estimated by visiting every value nested in it. A
+ * string counts as its length. Each number, boolean, null, list or object adds a flat 16 bytes.
  */
 const maxCopiedBytes = 1024 * 1024;
 const memberBytes = 16;

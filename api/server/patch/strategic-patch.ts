@@ -120,9 +120,10 @@ class Merge {
 }
 
 /**
- * Interleaves two lists, preserving the order within each. Each step compares the next item of `left` with
- * the next item of `right`. The left item goes first if it came before the right item in the unpatched list.
- * Otherwise the right item goes first.
+ * Rebuilds a list for the `$setElementOrder` directive, which may mention only some of the list's items.
+ * `right` holds the mentioned items, in the requested order, and `left` holds the rest. Both keep their
+ * internal order. A `left` item goes ahead of the next `right` item only if it was ahead of that item before
+ * the patch.
  */
 function interleaved(
   left: unknown[],

@@ -13,9 +13,12 @@ import type { Backend } from '../call.ts';
 import { storageLimitsKey } from '../objects/keys.ts';
 
 /**
- * Raises the storage limit of each namespace that is too large for its current limit. This runs only once per
- * cluster: as its last step, it writes a marker key to the store. If the API server crashes midway, the
- * marker is missing, and the next API server to start finishes the work.
+ * A one-time upgrade step for clusters that predate the per-namespace limit on the total size of API objects.
+ * Raises the limit of each large namespace to twice its current usage, so that the upgrade does not block
+ * writes to it.
+ *
+ * The last step writes a marker key to the store, which prevents further runs. If the API server crashes
+ * before that, the next API server to start finishes the work.
  */
 export async function raiseLimitsOfLargeNamespaces(backend: Backend): Promise<void> {
   const { store, cache, kinds, objects, storage, logger } = backend;
@@ -44,7 +47,10 @@ export async function raiseLimitsOfLargeNamespaces(backend: Backend): Promise<vo
   });
 }
 
-/** Adds the storage limit annotation, unless an administrator has already set one. */
+/**
+ * Sets the annotation that limits the total size of the namespace's API objects. Keeps the existing value if
+ * an administrator has already set one.
+ */
 function withLimit(namespace: AnyObject, limit: string): AnyObject {
   const annotations = { [storageLimitAnnotation]: limit, ...namespace.metadata.annotations };
   return { ...namespace, metadata: { ...namespace.metadata, annotations } };

@@ -29,8 +29,11 @@ interface PublishedKey {
   publicKey: string;
   untilMs: number;
   /**
-   * `former` holds this API server's previous public keys (PEM). `rotation` is the ID of the key rotation
-   * that generated the current key, `publicKey`. Older Gantry versions set neither `former` nor `rotation`.
+   * The public keys (PEM) of this API server's earlier signing keys. They are published so that tokens signed
+   * before a key rotation can still be verified.
+   *
+   * `rotation`, the next field, is the ID of the key rotation that generated the current key. Older Gantry
+   * versions write neither field.
    */
   former?: string[];
   rotation?: number;
@@ -160,9 +163,13 @@ export class TokenKeyExchange {
   }
 
   /**
-   * Publishes the public keys that verify this server's service account tokens. They go into a store entry
-   * that is valid for at least two hours, and is renewed when one hour is left. Most tokens are valid for one
-   * hour, so they expire before the entry does.
+   * Writes this server's public keys to the store, so that other API servers can verify the service account
+   * tokens that it signs. The entry has an expiry time, so that the keys of a server that is gone are
+   * eventually removed.
+   *
+   * The entry must outlive the tokens. It is written to last two hours and renewed when one hour is left,
+   * which covers the usual one-hour tokens. If this server has issued a longer-lived token, the entry is
+   * extended until that token expires.
    */
   async #publish(written: KeyValue | undefined, keys: TokenKeys): Promise<void> {
     const { store, tokens, clock } = this.#backend;

@@ -39,9 +39,12 @@ export function prefersYaml(accept: string | undefined): boolean {
 }
 
 /**
- * Throws ApiError NotAcceptable if the server supports none of the formats in the Accept header. It does not
- * fall back to plain JSON, because a client that asks only for a Table cannot read anything else. `isPlain`
- * is true if the resource cannot be served as a Table or as metadata only.
+ * Throws ApiError NotAcceptable if the server cannot produce any format in the Accept header. For example, a
+ * client that accepts only a Table gets this error when no Table is available, because it could not read
+ * ordinary JSON.
+ *
+ * Set `isPlain` for endpoints that offer neither the Table nor the metadata-only format. Accept entries that
+ * ask for those formats then do not match.
  */
 export function requireServable(accept: string | undefined, isPlain: boolean): void {
   if (!accept?.includes('as=')) return;

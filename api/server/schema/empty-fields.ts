@@ -9,8 +9,9 @@ import { absentMeans } from '../../kinds/shapes.ts';
 import type { JsonSchema } from './json-schema.ts';
 
 /**
- * Restores empty fields that an update left out. If a field is empty in the old object (`old`) and missing
- * from the new one (`next`), the empty value is copied into `next`. Modifies `next` in place.
+ * Keeps an update from counting as a change just because the client dropped empty fields, as Go clients do
+ * (`omitempty`). For example, if the stored object `old` has `args: []` and the updated object `next` has no
+ * `args`, this sets `args: []` in `next`. Modifies `next` in place.
  */
 export function keepEmptyFields(schema: JsonSchema, next: unknown, old: unknown): void {
   if (Array.isArray(next) && Array.isArray(old)) {

@@ -73,8 +73,9 @@ interface Member {
   /** The field's schema. Undefined if the field's value never needs defaulting or normalization. */
   inner: JsonSchema | undefined;
   /**
-   * For some fields, '' or 0 would fail validation, and is treated as if the field were omitted. This is that
-   * value, or undefined if the field has none.
+   * The value that means "not set" for this field: '' or 0, or undefined if no value does. Go clients can
+   * send such a zero value for a field that they never set. Defaulting removes the field in that case, so
+   * that the zero value does not fail validation.
    */
   absentAs: '' | 0 | undefined;
   initial: unknown;
@@ -84,7 +85,8 @@ interface Member {
 interface Plan {
   members: ReadonlyMap<string, Member>;
   /**
-   * The rule for applying defaults to fields that the schema does not list by name (additionalProperties).
+   * Defaulting information, such as the default value and whether null is allowed, for the values of a map
+   * (`additionalProperties` in the schema). Undefined if the schema does not describe such values.
    */
   others: Member | undefined;
   defaults: readonly [name: string, JsonSchema][];

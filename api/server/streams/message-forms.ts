@@ -1,13 +1,17 @@
 /**
- * The WebSocket subprotocols that clients use for exec, attach and port-forward. Node agents support the
- * first two in the list below. For the others, the API server translates each message. Pure functions.
+ * Supports the WebSocket subprotocols that clients use for exec, attach and port-forward. Each message
+ * belongs to a numbered channel, such as stdin or stdout.
  *
- * - v5.channel.k8s.io: binary messages, each with a channel number followed by the data. A message on channel
- *   255 closes another channel.
- * - v4.channel.k8s.io: the same as v5, but channels cannot be closed.
- * - v4.base64.channel.k8s.io: text messages, each with a channel digit followed by the data in Base64.
- * - channel.k8s.io, base64.channel.k8s.io or no subprotocol: the exit status is sent as plain text, and is
+ * Node agents speak these two subprotocols:
+ * - v5.channel.k8s.io: binary messages, each a channel number followed by the data. To close a channel, a
+ *   peer sends that channel's number on channel 255.
+ * - v4.channel.k8s.io: like v5, but channels cannot be closed.
+ *
+ * The API server translates these to and from v4:
+ * - v4.base64.channel.k8s.io: text messages, each a channel digit followed by the data in Base64.
+ * - channel.k8s.io, or no subprotocol: binary messages as in v4, but the exit status is plain text and is
  *   omitted on success.
+ * - base64.channel.k8s.io: Base64 text messages, with the same plain-text exit status.
  */
 import {
   channel,
@@ -20,16 +24,18 @@ import { agreedProtocol } from '../../meta/streams/stream-requests.ts';
 export interface MessageForm {
   isBinary: boolean;
   /**
-   * Encodes a frame for the client. Returns undefined if the client's WebSocket subprotocol does not send
-   * such frames.
+   * Converts a frame (a channel number followed by data) to a message in the client's WebSocket subprotocol.
+   * Returns undefined if nothing should be sent. For example, the oldest subprotocols send no exit status
+   * when a command succeeds.
    */
   encode(frame: Buffer): Buffer | undefined;
   decode(message: Buffer): Buffer;
 }
 
 /**
- * The encoding that passes WebSocket messages through unchanged. It accepts text messages as well as binary
- * ones, because some clients send stdin as text.
+ * For binary WebSocket subprotocols, such as v5.channel.k8s.io. Unlike the Base64 subprotocols, they need no
+ * translation, so messages pass through unchanged. Incoming text messages are accepted too, because some
+ * clients send stdin as text.
  */
 export const plainForm: MessageForm = { isBinary: true, encode: same, decode: same };
 const base64Form: MessageForm = { isBinary: false, encode: toBase64, decode: fromBase64 };

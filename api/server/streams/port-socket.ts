@@ -23,8 +23,8 @@ export class PortSocket extends Duplex {
   #isNamed = false;
 
   /**
-   * `agent` is the port-forward stream from the node agent. The caller must pass the stream in a paused
-   * state, so that no data is lost.
+   * Wraps a port-forward stream from a node agent so that it can be used as a socket. The stream must be
+   * paused when it is passed in, so that no data is lost.
    */
   constructor(agent: MessageStream) {
     super({ allowHalfOpen: true });

@@ -7,7 +7,10 @@ export class WebSocketStream implements MessageStream {
   readonly #socket: WebSocket;
   readonly #form: MessageForm;
 
-  /** `socket` must be open and paused. `form` is the message encoding that the peer uses. */
+  /**
+   * Wraps a WebSocket as a MessageStream. The WebSocket must be open and paused. `form` translates messages
+   * to and from the peer's subprotocol, for example one that uses Base64.
+   */
   constructor(socket: WebSocket, form = plainForm) {
     this.#socket = socket;
     this.#form = form;

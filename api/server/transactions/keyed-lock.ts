@@ -9,8 +9,10 @@ import { isStoreUnavailable, maxQueuedMs, notSentError } from './store-unavailab
 export class KeyedLock {
   readonly #clock: Clock;
   /**
-   * For each key, a promise that resolves when the last caller in the lock's queue has finished. It resolves
-   * to true if that caller failed because the store was unavailable.
+   * The tail of each key's queue. A new caller waits for this promise, which resolves when the caller ahead
+   * of it has finished. The promise resolves to true if that earlier caller found the store unavailable. A
+   * caller that has already waited long then fails at once, instead of waiting for a store timeout of its
+   * own.
    */
   readonly #last = new Map<string, Promise<boolean>>();
 

@@ -7,8 +7,8 @@
 import { ApiError, hasReason } from '../../meta/api-error.ts';
 
 /**
- * When a store call times out, the requests that are queued behind it are checked against this limit. Those
- * that have waited longer are rejected immediately. The others are still sent to the store.
+ * The longest time that a request may have spent in a queue and still be sent to an unresponsive store. When
+ * a store call times out, queued requests that have waited longer than this are rejected immediately.
  */
 export const maxQueuedMs = 1000;
 

@@ -12,8 +12,9 @@ import { type EventFormat, type EventType, errorFrame } from '../responses/event
 import { type Selection, selectsConverted } from '../watch/selection.ts';
 
 /**
- * Returns a watch event format that leaves objects in their stored API version. `convertedFrames` reads these
- * events and converts the objects to the version that the client requested.
+ * Returns the event serializer for the first stage of a watch that needs a conversion webhook. Serializers
+ * are synchronous and cannot wait for a webhook, so this one writes each object in its stored API version.
+ * The second stage, `convertedFrames`, calls the webhook and produces the events that the client receives.
  */
 export function storedFormat({ bookmarkOf }: EventFormat): EventFormat {
   return {
@@ -86,7 +87,11 @@ async function frameOf(
   return matched ? format.frame('DELETED', previous) : undefined;
 }
 
-/** Returns the object's state before a change, with the resourceVersion of that change. */
+/**
+ * Returns the object as it was before an update, to find out whether it matched the watch's field selector
+ * then. If the update made it stop matching, the client gets this old state in a DELETED event. The old state
+ * carries the update's resourceVersion, so that the client resumes its watch from the right point.
+ */
 function previousOf(
   { key, revision }: CachedObject,
   { backend, served, request }: Call,

@@ -98,9 +98,9 @@ async function create(
   if (generated) call.audit.name = object.metadata.name;
   const more = review && object.metadata.annotations?.[podAnnotation];
   validateObject(served, object);
-  // A mutating webhook receives a task as a Pod, and may set fields that only Pods have. Those fields are
-  // stored in an annotation on the task. Set that annotation again after validation, so that the fields are
-  // not lost.
+  // Put back the gantry.dev/pod annotation. The validation step above strips it from a new Task, because
+  // clients may not set it. Here it comes from admission instead: mutating webhooks see the Task as a Pod,
+  // and any Pod-only fields that they set are stored in this annotation.
   if (more !== undefined)
     object.metadata.annotations = { ...object.metadata.annotations, [podAnnotation]: more };
   admit(call, object);

@@ -105,8 +105,9 @@ function decideDelete(call: Call, current: CachedObject, parameters: DeleteParam
 }
 
 /**
- * Raises a task's deletion grace period from zero to one second, unless the caller is a node agent or a
- * controller. Only those callers can know that the task has stopped or that its node no longer exists.
+ * Turns a forced delete (grace period 0) into a delete with a one-second grace period. With 0, a task would
+ * vanish from the API at once, while its containers might still be running. Only node agents and controllers
+ * may use 0, because only they can know that the task has stopped or that its node no longer exists.
  */
 function withGrace({ user }: Call, parameters: DeleteParameters): DeleteParameters {
   const knows = nodeNameOf(user) !== undefined || user.name === componentNames.controllers;
@@ -144,8 +145,9 @@ export async function removeNode(call: Call): Promise<ApiResponse> {
 }
 
 /**
- * Stores a ConfigMap that records when the node was removed. If an earlier node had the same name, its
- * ConfigMap is replaced.
+ * Revokes a removed node's certificates by recording the removal time in a ConfigMap. API servers reject
+ * every certificate that was issued to the node up to that time. If an earlier node with the same name was
+ * removed, its record is overwritten.
  */
 async function recordRemoval({ backend }: Call, removal: ReturnType<typeof removalOf>): Promise<void> {
   const { kinds, objects, clock, random } = backend;

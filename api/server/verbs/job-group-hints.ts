@@ -29,9 +29,8 @@ export async function withJobGroupHints<T>(call: Call, handle: (call: Call) => P
 }
 
 /**
- * Gantry's own job kinds have the same resource names as those in batch/v1, but a different API group. This
- * function warns that a batch/v1 list does not include them. Only kubectl gets the warning, because other
- * clients specify the API group explicitly.
+ * Warns that `kubectl get jobs` shows only batch/v1 Jobs, if gantry.dev Jobs exist too. The same applies to
+ * CronJobs. Only kubectl gets the warning, because other clients always specify the API group.
  */
 function warnOfGantryJobs({ backend, path: { resource, namespace }, request, user, warnings }: Call): void {
   const kind = ownKinds.find(({ plural }) => plural === resource);
@@ -60,8 +59,8 @@ function isUsersOwn(object: AnyObject): boolean {
 }
 
 /**
- * Looks for an object with the requested resource, namespace and name in the gantry.dev API group. Returns
- * the object's kind if the object exists and the user may read it.
+ * Decides whether a NotFound error for a batch/v1 Job or CronJob should point the user to a gantry.dev object
+ * with the same name. Returns the kind of that object if it exists and the user may read it.
  */
 function gantryKindWithName({
   backend,

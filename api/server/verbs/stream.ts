@@ -1,13 +1,12 @@
 /**
- * Handles streaming subresources of running tasks. The stream to the node agent is opened first, so that an
- * agent error reaches the client as a normal HTTP response. http/upgrade.ts then relays data between the
- * client and the agent.
+ * Handles the subresources that stream data to and from a running task:
  *
  * - GET or POST tasks/{name}/exec, attach and portforward.
  * - GET and POST tasks/{name}/messages: messages between a Mesos framework's executor and its scheduler.
  *
- * Each handler has a variant that takes an already loaded task, for kinds such as Pod that are served by
- * converting tasks.
+ * The API server connects to the node agent before it upgrades the client's connection, so that an agent
+ * error reaches the client as a normal HTTP response. http/upgrade.ts then relays data between the client and
+ * the agent.
  */
 import type { WebSocket } from 'ws';
 import type { Task } from '../../kinds/tasks/task.ts';

@@ -10,9 +10,10 @@ export async function taskOf(call: Call): Promise<Task> {
 }
 
 /**
- * Returns the task whose containers actually run the requested task. Usually this is the requested task
- * itself. If the requested task runs inside a Mesos executor, this is the executor's task. Throws ApiError
- * NotFound if either task does not exist.
+ * Returns the task that a log, exec, attach or port-forward request should connect to. Normally that is the
+ * task named in the URL. However, a Mesos task can run inside the containers of an executor, which is a
+ * separate Task object. In that case, the executor is returned. Throws ApiError NotFound if either object
+ * does not exist.
  */
 export async function runningTaskOf(call: Call): Promise<Task> {
   const task = await taskOf(call);

@@ -58,9 +58,9 @@ export async function updateObject(call: Call): Promise<ApiResponse> {
   // knows what an omitted field means.
   const isCustom = kind.storageVersion !== undefined;
   const { object } = await changeObject(call, (stored) => {
-    // The update may be attempted several times. Give each attempt its own copy of the request body, because
-    // an attempt modifies the body: it adds defaults and omitted empty fields, which depend on the stored
-    // object.
+    // This callback runs again if the update conflicts with another write. Each run modifies the request
+    // body, for example by filling in empty fields from the stored object. Work on a copy, so that a retry
+    // does not inherit values from an outdated stored object.
     const proposed = copyOf(body) as AnyObject;
     if (!isCustom) keepEmptyFields(schema.json, proposed, stored);
     return proposed;
@@ -129,8 +129,9 @@ export function requireVisibleToNode(call: Call, old: AnyObject): void {
 function proposedOf(call: Call, old: AnyObject, propose: Proposal): AnyObject {
   const { served } = call;
   // A node may normally update only objects that it may read, because errors could reveal an object's
-  // content. The `demand` subresource is exempt. Nodes call it to scale up a job, even one that they may not
-  // read. The request has no body, so it cannot be used to probe the job's content.
+  // content. POST jobs/{name}/demand is exempt. A node agent sends it to report that a client is trying to
+  // reach a job, so that the autoscaler can start a job that is scaled to zero. The node may have no read
+  // access to that job. The request has no body, so it cannot be used to probe the job's content.
   if (call.path.subresource !== 'demand') requireVisibleToNode(call, old);
   const proposed = propose(draftOf(old));
   const { uid, resourceVersion } = proposed.metadata;
@@ -150,9 +151,9 @@ function decideChange(
 }
 
 /**
- * Computes the result of an update like `decideChange`, but also runs admission webhooks and admission
- * policies. The webhooks and policies receive the full object with its defaults filled in. Any changes that
- * they make are validated afterward.
+ * Computes what to store for an update to which admission webhooks or admission policies apply. They see the
+ * object as it would be after the update, with defaults filled in. Mutating admission runs first, then the
+ * built-in validation, and then validating admission.
  */
 async function decideReviewed(
   call: Call,

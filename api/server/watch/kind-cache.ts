@@ -1,9 +1,9 @@
 /**
- * The watch cache for one kind: its current objects in key order, and a ring buffer of recent events from
- * which watches can resume.
+ * The watch cache for one kind. It holds the kind's current objects in key order, and a ring buffer of recent
+ * events from which watches can resume.
  *
- * Invariant: `objects` is the state at the last published revision, and the ring holds every event of the
- * kind after `oldestRevision`.
+ * Invariant: the objects reflect exactly the events that the cache has applied so far. The buffer has no
+ * gaps: it holds every event from its oldest retained revision onward.
  */
 import { endOfPrefix, SortedMap } from '../../store/sorted-map.ts';
 import type { Revision } from '../../store/store.ts';
@@ -181,9 +181,10 @@ export class KindCache {
     [this.#ring, this.#ringStart, this.#ringBytes] = [[], 0, 0];
     this.oldestRevision = revision;
     this.#facts = undefined;
-    // Count the cache reset as a change, but add no event for it to the buffer of recent events.
-    // `keysChangedAfter` then cannot tell which keys changed, and returns undefined. This is deliberate: it
-    // makes the callers rescan all objects.
+    // Some callers remember this counter and later ask which objects have changed since, to update a cached
+    // selector result, for example. After a reset, any object may have changed. Increment the counter without
+    // buffering an event. The buffer then holds fewer events than those callers have missed, which makes them
+    // rescan all objects.
     this.#changes++;
     for (const listener of this.#listeners) listener.onReset();
   }

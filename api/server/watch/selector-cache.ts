@@ -15,8 +15,8 @@ interface Remembered {
    */
   kind: Selection['kind'];
   /**
-   * The watch cache counts its changes. This was the count when `keys`, the set of objects that match the
-   * selector, was computed.
+   * The value of the watch cache's change counter when this selector result was computed. The next request
+   * with the same selector rechecks only the objects that have changed since then.
    */
   changes: number;
   keys: Set<string>;

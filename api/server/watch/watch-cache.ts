@@ -167,9 +167,10 @@ export class WatchCache {
   }
 
   /**
-   * Records a write that this API server has committed, and returns the written object. The object becomes
-   * visible in the cache only when its watch event arrives. If the store is embedded in the API server's
-   * process, the event has already arrived by the time of this call.
+   * Builds the cache's representation of an object that this API server has just written, and returns it. The
+   * object is set aside until the store's watch event for the write arrives, so that the cache does not have
+   * to decode it a second time. Readers of the cache see the object only after that event. With an in-process
+   * store, the event arrives before this call.
    */
   wrote(
     kind: Parameters<typeof storeKey>[0],
@@ -185,12 +186,10 @@ export class WatchCache {
 
   /**
    * Returns whether a client's resourceVersion was issued before the store was restored from a backup.
-   * `heldMs` is how long the client has had that resourceVersion. The result is true if both of these
-   * conditions hold:
-   * - The client received the resourceVersion before the cache last listed the store.
-   * - The resourceVersion is higher than the store's revision at the time of that list.
+   * `heldMs` is how long ago the client received it.
    *
-   * Together, the conditions show that the store's revision has decreased, which indicates a restore.
+   * For example, a client received revision 900 ten minutes ago, but the store was only at revision 700 when
+   * this cache loaded it five minutes ago. The store's revision has gone backward, which indicates a restore.
    */
   predatesRestore(revision: Revision, heldMs: number): boolean {
     return revision > this.#fillRevision && heldMs > this.#clock.monotonicMs() - this.#fillMs;

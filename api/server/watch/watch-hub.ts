@@ -159,9 +159,9 @@ export class WatchHub implements KindListener {
   }
 
   /**
-   * Schedules the next flush of watch events. The longer the current flush takes, the later the next one is
-   * scheduled. The flush's duration is measured in a setImmediate callback, which runs after the socket
-   * writes have finished.
+   * Sets the earliest time for sending the next batch of watch events. A batch that is slow to send delays
+   * the next one, so that the server spends at most about half of its time sending events. The sending time
+   * is measured in a setImmediate callback, which runs after the socket writes have finished.
    */
   #paceNext(group: Group): void {
     const startMs = this.#clock.monotonicMs();

@@ -18,8 +18,8 @@ export class WatchQueue implements AsyncIterable<Buffer> {
   readonly #endListeners: (() => void)[] = [];
 
   /**
-   * `initial` holds the serialized events to send before any live events. It is consumed lazily as the client
-   * reads.
+   * Creates the queue of events for one watch client. The client first receives the serialized events in
+   * `initial`, and then live events. `initial` is iterated only as fast as the client reads.
    */
   constructor(initial: Iterable<Buffer>) {
     this.#initial = initial;

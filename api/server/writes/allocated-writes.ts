@@ -23,7 +23,8 @@ import type { AllocationRecords } from './allocation-records.ts';
 export const maxAttempts = 16;
 
 /**
- * The node on which a new task is placed. `take` adds the task's requests to that node's allocated resources.
+ * Describes how to bind a task that is created with `spec.nodeName` already set. The transaction that creates
+ * the task also allocates its resources on that node.
  */
 export interface Placement {
   node: string;

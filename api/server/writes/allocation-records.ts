@@ -50,9 +50,10 @@ export class AllocationRecords {
   }
 
   /**
-   * Called after a write conflict on a node's allocation record, which lists the resources allocated on the
-   * node. Returns the version of the record that the retry should build on. `stored` is the version that was
-   * found in the store.
+   * After a write conflict, chooses which copy of a node's allocation record (the list of resources allocated
+   * on the node) the retry starts from. This implementation always chooses `stored`, the copy just read from
+   * the store. The subclass for multi-request transactions may instead choose a copy that includes the
+   * transaction's uncommitted changes.
    */
   after(_node: string, stored: AllocationRecord | undefined): AllocationRecord | PlannedRecord | undefined {
     return stored;
@@ -108,8 +109,9 @@ export class JointAllocationRecords extends AllocationRecords {
   }
 
   /**
-   * Does nothing. This instance lasts for only one transaction, so it does not need to remember which
-   * allocation records were written.
+   * The base class remembers each committed allocation record, so that later writes need not wait for the
+   * watch cache. This subclass is discarded after one transaction and has no later writes, so it remembers
+   * nothing.
    */
   override wrote(): void {}
 }

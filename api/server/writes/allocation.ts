@@ -108,11 +108,13 @@ export function readAllocation(record: AllocationRecord | PlannedRecord | undefi
 
 function writtenAllocation({ tasks, ...rest }: Allocation): WrittenAllocation {
   /**
-   * Groups the tasks that have equal resource allocations. Each group is stored under two keys:
+   * Tasks with equal resources share one entry, which keeps the stored record small. This map finds a task's
+   * entry in two ways:
    *
-   * - The allocation object. This is the fast lookup. It works for tasks that were decoded from the store,
-   *   because equal allocations are decoded to one shared object.
-   * - The allocation's JSON text. This finds the group for a newly added task, which has its own object.
+   * - By JavaScript object identity, which is fast. This works for tasks read from the store, because those
+   *   with equal resources already share one object.
+   * - By the JSON text of the resources. This is needed for a newly added task, which has an object of its
+   *   own.
    */
   const groups = new Map<TaskAllocation | string, AllocationGroup>();
   for (const [key, held] of Object.entries(tasks)) {
@@ -183,9 +185,9 @@ export interface NodeSpace {
    */
   volumeDirectory: string | undefined;
   /**
-   * Whether the node runs its tasks as plain processes instead of containers. Several nodes can run on one
-   * machine. If this is true, the node's tasks compete for host ports with the tasks of the other nodes on
-   * that machine.
+   * True if the node runs tasks as plain processes, without containers. Such a node shares its host ports
+   * with any other nodes on the same machine, so automatically assigned ports should differ between those
+   * nodes.
    */
   sharesPorts: boolean;
 }
@@ -234,8 +236,9 @@ export interface AllocationWrite {
 }
 
 /**
- * Builds a conditional write of a node's allocation record, consisting of a revision check and a store
- * operation. The write succeeds only if the stored record has not changed since `record` was read.
+ * Prepares a write of a node's allocation record, the store entry that lists the resources allocated to the
+ * node's tasks and volumes. The caller adds the result to a transaction. That transaction fails if the entry
+ * has changed since `record` was read.
  */
 export function allocationWrite(
   node: string,

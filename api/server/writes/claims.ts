@@ -1,7 +1,8 @@
 /**
- * A claim is a store key that reserves a unique value, such as a Service IP, for one object. Claims are
- * created and deleted in the same transaction that writes the object. The transaction fails if a new claim's
- * key already exists, so two objects never hold the same value.
+ * Ensures that a value such as a Service IP belongs to only one object at a time. Each value in use has its
+ * own store key, which this code calls a claim (unrelated to PersistentVolumeClaims). The transaction that
+ * writes an object also creates and deletes the keys for its values. It fails if a key to be created already
+ * exists.
  */
 import type { AnyKind, Claim } from '../../kinds/define-kind.ts';
 import { ApiError } from '../../meta/api-error.ts';
@@ -15,8 +16,9 @@ export interface ClaimChange {
   compares: Compare[];
   operations: Operation[];
   /**
-   * The cluster-wide unique values, such as Service IPs, that the object acquires in this write.
-   * `compares[i]` is the store transaction check for `taken[i]`.
+   * The unique values, such as Service IPs, that this write assigns to the object. They are in the same order
+   * as the transaction's checks that each value is still free, so a failed check identifies the value that is
+   * already in use.
    */
   taken: Claim[];
 }

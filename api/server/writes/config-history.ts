@@ -37,8 +37,9 @@ export async function configAtRevision(
   for (const kv of later.sort((left, right) => left.modRevision - right.modRevision)) {
     const { before, unreadable, time } = readVersion(kv);
     if (unreadable !== undefined) isLost = true;
-    // Each history entry holds the object as it was before one write. Skip an entry that has no such version,
-    // as for the write that created the object. Also skip writes from before the time `since`.
+    // Each history entry describes one write, and holds the object as it was before that write. Skip entries
+    // without an earlier state, such as the one for the object's creation. Also skip writes that are older
+    // than the caller may see (`since`), because they may belong to a deleted namespace with the same name.
     if (!before || time < since) continue;
     const then = new CachedObject(
       key,

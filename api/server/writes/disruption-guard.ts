@@ -34,8 +34,9 @@ export interface GuardedWrite {
 export type Guard = () => Promise<GuardedWrite>;
 
 /**
- * For each disruption budget, a store key records the latest disruption. This is the TTL of that key. It can
- * be short, because only transactions that are still in flight check the key.
+ * The TTL of the store key that detects concurrent evictions. Every eviction checks and rewrites one such key
+ * per disruption budget, so two evictions cannot both use the budget's last allowed disruption. The TTL can
+ * be short, because the key matters only to transactions that are still in flight.
  */
 const recordSeconds = 60;
 
@@ -67,10 +68,12 @@ export class DisruptionGuard {
   }
 
   /**
-   * Runs `act`, a write that terminates tasks, so that it cannot exceed a disruption budget. `act` must call
-   * the guard that it receives. The guard throws if a budget forbids the write. Otherwise it returns
-   * conditions and operations for `act` to add to its store transaction. They make the transaction fail if
-   * another write has used the same budget in the meantime.
+   * Protects disruption budgets during a write that terminates tasks. The caller supplies the write as the
+   * callback `act`, which is passed a `guard` function. The callback must:
+   *
+   * 1. Call `guard`, which throws if a budget forbids the terminations.
+   * 2. Add the revision checks and store operations from `guard` to its own transaction. The transaction then
+   * fails if another write has used the same budget in the meantime.
    */
   keep<T>(disruptions: readonly Disruption[], act: (guard: Guard) => Promise<T>): Promise<T> {
     const budgets = [

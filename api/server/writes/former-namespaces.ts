@@ -34,9 +34,9 @@ export interface NamespacedRead {
 }
 
 /**
- * Returns the earliest time (RFC 3339) for which the user may read a namespace's historical data, such as old
- * object versions. The limit hides the data of a deleted namespace that had the same name. Returns undefined
- * if there is no limit.
+ * Returns a cutoff time (RFC 3339) for reads of historical data, such as past states of objects. Older data
+ * must be hidden, because it may belong to a deleted namespace with the same name. Returns undefined if
+ * nothing has to be hidden, for example because the user may read this resource in all namespaces.
  */
 export async function historyStartTime(sources: Sources, read: NamespacedRead): Promise<string | undefined> {
   const namespace = confinedTo(sources, read);
@@ -53,9 +53,9 @@ export async function historyStartTime(sources: Sources, read: NamespacedRead): 
 }
 
 /**
- * Returns an error if a user who is limited to one namespace reads or watches from a revision before that
- * namespace was created. The error's reason is Expired, as for a compacted revision, which makes clients
- * relist.
+ * Keeps a user from reading a deleted namespace with the same name by asking for an old resourceVersion.
+ * Returns an error if the user has no cluster-wide access and `revision` is older than the namespace that
+ * exists now. The error's reason is Expired, as for a compacted revision, which makes clients relist.
  */
 export async function formerRevisionError(
   sources: Sources,
@@ -90,9 +90,9 @@ export function onNamespaceDeleted(sources: Sources, read: NamespacedRead, end: 
 }
 
 /**
- * A namespace can be deleted and then recreated with the same name. A user without cluster-wide permission
- * must not read data from the deleted one. If this restriction applies to the read, returns the current
- * Namespace. Otherwise returns undefined.
+ * A namespace can be deleted and recreated with the same name. Users without cluster-wide permission must not
+ * see data from the deleted one. For such a user, this returns the Namespace object that exists now, and the
+ * caller hides everything from before its creation. Returns undefined if the request needs no such cutoff.
  */
 function confinedTo(
   { cache, grants }: Sources,
@@ -100,9 +100,9 @@ function confinedTo(
 ): CachedObject | undefined {
   if (namespace === undefined) return undefined;
   const asked = subresource === undefined ? { verb: 'list' } : { verb: 'get', subresource };
-  // Limit a node to data from the current namespace's lifetime, even if the node has cluster-wide permission.
-  // A node reads only on behalf of existing tasks, so it never needs data from a deleted namespace of the
-  // same name.
+  // If a namespace was deleted and recreated, users with cluster-wide permission may read the history of the
+  // deleted one. Node agents may not, even with that permission. They read objects only for existing tasks,
+  // so they never need that history.
   const readsAll =
     nodeNameOf(user) === undefined && authorize({ user, group, resource, ...asked }, grants).allowed;
   return readsAll ? undefined : cache.kind(names.Namespace).get(namespace);

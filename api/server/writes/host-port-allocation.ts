@@ -59,8 +59,9 @@ export function withAllocatedPorts(task: Task, { tasks }: Allocation, apart?: st
 }
 
 /**
- * Returns all ports in the range for dynamic host ports, in the order in which to try them. The first port is
- * derived from a hash of the task's namespace and job name.
+ * Returns all ports that can be assigned automatically, in the order in which to try them. The starting port
+ * is a hash of the task's namespace and job name. The tasks of a job therefore usually get the same port on
+ * every node, and can share one EndpointSlice.
  */
 function candidates({ metadata, spec }: Task, apart = ''): number[] {
   const { first, count } = dynamicHostPorts;

@@ -74,7 +74,10 @@ export interface ChangeOptions extends WriteOptions {
    * preconditions and store operations, which are added to the write's transaction.
    */
   guard?: Guard;
-  /** The author of the change. If set, the object's previous state is recorded in the history. */
+  /**
+   * Who makes this change, and when, as shown by `gantry history`. Every history entry needs an author, so a
+   * write without one is left out of the object's history.
+   */
   author?: Author | undefined;
   /**
    * The user making the write, for enforcing the namespace's storage limits. If unset, the limits do not
@@ -90,8 +93,8 @@ export interface CreateOptions extends ChangeOptions {
 /** Receives a notification for each committed write. */
 export interface WriteObserver {
   /**
-   * Called after an object is written. `author` is set only if the write added an entry to the object's
-   * version history.
+   * Reports a committed write, so that it can be recorded for `gantry timeline`. `author` says who made the
+   * write. It is set only if the write was also recorded for `gantry history`.
    */
   note(write: ObjectChange & { kind: AnyKind; author?: Author | undefined }): void;
 }
@@ -273,8 +276,10 @@ export class ObjectStore {
   }
 
   /**
-   * Updates an object like the `change` method, but for a `decide` callback that is slow and asynchronous,
-   * such as one that calls webhooks. The object is not locked while `decide` runs.
+   * Updates or deletes an object when working out the change is slow, for example because it calls admission
+   * webhooks. The `decide` callback gets the current object and produces the change. The object is not locked
+   * while the callback runs. If another write changes the object meanwhile, the callback runs again with the
+   * new state.
    */
   async changeAfter(
     kind: AnyKind,

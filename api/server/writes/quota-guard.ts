@@ -88,9 +88,12 @@ export class QuotaGuard {
   }
 
   /**
-   * Enforces ResourceQuotas while the callback `act` creates a new object. If any quota applies to the
-   * object, `act` receives a `guard` function that checks the quotas. `act` must call it, and add the
-   * revision checks and store operations that it returns to the transaction that creates the object.
+   * Enforces ResourceQuotas while an object is created. The caller supplies the create operation as the
+   * callback `act`. If any quota applies, the callback is passed a `guard` function, and must:
+   *
+   * 1. Call `guard`, which throws if the object would exceed a quota.
+   * 2. Add the revision checks and store operations from `guard` to its own transaction. The transaction then
+   * fails if another create has used the quota in the meantime.
    */
   keep<T>(addition: Addition, act: (guard?: Guard) => Promise<T>): Promise<T> {
     const namespaces = this.#limitedNamespaces(addition);

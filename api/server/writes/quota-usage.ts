@@ -16,8 +16,8 @@ import type { WatchCache } from '../watch/watch-cache.ts';
 type Kind = ServedKind['kind'];
 
 /**
- * A quota can limit the object count of any kind. The kinds in this list also consume other resources that a
- * quota can limit, such as a task's CPU requests.
+ * The kinds whose quota usage depends on what is in each object, such as a Task's CPU requests or a
+ * PersistentVolumeClaim's size. For all other kinds, a quota only counts the objects.
  */
 const withAmounts = [names.Task, names.PersistentVolumeClaim, names.Service].map(kindId);
 const hasAmounts = (kind: Kind): boolean => withAmounts.includes(kindId(kind));
@@ -55,9 +55,9 @@ export class QuotaUsage {
     const parsed = quota.parse<ResourceQuota>();
     const used: ResourceAmounts = {};
     const ends = this.#kindsOf(parsed).map((kind) => {
-      // Create the `usage` function only once per quota. Each object in the watch cache remembers what
-      // `usage` returned for it, and uses the function itself as the lookup key. With a new function, the
-      // usage of every object would be computed again.
+      // This function computes how much of the quota one object uses. Define it once and reuse it for every
+      // object and event. The watch cache memoizes results per function, so passing a new closure each time
+      // would recompute them.
       const usage = (object: AnyObject): ResourceAmounts => usageIn(parsed, kind, object);
       // Also count Services in kube-system. The Service that exposes a Gateway is created there, but counts
       // against the quota of the Gateway's namespace.

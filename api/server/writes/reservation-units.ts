@@ -18,8 +18,8 @@ import type { Task } from '../../kinds/tasks/task.ts';
 import { addAmounts, type ResourceAmounts } from '../../meta/quantity.ts';
 
 /**
- * The resources that a task holds on its node. Includes only the fields needed to compute how much of a
- * Reservation's capacity is in use.
+ * One task's entry in a node's list of allocated resources, reduced to the fields that Reservation accounting
+ * needs.
  */
 interface Held {
   requests: ResourceAmounts;
@@ -30,12 +30,11 @@ interface Held {
 type Tasks = Readonly<Record<string, Held>>;
 
 /**
- * `reservedTasks` run in the capacity that a Reservation holds on a node. This function adds to `sum` what
- * they use beyond that capacity:
- * - their count toward the node's pod limit
- * - any requests in excess of the reserved capacity
- *
- * It does not add the reserved capacity itself.
+ * Adds tasks that run in a Reservation's capacity to `sum`, the total resources allocated on a node. The
+ * reserved capacity is counted separately, so adding their full requests would count it twice. Only two
+ * things are added:
+ * - One pod per task, toward the node's pod limit.
+ * - Any requests that exceed the reserved capacity.
  */
 export function addTasksInUnits(sum: ResourceAmounts, tasks: Tasks, reservedTasks: readonly Held[]): void {
   for (const { requests } of reservedTasks) addAmounts(sum, requestsOutsideUnit(requests));

@@ -61,8 +61,9 @@ const allowances = {
    */
   controllers: 1.25,
   /**
-   * Small updates get the highest storage limit of all writes. A user can therefore still scale down a job
-   * after controllers have filled the namespace up to their own limit.
+   * An update that grows an object by at most 1 KiB is allowed until the namespace reaches 150% of its
+   * storage limit. Controllers can fill a namespace only to 125%, so a user still has room to scale down a
+   * job.
    */
   smallUpdates: 1.5,
 };
@@ -74,9 +75,9 @@ const smallUpdateBytes = 1024;
  */
 const burstSeconds = 300;
 /**
- * The burst size of a namespace's write rate limit, for updates that do not make an object larger. The size
- * in bytes is this number of seconds multiplied by the allowed bytes per second. Such updates are rate
- * limited too, because each one stores a full new copy of the object.
+ * How many seconds' worth of its write rate limit a namespace may use in one burst, for updates that do not
+ * grow an object. This is more than other writes get, so these updates still succeed when the others are
+ * throttled. They cannot be unlimited, because each update stores a full new copy of the object.
  */
 const shrinkingBurstSeconds = 360;
 

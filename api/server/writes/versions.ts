@@ -157,7 +157,8 @@ function packed(parts: readonly Buffer[]): Buffer {
 }
 
 /**
- * Returns whether a change counts as a new version. Changes to only the status, labels or annotations do not.
+ * Returns whether an update should get an entry in `gantry history`. An update that changes only the status,
+ * labels or annotations should not.
  */
 function isOtherVersion(before: AnyObject, next: AnyObject): boolean {
   if (before.metadata.generation !== next.metadata.generation) return true;

@@ -52,8 +52,8 @@ export function decideDelivery(all: readonly ObjectNotification[], nowMs: number
 export interface DeliveryResult {
   isSent: boolean;
   /**
-   * If sending failed, the reason. If the notification reached only some recipients, the recipients that were
-   * rejected.
+   * A message that describes what went wrong, if anything. It can be set even if `isSent` is true, for
+   * example when a mail server rejected only some of the recipients.
    */
   error?: string | undefined;
 }

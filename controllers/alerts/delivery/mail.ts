@@ -7,7 +7,10 @@ import { decodeSecretValues } from './secret-values.ts';
 
 export interface Mail {
   to: readonly string[];
-  /** Used in the Message-ID header, so that recipients can detect duplicates. */
+  /**
+   * The ID of the alert message, which stays the same when the message is resent. It goes into the Message-ID
+   * header, so that recipients can detect duplicates.
+   */
   id: string;
   subject: string;
   text: string;

@@ -23,8 +23,8 @@ export interface AlertPayload {
   message: string;
   since: string;
   /**
-   * The alert types that were resolved. Set only in a `Recovered` notification. A type is omitted if another
-   * alert of that type is still active.
+   * In a `Recovered` notification, the types of alert that have ended for this object, such as `Failed` or
+   * `Stuck`. If the object had two `Stuck` alerts and only one has ended, `Stuck` is not listed.
    */
   after?: string[];
   /** A suggested `gantry` command for investigating the alert. */

@@ -116,9 +116,9 @@ async function deliver(
         .flatMap((object) => notificationsFor(object, receiver)),
     );
     const { pending, waitMs } = decideDelivery(all, clock.now());
-    // Each notification is about an object, and that object lists the receivers of its alerts. Skip the
-    // notification if the object has stopped listing this receiver, which can happen while the object is
-    // being deleted. Such a notification cannot be sent, and would block the notifications of other objects.
+    // The receiver's address comes from `spec.notify` of the object that the alert is about, such as a Job.
+    // Skip a notification if its object no longer has this receiver there, which can happen during deletion.
+    // With no address to send to, it would block the notifications of other objects.
     const notifications = pending.filter(({ object }) => receiverIn(object, receiver));
     const known = notifications[0] && receiverIn(notifications[0].object, receiver);
     if (!known) return undefined;
@@ -141,8 +141,8 @@ async function deliver(
   }
   await recordAttempt(unwritten.get(key)!, client);
   unwritten.delete(key);
-  // If `before` is set, this reconcile sent nothing. It only recorded the result of an earlier delivery
-  // attempt. Requeue, so that any newer notifications are sent.
+  // If this reconcile only saved the result of an earlier delivery attempt, it has sent nothing. Requeue in
+  // that case, because newer notifications may be waiting.
   return before && { requeueAfterMs: busyMs };
 }
 

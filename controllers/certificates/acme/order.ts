@@ -37,7 +37,10 @@ export interface OrderOptions {
   request: Buffer;
   /** The URL of an existing order to resume. */
   known?: string | undefined;
-  /** Called with the URL of a new order, before any challenge is attempted. */
+  /**
+   * Saves the URL of a newly created ACME order, so that a later attempt can resume that order. Called before
+   * any challenge is attempted.
+   */
   onOrder: (url: string) => Promise<void>;
   solver: ChallengeSolver;
   clock: Clock;

@@ -76,8 +76,9 @@ export function filesFor(
     [paths.challenges, lines(challenges)],
     ...[...certificates].map(([secret, { pem }]): [string, string] => [paths.certificateOf(secret), pem]),
     [paths.ownCertificate, ownCertificate],
-    // This file holds the CA that verifies the TLS certificates of backends. Until that CA is known, write
-    // the proxy's own self-signed certificate instead, so that no backend is trusted.
+    // HAProxy verifies the TLS certificates of backends against the CA certificate at this path. If the CA
+    // certificate has not been loaded yet, use the proxy's own self-signed certificate in its place. It has
+    // signed no backend's certificate, so no backend is trusted.
     [paths.serviceAuthority, serviceAuthority ?? ownCertificate],
     // This file lists the TLS certificates. HAProxy treats the first entry as the default, and serves it when
     // no other certificate matches the SNI name.

@@ -39,7 +39,11 @@ export function createCommandSender(clock: Clock): SendCommand {
     });
 }
 
-/** Joins commands into as few lines as possible. A command with a payload (`<<`) gets its own line. */
+/**
+ * Batches commands for HAProxy's runtime API by joining them with `;`. This saves round trips, because each
+ * resulting line is sent over a new connection. A command with a multi-line payload (marked by `<<`) is never
+ * joined with others.
+ */
 export function linesOf(commands: readonly string[]): string[] {
   const lines: string[] = [];
   let open: string | undefined;

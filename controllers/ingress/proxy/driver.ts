@@ -66,14 +66,17 @@ export class Driver {
   }
 
   /**
-   * Whether any Service is using one of HAProxy's preconfigured spare backends. Such a Service gets a backend
-   * under its own name only at the next reload.
+   * Whether HAProxy needs a reload to show the right backend names in its logs and metrics.
+   *
+   * HAProxy cannot add a backend at runtime, so its configuration includes empty backends named `spare-0`,
+   * `spare-1` and so on. A new Service borrows one of them, and appears under that name until the next
+   * reload.
    */
   get usesSpareBackends(): boolean {
     return (this.#running?.aliases.size ?? 0) > 0;
   }
 
-  /** The names of the backends that HAProxy is currently running. */
+  /** The names of all backends that HAProxy currently has, whether or not they are healthy. */
   get backends(): string[] {
     return [...(this.#running?.backends.keys() ?? [])];
   }
@@ -100,9 +103,11 @@ export class Driver {
   }
 
   /**
-   * Applies the routes to HAProxy. If `tidily` is true, always reloads HAProxy instead of using its control
-   * socket. Throws ApiError ServiceUnavailable if HAProxy does not respond or fails to load the routes, in
-   * which case the caller should retry.
+   * Applies the routes to HAProxy, without reloading it if possible. Throws ApiError ServiceUnavailable if
+   * HAProxy does not respond or fails to load the routes. The caller should then retry.
+   *
+   * Set `tidily` to force a reload, which cleans up backend names. A Service that was added without a reload
+   * appears in logs and metrics under a temporary name such as `spare-0`.
    */
   async apply(wanted: Routes, { tidily = false } = {}): Promise<void> {
     const routes = withStandbys(wanted);

@@ -92,23 +92,21 @@ const selectSiteDirectives = (
   ${action} set-var(txn.site) str(${port}/),map_str(${hosts}) if !{ var(txn.site) -m found }`;
 
 /**
- * Returns the HAProxy directives that route an HTTP request.
+ * Returns the HAProxy directives that choose the backend for an HTTP request. They select the most specific
+ * host that has rules. Among that host's rules, an exact path beats a prefix, and a longer prefix beats a
+ * shorter one.
  *
- * The path is normalized first, and backends receive the normalized path. `%2F` is forwarded unchanged,
- * because some applications need it. Other applications decode it, so the proxy treats it as a slash when it
- * matches rules. A request is rejected if its normalized path could still escape the matched prefix.
+ * Normalization: rules and backends see the normalized path, so `/a//b/../c` becomes `/a/c`. A path that
+ * could still escape its prefix, such as `/a/..%2Fb`, is rejected. `%2F` is forwarded unchanged, because some
+ * applications need it. Others decode it, so it counts as a slash when rules are matched.
  *
- * The proxy then selects the most specific host that has rules. Among that host's rules, an exact path beats
- * a prefix, and a longer prefix beats a shorter one.
+ * ACME: the proxy responds to HTTP-01 challenges (RFC 8555, section 8.3) itself, even if a prefix rule
+ * matches. The exception is a challenge whose exact path has a rule. Other ACME clients create such rules to
+ * receive their own challenges.
  *
- * The proxy responds to ACME HTTP-01 challenges (RFC 8555, section 8.3) itself, even if a prefix rule
- * matches. However, a rule for the exact challenge path takes precedence. That rule comes from another ACME
- * client, which responds to its own challenges.
- *
- * Most requests need no normalization, and their rule simply forwards to one backend. These requests take a
- * fast path, in which the `allow` action ends processing early. All other requests are normalized and looked
- * up again. Evaluating one regular expression costs more than the whole fast path. Each regular expression
- * therefore runs only if a plain comparison shows that it is needed.
+ * Performance: most requests already have a normalized path and are simply forwarded to one backend. For
+ * them, `http-request allow` skips the remaining `http-request` directives. One regular expression costs more
+ * than all the directives up to that point, so each is guarded by a cheap string comparison.
  */
 const routeRequestDirectives = (
   site: string,

@@ -62,8 +62,9 @@ export const routeCounters = [
 ];
 
 /**
- * The label names of the per-route Prometheus counters. The name of a routing rule consists of these four
- * parts, in this order. The proxy splits that name to get the label values.
+ * The label names of the per-route Prometheus counters. The proxy gets the label values by splitting a
+ * routing rule's name at the slashes, so the order matters. For example, `HTTPRoute/default/shop/0` gives
+ * kind="HTTPRoute", route_namespace="default", route="shop" and rule="0".
  */
 export const routeLabels = ['kind', 'route_namespace', 'route', 'rule'];
 

@@ -7,9 +7,11 @@
  */
 
 /**
- * Returns the Lua script with which HAProxy executes plans. A plan describes how to handle a request that
- * needs more than forwarding to one backend (see ../plans.ts). `plans` and `hosts` are the paths of HAProxy
- * maps, which can be updated at runtime.
+ * Returns the Lua script that HAProxy runs for advanced routing, such as header matching, redirects and
+ * traffic splitting. The arguments are the paths of two HAProxy map files, whose entries can be updated at
+ * runtime:
+ * - `plans` holds the routing instructions of each rule that uses such features (see ../plans.ts).
+ * - `hosts` maps host names to virtual hosts. The script uses it to match wildcard host names.
  */
 export const planScript = ({ plans, hosts }: { plans: string; hosts: string }): string => `
 local plans = Map.new("${plans}", Map._str)

@@ -20,8 +20,9 @@ import type {
 } from '../plans.ts';
 
 /**
- * Serializes a request handling plan (see ../plans.ts) as text. `nameOf` maps a backend to its name in the
- * running HAProxy process.
+ * Encodes one route rule's instructions (what to match, what to modify and where to forward) as a line of
+ * text. HAProxy's Lua script parses that text to handle requests. `nameOf` translates a backend's name to the
+ * name that HAProxy currently uses for it, which may be a temporary one such as `spare-0`.
  */
 export function planText(plan: Plan, nameOf: (backend: string) => string = (name) => name): string {
   const { when = {}, otherwise, rule, otherRule, redirect, sharing, copies = [], timeoutMs, shares } = plan;

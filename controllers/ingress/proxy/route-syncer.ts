@@ -133,9 +133,10 @@ export class RouteSyncer {
   }
 
   /**
-   * Returns the certificate of the cluster's service CA, which is needed to verify the TLS certificates of
-   * backends. While any backend needs verification, each call fetches the CA certificate again. One fetch is
-   * not enough, because the CA is created only on first use and may be rotated later.
+   * Returns the CA certificate with which the proxy verifies the TLS certificates of backends.
+   *
+   * While any backend needs verification, the certificate is read from its ConfigMap on every call. The CA
+   * does not exist until the first task requests a certificate from it, and it may be rotated later.
    */
   async #serviceCaFor({ backends }: Routes): Promise<string | undefined> {
     const isVerified = [...backends.values()].some((servers) =>

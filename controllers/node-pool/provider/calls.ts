@@ -42,9 +42,9 @@ export class ProviderCalls {
   readonly #options: ProviderOptions;
   readonly #shared = new InFlightLimit(sharedCallsAtOnce);
   /**
-   * Per-pool limits on concurrent calls to the machine provider, keyed by node pool name. A call can run
-   * under either its pool's limit or the limit that all pools share. Each pool can therefore always run one
-   * call that provisions machines and one that releases them, even when the shared limit is reached.
+   * Gives each node pool, by name, two dedicated slots for calls to its machine provider: one for
+   * provisioning and one for releasing. These are in addition to the slots that all pools share, so a busy
+   * pool cannot starve the others.
    */
   readonly #own = new Map<string, Record<Verb, InFlightLimit>>();
   /**
@@ -59,7 +59,8 @@ export class ProviderCalls {
   }
 
   /**
-   * Sets the callback that receives the pool's name when a call finishes, replacing any previous callback.
+   * Sets the callback to run whenever a call to a machine provider finishes. The controller uses it to
+   * reconcile the node pool that made the call, whose name is the argument. Replaces any previous callback.
    */
   onCallFinished(onEnd: (pool: string) => void): void {
     this.#onEnd = onEnd;
@@ -93,9 +94,9 @@ export class ProviderCalls {
       call.result = result.ok ? result : { ok: false, message: `${failureOf[verb]}: ${result.message}` };
       this.#onEnd(name);
     };
-    // Queue the provider call in two concurrency limiters: one for this node pool, and one that all pools
-    // share. The call runs only once, in whichever limiter has capacity first. If one pool's provider hangs
-    // and fills the shared limiter, other pools can still make calls through their own limiters.
+    // The provider call needs just one free slot: either this pool's dedicated slot, or one that all pools
+    // share. Wait for both at once. The first to become free makes the call, and the other does nothing. A
+    // hanging provider that fills all shared slots thus cannot block other pools.
     void this.#ownOf(name)[verb].run(callOnce);
     void this.#shared.run(callOnce);
   }

@@ -65,8 +65,9 @@ function resourceChart(
     lines: [
       ...line('used', '--running', used),
       ...line('requested', '--succeeded', scaled(`${resource}Requests`)),
-      // Draw a line for the sum of the tasks' limits, but only if the chart has no capacity line. Charts that
-      // show capacity leave the sum out, because nothing enforces it.
+      // Draw one line as the ceiling. For a node or the cluster, that is the capacity. The sum of the tasks'
+      // limits is no ceiling there, because it may exceed the capacity. Charts without a capacity, such as a
+      // job's, show the sum of the limits.
       ...(capacity ? [] : line('limit', '--pending', scaled(`${resource}Limits`), true)),
       ...line('capacity', '--quiet', capacity, true),
     ],
@@ -137,9 +138,9 @@ function isWrong({ isWarning, kind }: TimelineEntry, isOfOne: boolean): boolean 
 }
 
 /**
- * Returns the label of a marker on a chart. The label normally starts with the name of the affected object,
- * as in `n2 not ready`. The name is omitted if the chart is about that kind of object. For example, a job's
- * chart shows a change to the job as `image web:1.8 → web:1.9`.
+ * Returns the label for an event that is marked on a chart. The label starts with the name of the object that
+ * the event is about, as in `n2 not ready`. The name is left out for a job's event on a job's chart, a node's
+ * event on a node's chart, and so on. An example is `image web:1.8 → web:1.9`.
  */
 function markText({ kind, name, what, details, user }: TimelineEntry, of: MeasurementScope): string {
   const [, field, change] =

@@ -8,8 +8,8 @@ export interface LogArchive {
   /** Writes a file, replacing any existing file with that name. */
   put(name: string, bytes: Buffer): Promise<void>;
   /**
-   * Returns the sorted names that start with `prefix`, which must end in a slash. A missing directory gives
-   * an empty list.
+   * Lists all log files below a directory of the archive, as sorted paths relative to the archive's root.
+   * `prefix` is the directory, and must end in a slash. The list is empty if the directory does not exist.
    */
   list(prefix: string): Promise<string[]>;
   get(name: string): Promise<Buffer>;

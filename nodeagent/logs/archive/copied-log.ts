@@ -58,13 +58,15 @@ function directoryOf({ namespace, task, uid, container }: LogOwner): string {
 export interface CopyQuery extends LogQuery {
   previous: boolean;
   /**
-   * The number of bytes to skip at the start of the log. The count refers to the output that the client
-   * receives, not to the stored log.
+   * The number of bytes to skip at the start of the log. Bytes are counted in the text that `gantry logs`
+   * would print. The archived files have different offsets, because they are compressed and may hold metadata
+   * for each line.
    */
   offsetBytes?: number | undefined;
   /**
-   * If the log starts before this time, it is reported as not found. The option is ignored for tasks that run
-   * as host processes, because their logs have no timestamps.
+   * Hides logs that began before this time, by reporting them as not found. This keeps the users of a
+   * recreated namespace from reading the logs of the deleted namespace that had the same name. It has no
+   * effect on the logs of tasks that run as host processes, which have no timestamps.
    */
   notBeforeMs?: number | undefined;
 }

@@ -14,8 +14,8 @@ export interface LogCheckpoint {
   /** The number of chunks of the log that have been copied to the log archive. */
   pieces: number;
   /**
-   * `offset` is the number of bytes already read from the log file. `head` identifies that file by its first
-   * bytes, in base64.
+   * Where copying resumes: at byte `offset` of the log file whose first bytes are `head` (in base64). The
+   * file is identified by its content because log rotation changes its name.
    */
   offset: number;
   head: string;
@@ -27,7 +27,10 @@ export const logStart: LogCheckpoint = { pieces: 0, offset: 0, head: '', time: '
 
 export interface LogChunk {
   bytes: Buffer;
-  /** The timestamp of the chunk's first line. 0 for plain-text logs. */
+  /**
+   * The timestamp of the chunk's first line. 0 if the task runs as a host process, because its output is then
+   * logged as is, without timestamps.
+   */
   fromMs: number;
   /** The position in the log just after this chunk. */
   next: LogCheckpoint;

@@ -95,9 +95,9 @@ export class OtlpExport implements LogDestination {
       'k8s.container.restart_count': start,
     });
     const nowNs = BigInt(Math.round(clock.now())) * 1_000_000n;
-    // Compute a fallback timestamp for log lines that have none: the current time, plus one nanosecond for
-    // each byte that precedes this chunk in the log file. Chunks that are sent at the same time thus get
-    // different timestamps.
+    // Lines without a timestamp are exported with the current time. Loki drops identical lines that have
+    // identical timestamps, and two batches of lines may be exported in the same millisecond. To keep their
+    // timestamps apart, add the batch's byte offset in the log file, as nanoseconds.
     const placeNs = nowNs + BigInt(next.offset - bytes.length);
     let lastNs = 0n;
     const logRecords = wholeLines(bytes, format).map(({ time, stream, text }) => {

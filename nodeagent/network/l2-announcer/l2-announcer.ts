@@ -33,7 +33,10 @@ export interface L2AnnouncerOptions {
 }
 
 const renewMs = (announcerTimeoutSeconds * 1000) / 4;
-/** How often to check the node's network interfaces while the node is not announcing any IP addresses. */
+/**
+ * How often an idle node (one that announces no load balancer IPs) rereads its subnets. The node publishes
+ * them so that the controller knows which IPs it could announce.
+ */
 const idleMs = 30_000;
 
 /**

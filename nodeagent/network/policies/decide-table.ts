@@ -21,7 +21,9 @@ import { rangeFamily, spanText } from '../../../lib/ip-address.ts';
 import { type FamilySyntax, ofFamily, syntaxByFamily } from '../ip-family.ts';
 
 export interface AddressSet {
-  /** Whether the elements are address and port pairs (`10.64.0.5 . 8080`) instead of plain addresses. */
+  /**
+   * Whether this nftables set holds address and port pairs (`10.64.0.5 . 8080`) instead of plain addresses.
+   */
   hasPorts: boolean;
   elements: ReadonlySet<string>;
 }

@@ -28,7 +28,7 @@ import type { RangeData } from './range-data.ts';
 
 export interface NodeRoutesOptions {
   ranges: Pick<RangeData, 'own' | 'others' | 'isLive' | 'onChange' | 'copy'>;
-  /** The node's address in the IP family that this instance manages. */
+  /** The node's IP address. Its IP family decides whether IPv4 or IPv6 routes are managed. */
   address: string;
   mode: RouteMode;
   logger: Logger;
@@ -98,7 +98,7 @@ export class NodeRoutes {
 
   /** Starts the sync loop. Resolves after the first attempt, even if it failed. */
   async start(): Promise<void> {
-    // Ignore a failure of the first sync. The sync loop retries the sync and logs any error.
+    // If installing the routes fails here, carry on. The background loop tries again and logs the error.
     await this.#step().catch(() => {});
     this.#options.ranges.onChange(() => this.#loop.wake());
     this.#loop.start();

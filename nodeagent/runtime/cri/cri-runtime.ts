@@ -59,9 +59,9 @@ export interface CriRuntimeOptions {
   endpoint?: string;
   clock?: Clock;
   /**
-   * A background scan that finds the host files that ordinary users cannot read. These files must be hidden
-   * from containers. The scan stops when the runtime closes. If unset, the runtime hides only the files that
-   * node-files.ts finds.
+   * The background scanner that searches all of /usr for files that ordinary users cannot read. Containers
+   * without an image see the host's /usr, so the runtime hides those files from them. Without a scanner, only
+   * the usual locations of keys and configuration are searched. The runtime stops the scanner when it closes.
    */
   privateFiles?: PrivateFileScan;
 }
@@ -275,7 +275,8 @@ export class CriRuntime implements Runtime {
     const made = await readdir(join(this.#options.rootDirectory, 'c')).catch(() => []);
     const containers = await this.#engine.containers();
     const inUse = new Set(containers.map(({ podSandboxId }) => podSandboxId));
-    // An agent that was killed may have left a sandbox with no containers.
+    // Also list pod sandboxes that have no containers, so that the agent's orphan cleanup deletes them. An
+    // agent that was killed may have left one behind.
     const empty = (await this.#engine.sandboxes()).filter(({ id }) => !inUse.has(id));
     const known = [...containers, ...empty];
     return [...new Set([...made, ...known.map(({ labels: ownLabels }) => ownLabels[labels.cid] ?? '')])];

@@ -78,8 +78,9 @@ export class EngineImages {
       try {
         const [root, archive] = [join(scratch, 'rootfs'), join(scratch, 'archive')];
         makeSkeleton(root);
-        // Put busybox in the image's /usr. Pod sandboxes need busybox to run their pause process. Ordinary
-        // containers do not see it, because the host's /usr is mounted over the image's /usr.
+        // Add busybox to the skeleton image, so that pod sandboxes can run their pause process from it.
+        // Containers that specify no image also start from the skeleton image. Placing busybox in /usr hides
+        // it from them, because they get the host's /usr mounted there.
         await runCommand('sh', ['-c', 'cp -L "$(command -v busybox)" "$0"', join(root, 'usr/busybox')]);
         await symlink('busybox', join(root, 'usr/sh'));
         await symlink('busybox', join(root, 'usr/sleep'));

@@ -31,9 +31,10 @@ export async function writeEngineNetwork(
 }
 
 /**
- * Returns a shell script that acts as a CNI plugin. The script gets two inputs from its environment.
- * `CNI_ARGS` holds the UID of the pod sandbox, which is the task's UID. `CNI_NETNS` is the path of the
- * sandbox's network namespace file.
+ * Returns the source of a minimal CNI plugin that makes a pod sandbox use its task's network. The agent has
+ * already configured a network namespace for the task. The script only bind-mounts that namespace over the
+ * sandbox's empty one (`CNI_NETNS`), and reports its IP address. It finds the namespace by the pod UID in
+ * `CNI_ARGS`, which is the task's UID.
  */
 const plugin = (directory: string): string => `#!/bin/sh
 set -e

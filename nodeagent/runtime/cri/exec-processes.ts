@@ -19,7 +19,11 @@ const pollMs = 20;
 const runcInitCmdline = 'runc\0init\0';
 const findTimeoutMs = 5000;
 
-/** Returns the processes in a container's cgroup directory whose parent is outside that cgroup. */
+/**
+ * Returns the PIDs of a container's main process and its exec commands, without their children. They are
+ * recognized by having a parent outside the container's cgroup, `group`. Comparing this list before and after
+ * an exec reveals the PID of the new command.
+ */
 export async function topLevelProcesses(group: string): Promise<number[]> {
   const pids = await processesIn(group);
   const parents = await Promise.all(pids.map(parentOf));
@@ -31,8 +35,8 @@ export interface ExpectedExec {
   /** The PIDs that were in the container before the command was started. */
   known: readonly number[];
   /**
-   * The command line to look for in the container. If several exec commands start at the same time, their
-   * arguments tell their processes apart.
+   * The exec command and its arguments. They are compared with the command line of each new process in the
+   * container, to pick the right process when several execs start at the same time.
    */
   command: readonly string[];
   /** An AbortSignal that fires when the command has exited or has failed to start. */

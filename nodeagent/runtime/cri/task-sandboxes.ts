@@ -27,9 +27,11 @@ export class TaskSandboxes {
   }
 
   /**
-   * Removes the pod sandboxes that a container deletion has left empty. `containers` lists the containers
-   * that were just deleted. Only their sandboxes are checked, along with the sandbox that was created for
-   * container `cid`.
+   * Call this after deleting the container with agent ID `cid`, to remove its pod sandbox if that is now
+   * empty. `containers` holds what the CRI engine listed for that ID before the deletion.
+   *
+   * The list is empty if the agent created a sandbox for the container but never the container itself. Such a
+   * sandbox is found by its label, which holds `cid`.
    */
   async removeEmpty(cid: string, containers: readonly ListedContainer[]): Promise<void> {
     for (const { id, labels: its } of await this.#engine.sandboxes()) {

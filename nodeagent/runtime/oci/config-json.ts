@@ -37,8 +37,9 @@ export interface OciConfigInputs {
   host: HostFacts;
   rootPath: string;
   /**
-   * The path at which the host's sysfs is mounted without its submounts. This path is bind-mounted into the
-   * container. If unset, the container mounts its own sysfs.
+   * A host directory to bind-mount as the container's /sys. It holds the host's sysfs, without submounts. It
+   * is needed when the kernel forbids the container to mount a new sysfs, because the container's user
+   * namespace does not own its network namespace. If unset, the container mounts a new sysfs.
    */
   sysfs?: string | undefined;
   /** Whether runc needs UID and GID mappings in the config even when joining an existing user namespace. */

@@ -41,10 +41,12 @@ export interface ExecTerminal {
    */
   file: string;
   /**
-   * Sets the initial terminal size. Must be called before the exec command starts.
+   * Passes the initial terminal size to runc, by writing the process configuration that `runc exec` reads.
+   * Does nothing for a task that runs as a plain process.
    *
-   * After this call, the command waits at startup for one line on file descriptor 3. That line either
-   * contains the size (`<rows> <columns>`) or is empty. If the command reads EOF instead, it exits.
+   * The exec command is held at startup, so that there is time to call this method first. The caller then
+   * releases the command by writing one line to its file descriptor 3: `<rows> <columns>`, or an empty line
+   * if the size is unknown. Closing the descriptor without a line makes the command exit.
    */
   prepare(size: TerminalSize | undefined): void;
 }

@@ -23,9 +23,9 @@ import type { ExecCommandLine, PrepareExec } from './exec-command-line.ts';
 const killed = 137;
 const pollMs = 10;
 /**
- * `startTimeoutMs` is how long runc may take to write the PID file. `endTimeoutMs` is how long runc may take
- * to exit after the command has exited. runc's exit can be delayed if a background process keeps the
- * command's output open.
+ * When an exec command is being killed, runc gets a limited time to exit before it is killed too. The limit
+ * is `startTimeoutMs` if runc has not written the command's PID file yet, and `endTimeoutMs` if it has. runc
+ * may not exit by itself if a background process keeps the command's output open.
  */
 const startTimeoutMs = 10_000;
 const endTimeoutMs = 1000;

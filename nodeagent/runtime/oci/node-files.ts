@@ -25,7 +25,8 @@ export const hostMounts = [
 export interface SearchRoot {
   path: string;
   /**
-   * How many directory levels below `path` to search for files that an ordinary user of the node cannot read.
+   * How many levels of this host directory to search for private files, such as keys. Those files must be
+   * hidden from containers that have the directory mounted.
    */
   depth: number;
 }
@@ -45,12 +46,15 @@ const searchRoots: readonly SearchRoot[] = [
 ];
 
 /**
- * Returns the node's private files and directories, which are those that an ordinary user of the node cannot
- * read. A private directory is listed without its contents. `scanned` holds the private paths that an earlier
- * background scan found. The result includes each of those paths that is still private.
+ * Returns the host paths to hide from a container that has no image, and so sees the host's /usr. These are
+ * the files and directories that an ordinary user of the node cannot read. A directory is listed without its
+ * contents.
  *
- * This function runs at each container start. It is synchronous, because making its few hundred system calls
- * directly is faster than waiting for the Node.js thread pool.
+ * The function searches the directories in `roots`. It also rechecks the paths in `scanned`, which come from
+ * a slower background search of all of /usr.
+ *
+ * It runs at each container start. It is synchronous, because making its few hundred system calls directly is
+ * faster than waiting for the Node.js thread pool.
  */
 export function findPrivatePaths(
   scanned: readonly string[],

@@ -1,11 +1,13 @@
 /**
- * The `oci` driver runs containers with runc, each supervised by its own conmon. A container has a bundle
- * directory on disk, a directory under the run directory and an exit file:
+ * The `oci` driver runs containers with runc, each supervised by its own conmon process. It keeps its files
+ * in the agent's persistent directory (<root>) and in its run directory (<run>):
  *
- *   <root>/c/<cid>/  config.json, root file system     <run>/c/<cid>/  pidfile, persist/oom, process.json
- *   <run>/runc/      runc's own state                  <run>/exits/<cid>
+ *   <root>/c/<cid>/    the container's OCI bundle: config.json and the root file system
+ *   <run>/c/<cid>/     the container's PID and start time, and whether it was OOM-killed
+ *   <run>/exits/<cid>  the container's exit code
+ *   <run>/runc/        runc's own state for all containers
  *
- * Invariant: the bundle directory is created first and deleted last, so `list` never misses a container.
+ * Invariant: the bundle is created first and deleted last, so a listing of containers never misses one.
  */
 import { randomUUID } from 'node:crypto';
 import { chmodSync, constants, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -60,9 +62,9 @@ export interface OciRuntimeOptions {
   runc?: string;
   conmon?: string;
   /**
-   * A background scan that finds the host files that ordinary users cannot read. These files must be hidden
-   * from containers. The scan stops when the runtime closes. If unset, the runtime hides only the files that
-   * node-files.ts finds.
+   * The background scanner that searches all of /usr for files that ordinary users cannot read. Containers
+   * without an image see the host's /usr, so the runtime hides those files from them. Without a scanner, only
+   * the usual locations of keys and configuration are searched. The runtime stops the scanner when it closes.
    */
   privateFiles?: PrivateFileScan;
 }

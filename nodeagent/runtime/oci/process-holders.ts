@@ -74,8 +74,11 @@ export class ProcessHolders {
   }
 
   /**
-   * Filters a list of container IDs, removing the pause containers ("holders") that are still in use. A pause
-   * container is in use if another container in the list shares its PID namespace.
+   * Hides pause containers from the list of containers that the runtime reports. The agent deletes every
+   * listed container that is not part of a task's state, and pause containers never are.
+   *
+   * A pause container stays in the list if no listed container shares its PID namespace any more. The agent
+   * then deletes it as an orphan.
    */
   withoutHolders(cids: readonly string[]): string[] {
     const named = new Set(cids.map((cid) => this.of(cid)));

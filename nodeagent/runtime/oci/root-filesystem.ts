@@ -35,8 +35,8 @@ export interface ContainerFiles {
   rootPath: string;
   mounts: BindMount[];
   /**
-   * The path of a mount of the host's /sys. The mount excludes everything that is mounted below /sys, such as
-   * the host's cgroup tree.
+   * The host directory to bind-mount as the container's /sys, if the container may not mount a sysfs of its
+   * own. It shows the host's /sys without submounts, so that the host's cgroup tree stays hidden.
    */
   sysfs?: string;
 }
@@ -80,8 +80,11 @@ async function makeRoot(root: ContainerRoot, places: RootfsOptions): Promise<str
 }
 
 /**
- * Creates one mount point (an empty file or directory) in the directory `place` for each bind mount. Returns
- * copies of the mounts, each with `source` set to its new mount point.
+ * Prepares the volume mounts of a container that has a user namespace. Each volume is mounted in two steps:
+ * first onto a staging path on the host, with user IDs mapped, and from there into the container.
+ *
+ * This function creates the empty staging files and directories in `place`. It returns the mounts for the
+ * second step, whose `source` is the staging path.
  */
 async function mountPoints(mounts: readonly BindMount[], place: string): Promise<BindMount[]> {
   const points = mounts.map((mount, index) => ({ ...mount, source: join(place, `${index}`) }));

@@ -19,9 +19,9 @@ interface Level {
   /** The number of the job's tasks in each topology domain, such as each rack. */
   holders: Tally;
   /**
-   * The precomputed score of each topology domain, so that scoring a node is a single lookup. The domain that
-   * has the most of the job's tasks scores 0, and a domain that has none scores 1. The score of domain number
-   * n is at index n + 1.
+   * The precomputed score of each topology domain (such as a rack), so that scoring a node is a single
+   * lookup. The domain that has the most of the job's tasks scores 0, and a domain that has none scores 1.
+   * Index 0 is for nodes that are in no domain. The domains follow from index 1.
    */
   domainScores: Float64Array;
 }

@@ -1,12 +1,14 @@
 /**
- * A score plugin that packs tasks onto autoscaled machines, so that some machines become empty and can be
- * removed. It prefers machines that run many jobs or long-running jobs, because those machines are likely to
- * stay in the cluster longest. Empty machines rank last, and among them the oldest is preferred. Permanent
- * nodes rank above all autoscaled machines (docs/design/0029).
+ * A score plugin that helps the cluster scale down. It steers batch tasks to the nodes that are likely to
+ * stay in the cluster longest, so that the others become empty and can be removed (docs/design/0029). From
+ * best to worst:
+ * 1. Permanent nodes, which the autoscaler never removes.
+ * 2. Autoscaled nodes that are in use. Nodes with more jobs or older jobs come first.
+ * 3. Empty autoscaled nodes, oldest first.
  *
  * This score only breaks ties that the other plugins leave. It applies only if the cluster has autoscaled
- * machines. It also applies only to batch tasks, because service tasks can be moved when a machine is
- * removed.
+ * nodes. It does not apply to long-running tasks, because the autoscaler can move those when it removes a
+ * node.
  */
 import { timestamp } from '../../../api/meta/object-meta.ts';
 import type { Plugin } from '../plugin.ts';
@@ -47,8 +49,9 @@ export const firstFit = {
  */
 const doublingMs = 30 * 60_000;
 /**
- * An autoscaled node's score depends on the jobs that run on it. Each service task on the node counts as this
- * many extra jobs, because a service never finishes and so keeps the node in use.
+ * The scheduler prefers autoscaled nodes that run more jobs, because those nodes will stay in use longer. A
+ * long-running task never finishes, so it counts as this many extra jobs, which makes its node more
+ * attractive.
  */
 const jobsPerService = 4;
 
@@ -59,10 +62,11 @@ const jobsPerService = 4;
 const remembered = new WeakMap<Snapshot, { asOf: number; score: number }[]>();
 
 /**
- * Returns the node's score, which falls into one of three ranges:
- * - 99 or more: a permanent node, which the autoscaler never removes.
- * - Below 98: an autoscaled node that is in use.
- * - Below 49: an empty autoscaled node.
+ * Scores a node higher the longer it is likely to stay in the cluster. New tasks then avoid the nodes that
+ * the autoscaler could soon remove. Each kind of node has its own range:
+ * - Permanent nodes: 99 to 100.
+ * - Autoscaled nodes that are in use: between 49 and 98.
+ * - Empty autoscaled nodes: between 0 and 49.
  */
 function scoreAt(packed: ScoredResource[], snapshot: Snapshot, slot: number): number {
   const joinedMs = snapshot.machines.joinedMs(slot);
@@ -80,17 +84,23 @@ function machineScore(snapshot: Snapshot, slot: number, joinedMs: number): numbe
   const firstMs = Math.min(...starts);
   let jobs = jobsPerService * snapshot.longLived[slot]!;
   for (const startMs of starts) jobs += 2 ** ((firstMs - startMs) / doublingMs);
-  // Machines with older jobs, and with more jobs, score higher. A job's weight doubles with every
-  // `doublingMs` of age. The sum of the weights is converted back to a start time. For example, two jobs that
-  // started at time T count as one job that started at T - `doublingMs`. An earlier time scores higher.
-  // Because only start times are used, the ranking does not depend on the current time.
+  // Prefer machines with older jobs and with more jobs. Old jobs tend to keep running, so such machines will
+  // stay in use anyway.
+  //
+  // Age and number are combined into one time, and an earlier time scores higher. Take the start time of the
+  // oldest job, and move it 30 minutes earlier for each doubling of the job count. For example, two jobs from
+  // 12:00 rank like one job from 11:30. In that count, a job is worth half as much for every 30 minutes that
+  // it is younger than the oldest. The ranking never depends on the current time.
   return 98 - lateness(firstMs - doublingMs * Math.log2(jobs));
 }
 
 /**
- * Converts a timestamp into a score penalty, so that later times score lower. The penalty is one millionth
- * per minute since 1970. One millionth is the smallest score difference that the scheduler distinguishes.
- * Times within the same minute get the same penalty, and the node name then breaks the tie.
+ * Returns the amount to subtract from a machine's score, given the time at which it joined the cluster or its
+ * jobs started. A later time subtracts more. New tasks then go to older machines, and newer machines can
+ * become empty and be removed.
+ *
+ * Each minute since 1970 subtracts one millionth, which is the smallest score difference that the scheduler
+ * distinguishes. Times within the same minute tie, and the node name then decides.
  */
 function lateness(ms: number): number {
   return Math.min(49, Math.floor(ms / 60_000) / 1e6);
@@ -106,7 +116,8 @@ function jobStarts({ residents }: Snapshot, slot: number, joinedMs: number): num
     if (isReservation || startedMs === notStarted) continue;
     starts.set(job, Math.min(starts.get(job) ?? startedMs, startedMs));
   }
-  // Treat no job as having started before the machine joined the cluster. A task that has not started yet
-  // uses its creation time as its start time, and the task may be older than the machine.
+  // Machines with older jobs attract more tasks, so a job must not look older than the machine that it runs
+  // on. That could happen because a task that has not started yet reports its creation time, which may be
+  // before the machine joined.
   return Array.from(starts.values(), (startMs) => Math.max(startMs, joinedMs));
 }

@@ -35,12 +35,12 @@ interface ScoreState {
   fit: ScoredResource[];
   typicals: readonly Typical[];
   /**
-   * Caches for the objects that compute a node's expected GPU fragmentation. That computation depends on
-   * which of the cluster's common GPU task types the node can run.
-   * - `kinds` has one object for each set of task types. Nodes that can run the same types share it.
-   * - `bySlot` has the object for each node.
-   * - `asOf` has each node's change counter at the time of caching. A `bySlot` entry is stale once that
-   *   counter changes.
+   * A cache of fragmentation calculators. A calculator estimates how much of a node's free GPU capacity the
+   * cluster's typical GPU requests could not use. Nodes share a calculator if node affinity allows the same
+   * typical requests on them. The key identifies that set of requests.
+   *
+   * The next two fields remember each node's calculator, and the version of the node for which it was chosen.
+   * The calculator is chosen again after the node changes.
    */
   kinds: Map<string, ExpectedFragmentation>;
   bySlot: (ExpectedFragmentation | undefined)[];
@@ -107,8 +107,9 @@ function scoreAt(state: ScoreState, snapshot: Snapshot, slot: number): number {
 interface Placing {
   slot: number;
   /**
-   * The free capacity of each GPU before the task is placed, in thousandths of a GPU. `left` holds the values
-   * after placement.
+   * The free capacity of each of the node's GPUs, in thousandths of a GPU:
+   * - `free`: before the task is placed.
+   * - `left`: after the task is placed.
    */
   free: readonly number[];
   left: readonly number[];

@@ -30,7 +30,11 @@ interface FilterState {
   ledger: DomainLedger;
   near: number;
   far: number;
-  /** Whether the task matches all of its own required affinity terms. */
+  /**
+   * Whether the task's own labels and namespace satisfy all of its required affinity terms, as for replicas
+   * that must run together. The first such replica has no other task to join, so it may be scheduled without
+   * a match.
+   */
   matchesOwnTerms: boolean;
 }
 
@@ -148,9 +152,13 @@ function dimension(topologyKey: string, amountOf: Dimension['amountOf']): Dimens
 }
 
 /**
- * Returns counters for the affinity terms of tasks that are already placed, one counter per topology key in
- * `terms`. A counter has one value per topology domain, such as a zone. Each placed task adds `amount(term)`
- * to its domain's value, once for each of its terms that is in `terms`.
+ * Builds the counters that apply the affinity and anti-affinity rules of already placed tasks to the pending
+ * task. For example, if a placed task has zone anti-affinity against the pending task, the counter is nonzero
+ * for its zone, and the filter rejects that zone.
+ *
+ * `terms` lists the placed tasks' rules that select the pending task. `amount` says how much one such rule
+ * counts: 1 when filtering, and the rule's weight when scoring. Rules with the same topology key share a
+ * counter.
  */
 function heldDimensions(
   terms: readonly PlacedTaskTerm[],

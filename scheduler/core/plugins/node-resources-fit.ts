@@ -15,8 +15,8 @@ export interface Need {
    */
   amount: number;
   /**
-   * The amounts of this resource on all nodes, as arrays with one entry per node. Undefined if no node has
-   * the resource.
+   * The allocatable, requested and free amounts of this resource on every node. Undefined if no node has the
+   * resource.
    */
   columns: ResourceColumns | undefined;
 }

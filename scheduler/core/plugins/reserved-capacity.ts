@@ -18,8 +18,9 @@ interface Reserved {
    */
   needs: readonly Need[];
   /**
-   * The task's request for the `pods` resource. A task counts against the node's pod limit even if it runs on
-   * capacity that a Reservation holds.
+   * The pending task's need for one of the node's allocatable `pods`. Every task implicitly requests `pods:
+   * 1`, which enforces the node's pod limit. This request is kept apart because the node must satisfy it even
+   * if a Reservation covers the task's CPU and memory.
    */
   places: readonly Need[];
 }

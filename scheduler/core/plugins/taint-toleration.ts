@@ -17,8 +17,9 @@ import type { Snapshot } from '../snapshot/snapshot.ts';
 export const stateTaintPrefix = 'node.kubernetes.io/';
 
 /**
- * The number of taints that the task does not tolerate, for each distinct combination of node taints. The
- * indexes are those of the snapshot's `taintSets`.
+ * An array with one entry for each distinct set of taints in the cluster. The entry is the number of taints
+ * in that set that the task does not tolerate. Nodes with the same taints share an entry, so each set is
+ * checked only once.
  */
 type Intolerable = Float64Array;
 

@@ -20,7 +20,10 @@ interface Counted {
 }
 
 interface FilterState extends Counted {
-  /** For each constraint, 1 if the task matches the constraint's own selector and otherwise 0. */
+  /**
+   * For each spread constraint, how much placing the task would add to its topology domain's count when
+   * computing the skew. It is 1 if the constraint's label selector matches the task itself, and otherwise 0.
+   */
   own: readonly number[];
 }
 

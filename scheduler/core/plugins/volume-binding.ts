@@ -18,7 +18,7 @@ interface FilterState {
    * PersistentVolumeClaim.
    */
   places: readonly { node: string; claim: string }[];
-  /** Whether any volume must be provisioned. `bytes` is the disk space that the new volumes need. */
+  /** Whether any of the task's PersistentVolumeClaims needs a new volume. */
   needsProvisioning: boolean;
   bytes: number;
   /**

@@ -57,7 +57,10 @@ export class ClaimTable {
    */
   readonly #bound = new Map<string, PersistentVolume>();
   readonly #provisioners = new Map<string, string>();
-  /** How placed tasks use each PersistentVolumeClaim, keyed by the claim's `namespace/name`. */
+  /**
+   * The PersistentVolumeClaims that placed tasks mount, keyed by `namespace/name`. Each value records the
+   * node on which the PersistentVolumeClaim is used, and how many tasks use it.
+   */
   readonly #uses = new Map<string, Use>();
 
   constructor(charge: ChargeDisk) {

@@ -1,11 +1,11 @@
 /**
- * Returns the key of the task's equivalence class. Tasks in one class get the same scheduling decision. Two
- * tasks are in the same class if all of these hold:
- * - They have the same scheduling requirements (`signature`).
- * - Tasks that are already on nodes select both with the same affinity terms.
+ * Returns a cache key that lets equivalent tasks share scheduling results. Two tasks get the same key if all
+ * of the following are true:
+ * - They have the same scheduling requirements.
+ * - They match the same affinity and anti-affinity terms of the tasks that are already on nodes.
  * - Their PersistentVolumeClaims are in the same state.
  *
- * The key is valid only for the current snapshot.
+ * The last two points depend on the cluster, so a task's key can change when the cluster changes.
  */
 import type { SchedulingTask } from './scheduling-task.ts';
 import type { Snapshot } from './snapshot.ts';

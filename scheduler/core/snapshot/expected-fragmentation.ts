@@ -14,15 +14,16 @@
 export interface TypicalTask {
   cpuMilli: number;
   /**
-   * `gpus` is the number of GPUs that the task needs. `gpuMilli` is the share that the task needs of each of
-   * those GPUs, in thousandths.
+   * The number of GPUs that the task needs. For example, a task that needs half of one GPU has `gpus: 1` and
+   * `gpuMilli: 500`.
    */
   gpus: number;
   gpuMilli: number;
   /**
-   * The fraction of the workload's tasks that have this combination of resource requests. For a given node,
-   * the fractions can sum to less than 1, because the scheduler leaves out tasks that cannot use the node's
-   * GPUs.
+   * How common this kind of task is in the cluster, as a fraction from 0 to 1.
+   *
+   * The fractions in a list of typical tasks can add up to less than 1. A list is built for particular nodes,
+   * and omits the kinds of task that cannot use the GPUs of those nodes.
    */
   share: number;
 }
@@ -59,13 +60,13 @@ export class ExpectedFragmentation {
   readonly #typicals: readonly (TypicalTask & { size: number })[];
   readonly #useless: number;
   /**
-   * The distinct GPU request sizes among the workload's most common tasks. A size is the share of a single
-   * GPU that a task requests, in thousandths.
+   * The distinct amounts that the cluster's most common kinds of task request per GPU, in thousandths of a
+   * GPU. For example, [500, 1000] means that some request half a GPU and the others request whole GPUs.
    */
   readonly #sizes: readonly number[];
   /**
-   * Scratch buffers, indexed by GPU request size. `#devices` holds the number of GPUs that have enough free
-   * capacity for the request, and `#scraps` holds the total free capacity of the GPUs that do not.
+   * For each GPU request size, how many GPUs of the node being evaluated have room for such a request. This
+   * shows whether a task fits on the node. The array is reused for every node, to avoid allocations.
    */
   readonly #devices: Int32Array;
   readonly #scraps: Int32Array;
@@ -95,10 +96,11 @@ export class ExpectedFragmentation {
   }
 
   /**
-   * Returns the total free capacity of a node's GPUs. Also fills two arrays, each with one entry per GPU
-   * request size:
-   * - `#devices`: the number of GPUs that have enough free capacity for a request of that size.
-   * - `#scraps`: the total free capacity of the GPUs that do not.
+   * Prepares the fragmentation calculation for one node, and returns the total free capacity of its GPUs.
+   *
+   * For each GPU request size, it records how many GPUs have room for the request, and how much free capacity
+   * is wasted on the remaining GPUs. For example, take two GPUs that are 70% and 20% free. For a request of
+   * half a GPU, one GPU has room and 20% of a GPU is wasted.
    */
   #countDevices(free: ArrayLike<number>): number {
     let all = 0;

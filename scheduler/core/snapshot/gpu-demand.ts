@@ -1,10 +1,10 @@
 /**
- * Forecasts GPU demand from the requests of the cluster's GPU tasks. Part of the scheduler's node table.
+ * Forecasts what future GPU tasks will request, based on the GPU tasks that are in the cluster now. The
+ * scheduler uses the forecast to avoid leaving GPU fragments that few tasks could use.
  *
  * Each new forecast makes the scheduler rescore all nodes, which is too costly to do for every task. A
- * forecast that was computed from N tasks is therefore kept until N/2 tasks have been added or removed.
- *
- * Invariant: the forecast (`typicals`) remains the same object until the `change` method returns true.
+ * forecast that was computed from N tasks is therefore kept until N/2 tasks have been added or removed. Until
+ * then, readers get the same object, so results that they derived from it stay valid.
  */
 import type { Affinity } from '../../../api/kinds/tasks/task-spec.ts';
 import { typicalShares } from './expected-fragmentation.ts';
@@ -24,7 +24,9 @@ export interface GpuDemand {
 
 export interface TypicalDemand {
   demand: GpuDemand;
-  /** The fraction of all GPU tasks that have these resource requests and constraints. */
+  /**
+   * How common this kind of GPU task is, from 0 to 1. The shares of all kinds in the forecast add up to 1.
+   */
   share: number;
 }
 
@@ -35,11 +37,11 @@ export class GpuDemandMix {
   #changesLeft = 1;
 
   /**
-   * Adds a task to the statistics on GPU requests (`count` is 1), or removes a task from them (`count` is
-   * -1). `demand` holds the task's requests and node constraints.
+   * Updates the forecast of GPU demand when a task is added to a node (`count` is 1) or removed from one
+   * (`count` is -1). Most calls only count the task, because the forecast is recomputed only occasionally.
    *
-   * The forecast of GPU demand (`typicals`) is recomputed from these statistics only occasionally. Returns
-   * true if this call recomputed it.
+   * Returns true if the forecast was recomputed. Cached node scores depend on the forecast, so the caller
+   * must then invalidate them.
    */
   change(demand: GpuDemand, count: 1 | -1): boolean {
     const known = this.#counts.get(demand.key) ?? { demand, count: 0 };

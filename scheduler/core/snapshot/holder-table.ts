@@ -8,8 +8,8 @@ export class HolderTable {
   readonly #holders = new Map<string, RunningTally>();
 
   /**
-   * Returns the number of tasks on each node that are recorded under `key`. A key is, for example, a host
-   * port or a job name. The result is indexed by the node's row in the node table.
+   * Returns per-node counts of the tasks that use a given host port or belong to a given job. `key` names the
+   * port or the job. The counts are keyed by node index.
    */
   holders(key: string): Tally {
     return this.#holders.get(key) ?? emptyTally;

@@ -7,7 +7,7 @@ import type { TaskIdentity } from './task-identity.ts';
 
 export interface Presence {
   count: number;
-  /** How many of the `count` tasks are terminating. */
+  /** The number of terminating tasks. They are included in `count`. */
   ending: number;
 }
 
@@ -46,9 +46,12 @@ export class PresenceTable {
   }
 
   /**
-   * Updates a node's count of the tasks that have the identity `change.identity`. An identity consists of a
-   * task's namespace, labels and affinity terms. Identities are interned, so equal ones share one object.
-   * Returns `change` with the interned identity.
+   * Updates the per-node task counts that affinity and topology spreading use. Tasks are counted together if
+   * they have the same identity: the same namespace, labels and affinity terms. The `change` argument names
+   * an identity and the amounts to add, such as +1 for a new task.
+   *
+   * The result is the same change, but with this table's shared object for that identity. Readers can then
+   * compare identities by reference.
    */
   change(slot: number, change: TaskChange): TaskChange {
     const { count, ending } = change;

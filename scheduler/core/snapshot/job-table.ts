@@ -20,9 +20,10 @@ interface Counted {
 
 export class JobTable {
   /**
-   * The jobs whose tasks have become cheaper or more expensive to preempt. For each of these jobs, the
-   * scheduler's node table must record a change on every node that runs one of the job's tasks. The job is
-   * then removed from this set.
+   * The jobs whose tasks have become cheaper or more expensive to preempt, for example because a disruption
+   * budget changed. Cached preemption results are out of date for the nodes that run these jobs. The
+   * scheduler invalidates those results before it next searches for tasks to preempt, and then empties this
+   * set.
    */
   readonly changed = new Set<string>();
   readonly #holders = new HolderTable();

@@ -12,8 +12,9 @@ export class MachineTimes {
   readonly #onKind: () => void;
 
   /**
-   * The `onKind` callback runs when the cluster gains its first autoscaled node, and when it loses its last
-   * one.
+   * The callback runs when the cluster gains its first autoscaled node or loses its last one. The scheduler
+   * uses it to discard cached scores, because batch tasks are scored differently in a cluster that has
+   * autoscaled nodes.
    */
   constructor(onKind: () => void) {
     this.#onKind = onKind;

@@ -1,13 +1,15 @@
 /**
- * Stores all nodes as a structure of arrays, with one typed array per attribute. Each node has one row, whose
- * index is called its slot. The scheduler's cluster state updates the table from watch events and from binds
- * that are still in flight. Plugins read the table through the Snapshot interface.
+ * The scheduler's in-memory table of all nodes. Each attribute, such as readiness, is stored in one array
+ * with an entry per node. A node's index into these arrays is called its slot. The table is updated from
+ * watch events and from binds that are still in flight. Plugins read it through the Snapshot interface.
  *
- * A task's resources can be counted against a node that does not exist. Either the node was removed, or the
- * task's watch event arrived before the node's. Such a node has a slot but is not marked as `present`.
+ * A task can be assigned to a node that has no Node object. Either the Node was deleted, or the task's watch
+ * event arrived first. Such a node still has a slot, but is not marked as `present`.
  *
- * Invariants: a node keeps its slot until it is removed; `used` is the sum of the resources of the tasks
- * counted against the node; free = allocatable − used.
+ * Invariants:
+ * - A node keeps its slot as long as its Node object exists, or any task or volume is counted against it.
+ * - A node's used resources are the sum of everything that is counted against it.
+ * - free = allocatable − used.
  */
 
 import {
@@ -70,14 +72,19 @@ export class NodeTable implements Snapshot {
   changes = 0;
   layout = 0;
   /**
-   * A ring buffer that logs recent changes to the node table. Each entry is the number of the row that
-   * changed. The nth change is at index `n % length`, and the length is a power of two.
+   * A log of which nodes changed recently. Caches of scheduling results read it so that they recompute only
+   * those nodes. Each entry is the index of a node.
+   *
+   * The log is a ring buffer whose length is a power of two. The nth change is stored at `n % length`.
    */
   #log = new Int32Array(changesKept(firstCapacity));
   #logTasks: (TaskChange | undefined)[] = [];
   #logStart = 0;
   #capacity = firstCapacity;
-  /** The number of tasks and volumes that use each node's resources, indexed by table row. */
+  /**
+   * A reference count for each node: the number of tasks on it plus the number of volumes that take up its
+   * disk space. A deleted node's index is reused for another node only after this count drops to 0.
+   */
   #tasks = new Int32Array(firstCapacity);
   #rank = new Int32Array(firstCapacity);
   #rankIsStale = false;
@@ -261,8 +268,9 @@ export class NodeTable implements Snapshot {
   }
 
   /**
-   * Releases the resources that `charge` allocated to a task, and returns the node's row in the table.
-   * `ending` is whether the task had been marked as terminating.
+   * Releases the resources, ports, GPUs and PersistentVolumeClaims that a task used on the named node.
+   * Returns the node's index. Pass true for `ending` if the task was counted as terminating, so that the
+   * node's count of terminating tasks is decremented too.
    */
   discharge(name: string, footprint: Footprint, ending = false): number {
     const { requests, ports, job, devices, claims, gpuDemand, identity, unitUse } = footprint;
@@ -285,12 +293,10 @@ export class NodeTable implements Snapshot {
   }
 
   /**
-   * Marks a task on the node as terminating, or clears the mark. Topology spreading ignores terminating
-   * tasks, so the node's cached scheduling results may become stale. The node is added to the change log to
-   * have them recomputed.
+   * Records whether a task on the named node is terminating. Topology spreading ignores terminating tasks, so
+   * this also invalidates the node's cached scheduling results.
    *
-   * `capacityGeneration`, which counts the changes that free capacity, is not incremented. A terminating task
-   * still holds its resources.
+   * The change does not count as freeing capacity, because a terminating task still holds its resources.
    */
   markEnding(name: string, { identity }: Footprint, ending: boolean): void {
     this.#touch(this.#slotFor(name), { identity, count: 0, ending: ending ? 1 : -1 });
@@ -310,8 +316,9 @@ export class NodeTable implements Snapshot {
   }
 
   /**
-   * Marks the node as changed, so that its cached scheduling results are recomputed. Call this method when
-   * the node's tasks change but its row in the node table stays the same.
+   * Invalidates the node's cached scheduling results. Call this method after a change that this table does
+   * not detect by itself. An example is a new start time for one of the node's tasks, which affects the
+   * choice of tasks to preempt.
    */
   noteChange(name: string): void {
     const slot = this.#slots.get(name);
@@ -324,8 +331,11 @@ export class NodeTable implements Snapshot {
   }
 
   /**
-   * Invalidates the cached scheduling results of every node that runs a job whose preemption cost has
-   * changed. `noteJob` collects these jobs. Each job is handled once, even if its cost changed several times.
+   * Brings the preemption cache up to date with changes to jobs. A change to a job's disruption budget or
+   * gang can make its tasks better or worse choices for eviction. This method invalidates the cached results
+   * of every node that runs a task of such a job.
+   *
+   * The changes are collected until this call, so that a job that changed many times is processed only once.
    */
   settleJobs(): void {
     for (const job of this.#jobs.changed)
@@ -334,9 +344,10 @@ export class NodeTable implements Snapshot {
   }
 
   /**
-   * Allocates disk space on the node for a volume, or releases the space if `bytes` is negative. The volume
-   * also increases the node's task count. This keeps the node's row in the node table from being freed while
-   * the volume exists.
+   * Counts a volume's size against the node's disk space, or releases the space if `bytes` is negative.
+   *
+   * Like a task, a volume increments the node's reference count. If the Node is deleted, the scheduler
+   * therefore keeps its record of the node until the volume is gone too.
    */
   #chargeDisk(name: string, bytes: number): void {
     const slot = this.#slotFor(name);

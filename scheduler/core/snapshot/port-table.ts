@@ -8,8 +8,11 @@ import { HolderTable } from './holder-table.ts';
 
 export class PortTable {
   /**
-   * Two indexes of the host ports in use. `#exact` is keyed by the port together with its host IP, if it has
-   * one. `#anywhere` is keyed by the port alone.
+   * The host ports in use, keyed by host IP and port. A request for a specific host IP is checked here,
+   * because it conflicts only with the same port on that IP or on all IPs.
+   *
+   * A request without a host IP conflicts with the same port on any IP. It is checked against the second
+   * table below, which is keyed by port alone.
    */
   readonly #exact = new HolderTable();
   readonly #anywhere = new HolderTable();
@@ -24,7 +27,10 @@ export class PortTable {
     this.#anywhere.giveBack(withoutAddress(port), slot);
   }
 
-  /** Yields the node table rows of the nodes on which this port, or a conflicting port, is in use. */
+  /**
+   * Yields the index of each node on which this host port is unavailable, because a task there uses the same
+   * port on an overlapping host IP. A port without a host IP overlaps with all IPs.
+   */
   *holders(port: string): Generator<number> {
     const onAll = withoutAddress(port);
     if (port === onAll) return yield* this.#anywhere.holders(port).counts.keys();

@@ -33,9 +33,10 @@ export interface UnitUse {
 
 interface Unit extends UnitCapacity {
   /**
-   * The Reservation that this entry belongs to. Each entry describes one placeholder task, which holds
-   * capacity for a Reservation. Undefined if other tasks refer to the placeholder task, but the placeholder
-   * itself does not exist.
+   * The `namespace/name` of the Reservation for which this placeholder task holds capacity.
+   *
+   * Undefined while the scheduler knows only of tasks that run in the reserved capacity, and not of the
+   * placeholder itself. That happens if their watch events arrive first, or if they outlive the placeholder.
    */
   reservation: string | undefined;
 }
@@ -44,9 +45,12 @@ export class UnitTable {
   readonly #bySlot = new Map<number, Map<string, Unit>>();
 
   /**
-   * Adds a task to the table if `times` is 1, or removes it if `times` is -1. The task is either a
-   * placeholder that holds capacity for a Reservation, or a task that uses a placeholder's capacity. Returns
-   * the resulting change in the resources charged to the node.
+   * Updates a node's reserved capacity when a task is added (`times` is 1) or removed (`times` is -1).
+   * Returns the amounts to add to the node's used resources.
+   *
+   * A Reservation holds capacity through a placeholder task, and other tasks can run in that capacity without
+   * being counted twice. For example, adding a placeholder for 4 CPUs uses 4 CPUs of the node. Adding a 1-CPU
+   * task inside that capacity uses no further CPU.
    */
   change(
     slot: number,
@@ -72,9 +76,9 @@ export class UnitTable {
   }
 
   /**
-   * A Reservation holds capacity on nodes through placeholder tasks. Chooses the placeholder on this node
-   * whose capacity a task with these requests would use, and returns its key. The API server makes the same
-   * choice.
+   * Predicts which part of a Reservation a task with these requests would use on the given node. A
+   * Reservation holds capacity through placeholder tasks, and a node can have several of them. This method
+   * picks the same placeholder as the API server would, and returns its `namespace/name`.
    */
   choose(slot: number, reservation: string, requests: ResourceAmounts): string | undefined {
     const units = this.#bySlot.get(slot);

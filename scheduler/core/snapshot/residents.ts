@@ -29,10 +29,7 @@ export interface Resident {
    * running task. Releasing held capacity does not terminate any task.
    */
   readonly isReservation: boolean;
-  /**
-   * `job` is the `namespace/name` of the task's job. `gang` is set if that job is a gang, whose tasks can
-   * only run together.
-   */
+  /** The `namespace/name` of the task's job, if it has one. */
   readonly job: string | undefined;
   readonly gang: Gang | undefined;
 }

@@ -37,7 +37,10 @@ export interface Footprint {
   ports: readonly string[];
   /** The `namespace/name` of the task's job. */
   job?: string;
-  /** Set if the task is gang-scheduled, which means that it cannot run without the job's other tasks. */
+  /**
+   * The gang scheduling settings of the task's job, such as the minimum number of tasks that must be placed
+   * together. Unset if the task can be scheduled on its own.
+   */
   gang?: Gang;
   /**
    * Maps the device name of each GPU assigned to the task to the task's share of that GPU, in thousandths.
@@ -132,8 +135,10 @@ const commonParts = new JsonMemo<CommonPart>(1000);
 function commonPart(task: Task): CommonPart {
   const { metadata, spec } = task;
   if (!isAdmitted(task)) return commonPartOf(task);
-  // Include the task's labels in the cache key only if the task has affinity or spread rules. Each task of a
-  // job has a unique label, so a key with labels prevents the job's tasks from sharing a cache entry.
+  // The scheduling requirements that are derived from a task's spec are cached, so that they are computed
+  // once per job and not once per task. Each task of a job has a unique label, so labels in the cache key
+  // would defeat that sharing. Include them only for affinity and topology spread rules, which depend on
+  // them.
   const labels = hasInterTaskRules(spec) ? metadata.labels : undefined;
   const key = [metadata.namespace, labels, commonSpec(spec), reservationFor(task)];
   return commonParts.get(key, () => commonPartOf(task));
@@ -178,8 +183,9 @@ function commonPartOf(task: Task): CommonPart {
 }
 
 /**
- * Returns whether the task has inter-task affinity or topology spread rules. The same rule can select
- * different tasks depending on the task's namespace.
+ * Reports whether a task's placement depends on other tasks, through affinity, anti-affinity or topology
+ * spread rules. Such a task must not share cached scheduling results with tasks in other namespaces, because
+ * the same rule can select different tasks there.
  */
 function isRelated({ near, far, preferred, spread }: TaskRelations): boolean {
   return near.length + far.length + preferred.length + spread.length > 0;

@@ -51,8 +51,8 @@ export interface Snapshot {
   /** For each node, 1 if the node can provision local volumes for PersistentVolumeClaims. */
   readonly provisionsVolumes: Uint8Array;
   /**
-   * The number of service tasks on each node. The next field, `shortLived`, is the number of batch tasks on
-   * each node.
+   * The number of long-running tasks (`restartPolicy: Always`) on each node. All other tasks count as
+   * short-lived.
    */
   readonly longLived: Int32Array;
   readonly shortLived: Int32Array;
@@ -72,9 +72,11 @@ export interface Snapshot {
    */
   readonly factsGeneration: Float64Array;
   /**
-   * A version number for the structure of the node table. It is incremented when a column array is added or
-   * replaced, or when a node has a new combination of taints. State that plugins computed for an earlier
-   * version is invalid.
+   * A counter that tells plugins when to discard everything that they have cached about the nodes. Cached
+   * data is valid only while the counter keeps the value that it had when the data was computed.
+   *
+   * The counter is incremented by changes that a cache cannot apply one node at a time. For example, the
+   * per-node arrays are reallocated, or a new resource name or a new combination of taints appears.
    */
   readonly layout: number;
   /** Changes up to and including this sequence number have been dropped from the change log. */
@@ -87,15 +89,20 @@ export interface Snapshot {
    */
   readonly capacityGeneration: number;
   /**
-   * Changes to the node table are numbered in sequence. Returns the table row that change `number` affected.
-   * Only recent changes are remembered, so `number` must be greater than `forgottenChanges` and at most
-   * `changes`.
+   * Looks up an entry in the log of node changes, and returns the index of the node that changed. Caches use
+   * the log to recompute only the nodes that changed since their last update.
+   *
+   * `number` is the entry's sequence number. Old entries are dropped, so the caller must check that the entry
+   * is still in the log.
    */
   changedSlot(number: number): number;
   /**
-   * Returns how one change to the scheduler's node table affected the task counts of the changed node.
-   * `number` is the change's sequence number. Returns undefined if no count changed, for example because only
-   * the Node object was updated.
+   * Looks up an entry in the log of node changes by its sequence number, and returns what happened to the
+   * node's tasks. An example is "one task with these labels was added". Callers use this to update their
+   * counts of matching tasks without recounting.
+   *
+   * Returns undefined if the entry did not change the number of tasks or of terminating tasks, as with an
+   * update to the Node object.
    */
   taskChange(number: number): TaskChange | undefined;
   /**
@@ -110,9 +117,10 @@ export interface Snapshot {
   resource(name: string): ResourceColumns | undefined;
   readonly units: Pick<UnitTable, 'choose'>;
   /**
-   * The machines that the cluster autoscaler added, and the times at which they joined the cluster. When this
-   * set becomes empty or stops being empty, the snapshot increments its `layout` version. That invalidates
-   * the state that plugins have cached.
+   * The nodes that the cluster autoscaler added, and the time at which each joined the cluster.
+   *
+   * Batch tasks are scored differently in a cluster that has such nodes. All cached plugin results are
+   * therefore invalidated when the first one joins or the last one leaves.
    */
   readonly machines: Pick<MachineTimes, 'count' | 'joinedMs'>;
   /** The tasks on each node, with their start times. */
@@ -133,9 +141,10 @@ export interface Snapshot {
   /** Returns the state of the PersistentVolumeClaim with this `namespace/name`. */
   claim(key: string): ClaimState;
   /**
-   * The typical resource requests of GPU tasks, each with the fraction of GPU tasks that have those requests.
-   * Empty if the cluster runs no GPU tasks. A change to this list increments the snapshot's `layout` counter,
-   * which invalidates the state that plugins have cached.
+   * The most common resource requests among the cluster's GPU tasks, and how frequent each is. Scoring uses
+   * the list to avoid leaving GPU fragments that few tasks could use. Empty if the cluster runs no GPU tasks.
+   *
+   * Whenever the list changes, all cached plugin results are invalidated.
    */
   readonly gpuDemand: readonly TypicalDemand[];
   /**

@@ -15,7 +15,11 @@ export const emptyTally: Tally = { counts: new Map(), most: 0 };
 export class RunningTally implements Tally {
   readonly counts = new Map<number, number>();
   most = 0;
-  /** A histogram: for each task count, the number of nodes or topology domains that have that count. */
+  /**
+   * A histogram of the counts in this tally. For example, entry 3 is the number of nodes (or topology
+   * domains) whose count is 3. When a count drops, the histogram gives the new maximum without a scan of all
+   * nodes.
+   */
   readonly #levels: number[] = [];
 
   add(number: number, more: number): void {

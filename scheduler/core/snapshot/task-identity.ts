@@ -27,7 +27,11 @@ export interface TaskSelector {
   namespaceSelector?: readonly Requirement[];
   /** The label requirements. If unset, the selector matches no task. */
   requirements?: readonly Requirement[];
-  /** Whether the selector matches the labels of the task that declares it. */
+  /**
+   * Whether the task that declares this affinity or topology spread selector matches the selector itself. If
+   * so, the task counts toward its own spread constraint. It can also satisfy its own required affinity when
+   * no other matching task exists yet.
+   */
   matchesOwnLabels: boolean;
 }
 
@@ -54,8 +58,11 @@ export interface PlacedTaskTerm extends WeightedTerm {
 /** A task's inter-task affinity, anti-affinity and topology spread rules. */
 export interface TaskRelations {
   /**
-   * The task's required affinity terms. For each term, the node's topology domain (its zone, for example)
-   * must contain a task that matches all of the terms.
+   * The task's required affinity terms. As in Kubernetes, another task counts as a match only if it satisfies
+   * the selectors of all the terms.
+   *
+   * Each term also names a topology key. For example, with one term for the zone and one for the rack, a node
+   * needs a matching task in its zone and a matching task in its rack.
    */
   near: readonly AffinityTerm[];
   /**

@@ -125,8 +125,8 @@ class ElasticSimulation {
   #fetched = 0;
   #most = 0;
   /**
-   * Whether the simulated cluster has changed since the autoscaling policy last ran. If it has not, the
-   * simulation waits `#quietSeconds` before it runs the policy again.
+   * Whether the simulated cluster has changed since the autoscaling policy last ran. While nothing changes,
+   * the simulation saves time by running the policy less and less often.
    */
   #hasChanges = true;
   #quietSeconds = policyIntervalSeconds;

@@ -56,8 +56,9 @@ class RunningCosts {
   readonly #capacity: CheapestCapacity;
   readonly #used: ResourceAmounts = {};
   /**
-   * Counts the running tasks by the cost of the cheapest machine type that could run them. The key is that
-   * cost, and the value is the number of tasks.
+   * Tracks the running task that needs the most expensive machine, because the cluster costs at least as much
+   * as that machine. Each key is a machine cost. Its value is the number of running tasks for which the
+   * cheapest machine that fits has that cost.
    */
   readonly #singles = new Map<number, number>();
 

@@ -27,8 +27,8 @@ export interface PolicyRow {
   above: number;
   waitingSeconds: { p50: number; p95: number };
   /**
-   * `moved` is the number of service tasks that scale-down evicted. They continue on another node. `ended` is
-   * the number of evicted batch tasks, which must restart their work from the beginning.
+   * The number of long-running tasks that were evicted by a scale-down and continued on another node. Evicted
+   * batch tasks have to start over, and are counted separately in the field below.
    */
   moved: number;
   ended: number;
@@ -66,7 +66,10 @@ export interface StudyOptions
 
 type MakePolicy = (fork: ClusterCopy, profile: Profile) => ScalingPolicy;
 
-/** Creates a policy that runs Gantry's real autoscaler with this `idleAfter` for all pools. */
+/**
+ * Creates a scaling policy that runs Gantry's real autoscaler. `idleAfterMs` is how long a machine must be
+ * idle before the autoscaler removes it, and applies to all node pools.
+ */
 function gantry(idleAfterMs: number): MakePolicy {
   return (fork, profile) => {
     const scaler = new PoolScaler(fork, profile);

@@ -27,8 +27,10 @@ export interface Allowance {
   /** The allowed peers. If unset, all peers are allowed. */
   peers?: Peer[];
   /**
-   * The allowed ports. If unset, all ports of all protocols are allowed, with one exception: a peer that has
-   * its own named port is limited to that port.
+   * The allowed destination ports. If unset, this field allows all ports of all protocols.
+   *
+   * The field is also unset when an egress rule refers to a port by name, such as `http`. The port number can
+   * then differ between destination pods, so the port restriction is stored in `peers` instead.
    */
   ports?: PortRange[];
 }

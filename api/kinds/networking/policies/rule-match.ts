@@ -22,8 +22,11 @@ export interface ConnectionAttempt {
    */
   port: number;
   /**
-   * Reports whether `element` belongs to a peer group. A peer group is the set of pods that a network policy
-   * rule selects (see peer-groups.ts). `element` is an IP address, optionally with a port.
+   * Reports whether a pod is among those that a network policy rule selects (`group`, see peer-groups.ts).
+   * `element` is normally the pod's IP address.
+   *
+   * If the rule refers to a port by name, the port number can differ between pods. The group then consists of
+   * address and port pairs, and `element` has the form `10.0.0.5 . 8080`.
    */
   isIn: (group: PeerGroup, element: string) => boolean;
 }

@@ -56,8 +56,9 @@ export class Review {
 interface Details {
   name?: string | undefined;
   /**
-   * The kind of the request body, such as Eviction. Set only for a subresource whose request body is not
-   * stored in the object.
+   * The kind of the object that admission webhooks receive, if it is not the object named in the URL. For
+   * example, webhooks receive an Eviction for `pods/eviction`, and PodExecOptions for `pods/exec`. Unset for
+   * subresources that edit the stored object, such as `pods/status`.
    */
   part?: GroupVersionKind;
   /** Whether admission can only reject the request and not mutate it. */

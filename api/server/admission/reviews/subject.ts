@@ -1,9 +1,9 @@
 /**
- * Defines the input to admission webhooks and policies: a request, and the forms in which the request's
- * object can be sent to them.
+ * Describes an API request for admission webhooks and policies.
  *
- * A form (`Form`) is one kind and API version under which the API serves the object. For example, each Gantry
- * Task is also served as a Pod, so a webhook for pods is called for every task.
+ * The API can serve one object under several kinds and API versions. For example, every Gantry Task is also
+ * served as a Pod. A webhook for Pods must therefore be called for Tasks too, and must receive them as Pods.
+ * The `Form` type describes one such kind and version, and how to convert the object to and from it.
  */
 
 import type { Operation } from '../../../kinds/admission/request-rules.ts';
@@ -38,8 +38,9 @@ export interface Form {
   kind: GroupVersionKind;
   resource: GroupVersionResource;
   /**
-   * Converts the old and new object of an admission request to the API version in `kind`, by calling the
-   * CRD's conversion webhook. Call this before passing either object to `show`.
+   * Converts the old and new versions of a custom resource to the API version that the admission webhook
+   * expects, by calling the CRD's conversion webhook. Call this first: the `show` method below, which
+   * produces the object to send to the admission webhook, expects converted input.
    */
   convert?(objects: Objects): Promise<Objects>;
   show(object: AnyObject): AnyObject;
@@ -89,10 +90,10 @@ export function formsOf(call: Call, part: GroupVersionKind | undefined): Subject
 const identityForm: Pick<Form, 'show' | 'take'> = { show: (object) => object, take: (changed) => changed };
 
 /**
- * Returns the kind that an admission webhook sees for the request body of a subresource. `other` is the
- * object kind that the webhook is registered for. For example, a webhook for Pods sees `PodExecOptions`
- * instead of `TaskExecOptions`. A body kind that is the same for Pods and Tasks, such as Eviction, is
- * returned unchanged.
+ * Translates the kind of a subresource's request body for an admission webhook. For example, an exec request
+ * for a Task (`own`) has a body of kind TaskExecOptions (`part`). A webhook that is registered for Pods
+ * (`other`) must receive PodExecOptions instead. A body such as Eviction is the same for Tasks and Pods, so
+ * it needs no translation.
  */
 function partKind(part: GroupVersionKind, own: AnyKind, other: AnyKind): GroupVersionKind {
   if (part.group !== own.group || !part.kind.startsWith(own.kind)) return part;

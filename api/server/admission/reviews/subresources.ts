@@ -14,9 +14,11 @@ import type { GroupVersionKind } from './subject.ts';
 type ReadOptions = (query: URLSearchParams, path: Call['path']) => object;
 
 /**
- * The subresources that open a connection, such as exec. Admission receives the request's parameters as an
- * options object, with a kind such as `PodExecOptions`. `suffix` is the end of that kind's name
- * (`ExecOptions`). `read` extracts the options from the request.
+ * Describes what admission webhooks receive for exec, attach, portforward and proxy requests. These requests
+ * have no body, so `read` builds an options object from the URL.
+ *
+ * The kind of that object is the target's kind followed by `suffix`. For example, an exec request has
+ * PodExecOptions for a Pod and TaskExecOptions for a Task.
  */
 const connections: Readonly<Record<string, { suffix: string; read: ReadOptions }>> = {
   exec: { suffix: 'ExecOptions', read: (query) => ({ ...execRequestOf(query), ...containerIn(query) }) },
