@@ -224,7 +224,10 @@ class Patching {
     if (!isContainer(value)) return value;
     if (Array.isArray(value)) return value.map((item) => this.#copyOf(item, depth + 1));
     const copy: JsonObject = {};
-    for (const name of Object.keys(value)) copy[name] = this.#copyOf(value[name], depth + 1);
+    for (const name of Object.keys(value)) {
+      this.#copiedBytes += name.length;
+      copy[name] = this.#copyOf(value[name], depth + 1);
+    }
     return copy;
   }
 }

@@ -181,6 +181,15 @@ export const patchRows: readonly Row[] = [
     /copy operations/,
   ),
   operations(
+    'whose copies have too large keys',
+    [
+      { op: 'add', path: '/metadata/x', value: { ['x'.repeat(400_000)]: 1 } },
+      ...times(20, { op: 'copy', from: '/metadata/x', path: '/metadata/y' }),
+    ],
+    tooLarge,
+    /copy operations/,
+  ),
+  operations(
     'that shifts a long list by one, 10,000 times',
     [longList, ...times(9_999, { op: 'move', from: '/metadata/x/0', path: '/metadata/x/99999' })],
     tooLarge,
