@@ -60,9 +60,12 @@ export interface WatchParameters
    */
   resourceVersion?: string | undefined;
   /**
-   * How many milliseconds ago the caller received `resourceVersion`. This lets the server detect a restore
-   * from backup. If the store was at a lower revision at some later time, its revisions have gone backward,
-   * and the server rejects the watch.
+   * How many milliseconds ago the caller received `resourceVersion`. The server uses this to reject a watch
+   * that would resume from before a restore from backup.
+   *
+   * For example, the caller received version 900 ten minutes ago, but the server saw the store at version 700
+   * five minutes ago. Versions never decrease in normal operation, so the store must have been restored in
+   * between.
    */
   heldMs?: number | undefined;
   /**

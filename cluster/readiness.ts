@@ -83,10 +83,11 @@ export function isReadyNow(
 ): boolean {
   const ready = conditionOf(status.conditions, 'Ready');
   if (ready?.status !== 'True') return false;
-  // If this machine has no agent process for the node, there are two cases. A caller that passed `expected`
-  // is waiting for an agent to start here, so the node is not ready yet. Other callers ask only about the
-  // nodes of a local cluster, where a node without an agent is assumed to be simulated. For those, the Ready
-  // condition is enough.
+  // The Node is Ready, but this machine has no agent process for it. The result depends on the caller:
+  // - `gantry server` and `gantry join` pass `expected`, which describes the agent that they are starting.
+  //   That agent is not running yet, so the node is not ready.
+  // - Other callers ask about a local cluster, which can have simulated nodes. A simulated node has no agent
+  //   of its own, so the node counts as ready.
   if (!agent) return expected === undefined;
   if (!isAlive(agent) || agent.pid === expected?.replaces?.pid) return false;
   if (expected && !status.addresses?.some(({ address }) => address === expected.address)) return false;

@@ -48,12 +48,13 @@ interface ParkRequest {
   /** If the unschedulable tasks form a gang, this field identifies the gang's job. */
   gang?: string;
   /**
-   * For a gang, the number of members that must still be placed together. If too few members exist yet, the
-   * value is the name of the gang's job instead.
+   * An extra part of the key by which the queue groups unschedulable tasks. Set only for gangs. The queue
+   * assumes that if one task of a group does not fit, none does. But a gang of 2 may fit where a gang of 100
+   * identical tasks does not, so the two need different keys.
    *
-   * The queue groups identical unschedulable tasks, and assumes that if one does not fit, none does. But a
-   * gang of 2 may fit where a gang of 100 identical tasks does not. The queue therefore groups tasks only if
-   * this value is equal too.
+   * The value is the number of members that must still be placed together. If the gang is only waiting for
+   * more members to be created, its failure says nothing about other gangs. The value is then the name of its
+   * job, which gives it a group of its own.
    */
   need?: string | number;
   /**

@@ -31,9 +31,11 @@ export interface QueuedTask {
   /** The number of failed scheduling attempts. */
   attempts: number;
   /**
-   * When the task entered the queue, on the monotonic clock. After a long wait, the scheduler may move other
-   * tasks to make room for this one, so the queue retries it periodically. The field below is the time of the
-   * last such retry.
+   * Two monotonic times for handling long waits. Once a task has waited long enough, the scheduler may move
+   * running tasks to other nodes to make room for it, so the queue retries it periodically.
+   * - `sinceMs`: when the task entered the queue. The wait is measured from this time.
+   * - `longTurnMs`: when the last periodic retry happened, or when the task entered the queue if there has
+   *   been none.
    */
   sinceMs: number;
   longTurnMs: number;
@@ -269,12 +271,16 @@ export class SchedulingQueue {
   }
 
   /**
-   * Retries two more unschedulable tasks that have the same scheduling requirements as the given task. The
-   * queue retries such tasks a few at a time, so that it wastes little work if none of them fits.
+   * Retries two of the unschedulable tasks that have the same scheduling requirements as the given task. Call
+   * this method when the given task is placed or starts a preemption, because similar tasks may then succeed
+   * too.
    *
-   * Call this method when the given task is placed or starts a preemption, because the next tasks may then
-   * succeed too. Also call it when the task is removed while its own retry is still queued, so that other
-   * tasks get that turn.
+   * The queue does not retry a large group all at once, which would waste work if few of its tasks fit.
+   * Instead, each success triggers two retries, so the retries multiply while tasks fit and stop when they no
+   * longer do.
+   *
+   * Also call this method if the given task is removed while it is queued for a retry. It can no longer
+   * succeed and trigger further retries, so the rest of its group could be left waiting.
    */
   wakeEquivalent({ parkedAs }: QueuedTask): void {
     if (parkedAs !== undefined) this.#wakeClass(parkedAs, wokenByOne);

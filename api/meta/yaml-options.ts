@@ -51,12 +51,10 @@ export const kubernetesYaml: ParseOptions & DocumentOptions & SchemaOptions = {
 };
 
 /**
- * kubectl parses some unquoted YAML words, such as `yes` and `1_000`, as booleans or numbers, although YAML
- * 1.2 defines them as strings. Gantry keeps such a word as a string if it appears in a string field. This
- * function recognizes those words.
+ * Given an unquoted word that kubectl parses as a boolean or a number, returns whether YAML 1.2 would parse
+ * it as a string instead. The result is true for `yes` and `1_000`, and false for `true` and `1000`.
  *
- * `word` must be something that kubectl parses as a boolean or a number. Ordinary strings, such as `hello`,
- * are not recognized.
+ * If the result is true and the word is the value of a string field, Gantry keeps the word as a string.
  */
 export function isStringInYaml12(word: string): boolean {
   return /^(?:y|yes|on|n|no|off)$/i.test(word) || /_|^[-+]?0[bB]/.test(word);

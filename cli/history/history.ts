@@ -109,11 +109,14 @@ function outcomeNotes(object: AnyObject): string[] {
 }
 
 /**
- * Infers who made a change by comparing the object's managedFields before and after it:
- * - If the change added entries, the newest of them names the author.
- * - If it added none, but the JSON of managedFields got shorter, the author is reported as "the cluster".
- *   Gantry's own components never add an entry, but their writes can remove fields from existing entries.
- * - Otherwise, the newest existing entry is the best guess.
+ * Infers who made a change to an object. It compares `metadata.managedFields`, which has an entry for each
+ * client that wrote the object, before and after the change:
+ * - If an entry is new or has a new timestamp, its client made the change. If there are several, the latest
+ *   wins.
+ * - Otherwise, if managedFields shrank, the author is "the cluster". Gantry's own components get no entry.
+ *   When one of them overwrites a value, the only trace is that the previous writer's entry stops listing
+ *   that value.
+ * - Otherwise, the client with the latest entry is the best guess.
  */
 function editOf(
   after: AnyObject,

@@ -44,9 +44,9 @@ import { patchTokenSecrets } from './token-secrets.ts';
 const command = 'gantry certificate rotate-ca';
 const isServer = (machine: Machine): boolean => machine.isServer;
 /**
- * Selects whose confirmation to wait for in the CA rotation phases that affect all machines. Each machine
- * confirms once. A machine that is both a server and a node confirms only as a server, because one process
- * there replaces the certificate files of both roles.
+ * Makes a CA rotation phase wait until every machine in the cluster reports that it has completed the phase.
+ * Servers and nodes report separately. A machine that is both needs only its server report, because one
+ * process there replaces the certificate files of both roles.
  */
 const everyMachine: Reporters = { server: isServer, node: (machine) => !machine.isServer };
 

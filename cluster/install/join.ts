@@ -156,9 +156,11 @@ async function prepare(
   { home, isRoot, installPackages }: MachineContext,
 ): Promise<MachineRecord> {
   const facts = await machineFacts();
-  // A node that already uses a loopback address goes on using it. That works when the control plane runs on
-  // the same machine. The addresses detected on the machine never include loopback ones, so add the node's
-  // address to that list explicitly.
+  // Let a node that is already configured with a loopback address keep it. Such an address works if the
+  // control plane runs on the same machine.
+  //
+  // The configured address is later validated against `addresses`, the list of this machine's addresses.
+  // Address detection skips loopback addresses, so add this one explicitly, or the validation would fail.
   const isLoopback = known && (known.address.startsWith('127.') || known.address === '::1');
   const address = isLoopback ? known.address : url && (await addressTowards(url));
   const addresses = [...new Set([...(address ? [address] : []), ...facts.addresses])];

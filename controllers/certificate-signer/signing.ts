@@ -49,9 +49,11 @@ export interface IssueOptions {
 }
 
 /**
- * The threshold up to which a certificate counts as short-lived. Every certificate's start time is backdated
- * by 5 minutes, to tolerate clock skew. Above the threshold, the expiry moves back by 5 minutes too. A
- * short-lived certificate keeps its expiry, because it would lose too much of its usable lifetime.
+ * A certificate whose requested lifetime is at most this long counts as short-lived.
+ *
+ * Every certificate becomes valid 5 minutes before it is issued, to tolerate clock skew. It normally also
+ * expires 5 minutes early, so that its total validity equals the requested lifetime. A short-lived
+ * certificate does not expire early, because 5 minutes would be too much of its lifetime.
  */
 const shortMs = 8 * 3_600_000;
 

@@ -25,13 +25,15 @@ function controllerFor<T extends Replicated>(resource: Resource<T>, name: string
 }
 
 /**
- * Helps an orphaned ReplicaSet avoid starting duplicate pods. In Gantry, a Deployment's pods are run by a
- * Gantry Job, not by its ReplicaSets. Deleting the Deployment with propagationPolicy Orphan leaves both the
- * ReplicaSets and the Job behind. The Job keeps running the pods, and a new Deployment with the same name can
- * adopt it.
+ * Returns a predicate that tests whether a Gantry Job, left behind by a deleted Deployment, is already
+ * running this ReplicaSet's pods.
  *
- * Returns a predicate that tests whether a Job is such a leftover, with the same pod template as this
- * ReplicaSet.
+ * Gantry runs a Deployment's pods through a Job, and the Deployment's ReplicaSets start no pods. Deleting the
+ * Deployment with propagationPolicy Orphan leaves both the Job and the ReplicaSets behind. The Job keeps
+ * running, and a new Deployment with the same name can adopt it.
+ *
+ * A ReplicaSet without an owner normally starts its own pods. It must not do so here, because they would
+ * duplicate the Job's pods.
  */
 function isOrphanedDeploymentJob({ metadata }: Replicated): (job: Job) => boolean {
   const hash = metadata.labels?.[podHashLabel];

@@ -33,8 +33,9 @@ export function isForeignPort(
   const declares = ({ spec }: Task): boolean =>
     taskHostPorts(spec).some((declared) => keys.some((key) => hostPortsConflict(declared, key)));
   if (declares(task)) return false;
-  // Only neighbors that are running count. A neighbor may be Pending precisely because `task` already listens
-  // on the port. Counting that neighbor would cut off legitimate traffic to `task`.
+  // Another task on the node can own the port only while it is running. A Pending task may declare the port,
+  // but be unable to start because `task` is already listening on it. Traffic to the port then does reach
+  // `task`, so the Service must keep publishing the port.
   const hasStarted = ({ status }: Task): boolean => status.phase !== 'Pending' && !isTerminal(status.phase);
   return neighbours().some(
     (other) => other.metadata.namespace !== task.metadata.namespace && hasStarted(other) && declares(other),

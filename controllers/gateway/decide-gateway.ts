@@ -100,8 +100,8 @@ interface VirtualHost {
    */
   target?: string;
   /**
-   * Decides between several TLSRoutes or TCPRoutes that want this host name: the route that listed the name
-   * first gets the traffic. Holds the time at which the current winner first listed the name.
+   * The time at which the TLSRoute or TCPRoute that serves this host name first listed the name. If several
+   * routes list the same name, the route with the earliest time gets the traffic.
    */
   claimedMs?: number;
 }

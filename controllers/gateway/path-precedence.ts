@@ -41,11 +41,12 @@ export interface PathMaps {
 }
 
 /**
- * Where HAProxy sends the requests for one URL path.
- *
- * For plain forwarding, `name` is an HAProxy backend, and `rule` is the name of the route rule to show in
- * logs and metrics. If the route rule needs more, such as header matches, weights or redirects, `name` refers
- * to a stored set of such instructions, called a plan (see ../ingress/plans.ts).
+ * Where HAProxy sends the requests for one URL path. There are two cases:
+ * - The route rule only forwards to one backend. `name` is that HAProxy backend, and `rule` identifies the
+ *   route rule in logs and metrics.
+ * - The route rule has header matches, weights, redirects or the like. `name` then identifies a plan, which
+ *   is a stored description of how to handle the request (see ../ingress/plans.ts). `rule` is unset, because
+ *   the plan includes it.
  */
 interface Target {
   name: string;

@@ -120,12 +120,13 @@ export function denyingRuleOf(route: Route, rule: AnyRule): Rule | undefined {
 const denial = ({ when }: Match): Plan => ({ ...(Object.keys(when).length > 0 ? { when } : {}), shares: [] });
 
 /**
- * Chooses which requests to deny when a route rule has a filter that may enforce access control, and Gantry
- * cannot apply it. Normally these are the rule's own matches, which `read` parses.
+ * Returns the request matches to deny for a route rule with an unsupported access control filter. `read`
+ * parses the matches as the user wrote them, and its result is normally used unchanged.
  *
- * If a match is unsupported too, denying too much is safer than denying too little. The result is then the
- * fixed prefix of the match's path, `pattern`. For example, the regular expression `/admin/[0-9]+` becomes
- * `/admin/`.
+ * If the matches are unsupported too, this function falls back to a broader match, because denying too much
+ * is safer than denying too little. It denies the directory that contains everything that the rule's path
+ * (`pattern`) could match. For example, for the regular expression `/admin/[0-9]+`, it denies everything
+ * under `/admin/`.
  */
 function orWider(pattern: string, read: () => Match[]): Match[] {
   try {

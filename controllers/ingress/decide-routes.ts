@@ -301,13 +301,15 @@ class IngressRoutesBuilder implements IngressDecision {
   }
 
   /**
-   * Keeps an Ingress from supplying the TLS certificate for another namespace's hosts. A host belongs to the
-   * namespace that listed it first.
+   * Returns the hosts for which an Ingress may supply a TLS certificate, given one `host` that the
+   * certificate is for. This keeps an Ingress from supplying the certificate for another namespace's hosts. A
+   * host belongs to the namespace that listed it first.
    *
-   * Given one host that the certificate is meant for, returns the hosts to serve it on: normally `[host]`, or
-   * none if another namespace owns `host`. Teams often share a wildcard certificate, though. So if another
-   * namespace owns `*.example.com`, the Ingress can still use the certificate for its own rules' hosts, such
-   * as `a.example.com`.
+   * - If no other namespace owns `host`, the result is `[host]`.
+   * - If another namespace owns `host`, the result is normally empty.
+   * - Wildcards are an exception, because teams often share a wildcard certificate. Suppose that `host` is
+   *   `*.example.com` and another namespace owns it. If this Ingress has a rule for `a.example.com` and is
+   *   allowed to use that name, the result is `['a.example.com']`.
    */
   #certifiableHosts(ingress: Ingress, host: string): string[] {
     const first = this.#certificateHosts.get(host) ?? ingress;

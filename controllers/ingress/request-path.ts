@@ -39,22 +39,25 @@ export function asPrefix(path: string): string {
 }
 
 /**
- * Returns the path prefixes to block so that no request reaches the given Ingress path, shortest first. The
- * path may be meant as a regular expression or a glob, which other ingress controllers support. The prefixes
- * cover those meanings too. For example, `/api/v[12]` blocks everything that starts with `/api/v`.
+ * Returns the URL prefixes at which to deny requests for an Ingress path, shortest first. Gantry denies a
+ * path if the Ingress asks for access control that Gantry cannot enforce.
  *
- * The result also has the prefix with a trailing slash, `/api/v/`. Ordinary Prefix rules are stored in that
- * form, and the longest prefix wins, so a rule for `/api/v` would otherwise bypass the block.
+ * The path may be a regular expression or a glob written for another ingress controller, so the prefixes
+ * cover everything that it could match. For example, `/api/v[12]` gives `/api/v` and `/api/v/`. The second
+ * prefix is needed because the longest prefix wins. Another Ingress's Prefix rule for `/api/v` is stored as
+ * `/api/v/`, and would beat the first prefix.
  *
- * Set `isPathPrefix` for pathType Prefix. A plain path such as `/admin` then yields only `/admin/`, which
- * leaves `/administrator` reachable.
+ * Set `isPathPrefix` for pathType Prefix. A plain path such as `/admin` then gives only `/admin/`. The proxy
+ * appends a slash to the request path before matching, so this denies `/admin` and `/admin/users`, but not
+ * `/administrator`.
  */
 export function patternPrefixes(pattern: string, { isPathPrefix }: { isPathPrefix: boolean }): string[] {
   const end = pattern.search(/[$()*+?[\\^{|]/);
   if (end < 0 && isPathPrefix) return [canonicalPath(pattern) ?? []].flat().map(asPrefix);
-  // To block every request that the pattern could match, find the text that all of them start with. That is
-  // the text before the first special character. A quantifier can make the character before it optional, so
-  // drop that character too: `/items?` gives `/item`.
+  // Treat the Ingress path as a regular expression or glob. The caller needs a plain prefix that covers every
+  // URL that the path could match, so take the text before the first special character. If that character is
+  // a quantifier, it may make the preceding character optional, so drop that one too: `/items?` gives
+  // `/item`.
   const literal = end < 0 ? pattern : pattern.slice(0, '*+?{'.includes(pattern.charAt(end)) ? end - 1 : end);
   const hasAlternatives = /^[^(]*\|/.test(pattern);
   const prefix = (hasAlternatives ? undefined : canonicalPath(literal)) ?? '/';

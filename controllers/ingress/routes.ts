@@ -94,14 +94,16 @@ export interface Routes {
    */
   prefixes: ReadonlyMap<string, string>;
   /**
-   * Maps each route to the name under which its requests appear in logs and metrics. A leading `=`
-   * distinguishes an exact-path route from a prefix route:
+   * Maps each route to the name under which its requests appear in logs and metrics. The key of an exact-path
+   * route starts with `=`:
    *
    *   shop.example/api/   ->  Ingress/default/shop/0.0
    *   =shop.example/cart  ->  Ingress/default/shop/0.1
    *
-   * Routes that do more than forward to one backend are not listed. Their names are stored with the rest of
-   * their settings, in `plans`.
+   * Here, `0.1` stands for `spec.rules[0].http.paths[1]` in the Ingress `default/shop`.
+   *
+   * Routes that do more than forward to one backend, such as redirects, are not listed. Their names are
+   * stored together with their request handling settings (see plans.ts).
    */
   rules?: ReadonlyMap<string, string>;
   /** The request handling plans (see plans.ts), keyed by plan name. */

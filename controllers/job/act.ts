@@ -120,11 +120,12 @@ interface Creations {
 }
 
 /**
- * Creates the given tasks for a job.
+ * Creates the given tasks for a job. Returns the updated job if its runPolicy is AtMostOnce and tasks were
+ * created, and undefined otherwise.
  *
- * With runPolicy AtMostOnce, the same transaction also updates the job's status. An outdated request then
- * fails with a conflict, instead of starting a second copy of a task. Returns the updated job in that case,
- * and undefined otherwise.
+ * An AtMostOnce job must never start a second copy of a task. Its status is therefore updated in the same
+ * transaction that creates the tasks. If the controller acted on a stale copy of the job, the transaction
+ * fails with a conflict and creates nothing.
  */
 async function createTasks(
   job: Job,

@@ -11,12 +11,13 @@ export interface NodeAssignments {
   /** The number of nodes that should run one of the job's tasks. */
   wanted: number;
   /**
-   * For a job that runs one task per node, the node on which each task index should run. An index is omitted
-   * if its task may still be running on a node that is not ready or accepts no new tasks. The controller
-   * neither updates nor replaces such a task.
+   * For a job that runs one task per node, maps each task index to the node on which the task should run.
    *
-   * Insertion order matters: if the job's queue admits only some tasks, the first entries get them. Nodes
-   * that already have a task are therefore inserted first.
+   * A node can be NotReady, or closed to new tasks by a NoSchedule taint. If the job's task may still be
+   * running on such a node, its index is omitted. The controller then neither updates nor replaces that task.
+   *
+   * The map's order matters. If the job's queue allows only N tasks, the first N nodes in the map run them.
+   * Nodes that already have a task therefore come first.
    */
   nodes: ReadonlyMap<number, string>;
   /**

@@ -125,11 +125,12 @@ function tidy(place: UpdateSlot): DeleteTask[] {
     .filter((fact) => fact !== fresh && fact !== old)
     .map((fact) => remove(fact, 'Duplicate'));
   const latestAttempt = Math.max(...slot.tasks.filter(({ own }) => own).map(({ attempt }) => attempt));
-  // The most recent terminated task at an index is needed to compute the retry backoff, so keep it. Delete a
-  // terminated task once a later task exists at the same index.
-  //
-  // If the index has an up-to-date task and nothing left to replace, delete all of its terminated tasks. This
-  // also cleans up failed replacements from an abandoned update or an abandoned move to another node.
+  // Delete the terminated tasks at this index that are no longer needed. There are two cases:
+  // - An up-to-date task is running or starting, and no old task is waiting to be replaced. Delete every
+  //   terminated task. That includes failed replacements from an update or a move to another node that was
+  //   since abandoned.
+  // - Otherwise, delete only the terminated tasks that a later attempt has followed. The latest attempt is
+  //   needed to compute the retry backoff.
   const isSettled = fresh !== undefined && !old;
   for (const fact of slot.tasks) {
     if (fact.own && fact.over && !fact.isTerminating && (isSettled || fact.attempt < latestAttempt))
@@ -147,11 +148,12 @@ function replace(old: TaskFacts): DeleteTask {
 }
 
 /**
- * Shrinks a rolling update's surge to fit what the job's queue has admitted. For example, with 10 replicas
- * and 11 admitted tasks, only one extra task may exist. Returns deletions for the other extra tasks.
+ * Returns deletions for the surge tasks of a rolling update that the job's queue has no room for. A surge
+ * task is a replacement that runs alongside the old task. For example, if the job has 10 replicas and the
+ * queue allows 11 tasks, one surge task stays and the others are deleted.
  *
- * This causes no downtime. A replacement counts as extra only until it becomes available, and the task that
- * it replaces is still there.
+ * This causes no downtime. Only replacements that are not yet available are deleted, and their old tasks keep
+ * running.
  */
 function beyondAdmission(job: Job, places: readonly UpdateSlot[]): DeleteTask[] {
   const surging = places.filter(({ fresh, old }) => fresh && old);

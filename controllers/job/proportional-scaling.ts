@@ -36,12 +36,16 @@ export function isUnproven(places: readonly UpdateSlot[]): boolean {
 }
 
 /**
- * Makes some of the tasks that are about to be created use the job's previous template. This applies while an
- * update has created tasks but none of them is available, so the updated template may be broken. Returns the
- * planned creations (`retries`), with `isBefore: true` on those that must use the previous template.
+ * Keeps a job able to scale up and replace lost tasks while its rolling update is stuck. The update counts as
+ * stuck if tasks with the new template exist, but none of them is available. The new template may then be
+ * broken, so some of the tasks that are about to be created use the previous template instead.
  *
- * During that period, the rolling update does not replace tasks that were created this way. If it did, an
- * unschedulable update would make the controller create and delete them in a loop.
+ * `retries` lists the tasks to create. The result is the same list, with `isBefore: true` on each task that
+ * must use the previous template.
+ *
+ * While the update is stuck, it leaves these tasks alone. Otherwise, if the new template were unschedulable,
+ * the controller would loop: create a task from the previous template, delete it as outdated, and create it
+ * again.
  */
 export function withPreviousVersion(
   job: Job,

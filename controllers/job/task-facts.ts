@@ -80,10 +80,11 @@ export interface TaskFacts {
   /** Whether an earlier attempt at the same index failed, or one of this task's containers was restarted. */
   hasFailed: boolean;
   /**
-   * Whether the task is a fallback that runs the job's previous template, and has not failed. An update whose
-   * tasks are all unavailable may be broken, so the controller creates such fallbacks to keep scale-ups
-   * working (see proportional-scaling.ts). The rolling update does not replace them until an updated task
-   * becomes available.
+   * Whether a stuck rolling update must leave this task running, although its template is outdated.
+   *
+   * An update is stuck while none of the tasks with the new template is available. So that the job can still
+   * scale up, the controller then creates some tasks from the previous template (see
+   * proportional-scaling.ts). This field is true for such a task, unless it has terminated or had a failure.
    */
   kept: boolean;
   /**

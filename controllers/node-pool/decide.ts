@@ -76,10 +76,13 @@ export function decidePool(pool: NodePool, view: PoolView): PoolDecision {
         retainedForData.get(machine.id) ??
         unreachableMessage({ machine, node }, terms) ??
         statusMessageOf(machine, prefix, view),
-      // A machine that seems never to have joined may in fact be running a Node that lacks the machine ID
-      // label. Deprovisioning the machine would then kill that Node. Only a Node that joined after this
-      // machine was requested is a candidate. Machines and unlabeled Nodes are listed in the order in which
-      // the pool requested or first saw them, so check only the later entries.
+      // A machine that does not join in time is normally deprovisioned. But it may have joined as a Node
+      // without the machine ID label, and deprovisioning would kill that Node. If that is possible, the pool
+      // stops tracking the machine and leaves it running.
+      //
+      // It is possible only if an unlabeled Node appeared after the pool requested this machine. `matches`
+      // lists machines and unlabeled Nodes in the order in which they were requested or first seen, so search
+      // the part of it after this machine.
       mayHaveUnlabeledNode:
         machine.node === undefined &&
         matches.slice(at + 1).some((other) => lacksMachineId(other.machine, prefix)),

@@ -113,12 +113,15 @@ interface MatchContext {
 const skewMs = 60_000;
 
 /**
- * Returns whether this record in `status.machines` was added for a Node that joined without a machine ID.
- * Such a record has the Node's name as its ID, instead of an ID that starts with the pool's `prefix`.
+ * Returns whether this entry in a node pool's `status.machines` stands for a Node that joined without a
+ * machine ID label.
  *
- * The pool gives each machine that it requests an ID, and recognizes the machine's Node by a label with that
- * ID. If the provider does not set the label, the Node could be running on any machine that the pool is still
- * waiting for.
+ * The pool gives each machine that it requests an ID that starts with `prefix`. It recognizes the machine's
+ * Node by a label with that ID. If the provider does not set the label, the pool cannot tell which machine
+ * the Node runs on. It then adds a separate entry for the Node, with the Node's name as the ID.
+ *
+ * Callers use the result to warn about the missing label, and to avoid deprovisioning a machine that may be
+ * running the Node.
  */
 export function lacksMachineId({ id, node }: Machine, prefix: string): boolean {
   return id === node && !id.startsWith(prefix);

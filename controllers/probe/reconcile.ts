@@ -25,8 +25,7 @@ interface ProbeState {
   generation: number | undefined;
   status: ProbeStatus;
   /**
-   * When the probe last ran, on the monotonic clock. The next check is scheduled from this time. Likewise,
-   * the time of the last status write (`writtenMs`) schedules the periodic refresh of the Probe's status.
+   * When the probe last ran, on the monotonic clock. The next run is due one probe period after this time.
    */
   checkedMs: number;
   writtenMs: number;

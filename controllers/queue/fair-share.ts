@@ -32,12 +32,14 @@ export interface Applicant {
   wanted: number;
   minMember: number;
   /**
-   * The number of the job's tasks that the queue currently allows to run. The next two fields cover capacity
-   * that is changing hands:
-   * - `reserved` counts further tasks that the job has been promised. They are admitted once other jobs'
-   *   preempted tasks have terminated. This is unrelated to Reservation objects.
-   * - `held` counts the tasks that the queue is charged for: the admitted ones, plus any that are still
-   *   terminating.
+   * How many tasks the queue currently allows the job to run. Preempted tasks take time to terminate, so two
+   * related counts follow.
+   *
+   * For example, a queue moves the capacity for 2 tasks from job A, which runs 5, to a new job B. Until A's 2
+   * preempted tasks have terminated:
+   * - A has `tasks` 3 and `held` 5. `held` is the number of tasks that the queue is still charged for.
+   * - B has `tasks` 0 and `reserved` 2. `reserved` is the number of additional tasks that the job may start
+   *   once the capacity is free. It is unrelated to Reservation objects.
    */
   tasks: number;
   reserved: number;

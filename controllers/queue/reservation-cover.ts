@@ -1,11 +1,12 @@
 /**
- * Avoids charging a queue twice for a Reservation. A Reservation sets capacity aside with placeholder tasks,
- * which run no process. The queue is charged for those placeholders. A real task that fits in that capacity
- * is "covered", and is not charged again. Pure functions.
+ * Avoids charging a queue twice for the same reserved capacity. A Reservation sets capacity aside with
+ * placeholder tasks, which run no process but count against the queue's limit. A real task that uses this
+ * capacity is called "covered", and its resources do not count a second time.
  *
- * A Reservation must not let a queue exceed its limit. That could happen if the scheduler places a covered
- * task outside the reserved capacity. Such a task is therefore charged in full. If the queue is then over its
- * limit, its placeholders are deleted.
+ * A task that is not scheduled yet is assumed to be covered if it fits in the reserved capacity. The
+ * scheduler may still place it elsewhere. From then on, the task is no longer covered and counts in full. If
+ * that puts the queue over its limit, the queue's placeholders are deleted, so that a Reservation cannot be
+ * used to exceed the limit.
  */
 
 import { isStandalone } from '../../api/kinds/jobs/queued-task.ts';

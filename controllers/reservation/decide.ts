@@ -1,11 +1,15 @@
 /**
- * Decides how to hold the capacity that a Reservation requests between its start and end times, and computes
- * its status. The capacity is held by placeholder tasks, which run nothing. The code calls them units. Pure
- * functions.
+ * Decides which placeholder tasks to create, resize or delete for a Reservation, and computes the
+ * Reservation's status. A placeholder task (`unit` in this file) runs nothing. It only holds the capacity
+ * that the Reservation requests between its start and end times.
  *
- * Placeholders take only free capacity at first. A minute before the start time, they begin to preempt tasks
- * in lower priority bands. The Accepted condition reports the state with these reasons:
+ * Placeholders are normally created as soon as the Reservation is accepted, and take only free capacity. A
+ * minute before the start time, they begin to preempt tasks in lower priority bands.
  *
+ * Autoscaled machines cost money, so placeholders that need them are created only shortly before the start
+ * time. They are deleted at the end time, even if the Reservation recurs.
+ *
+ * The Reservation's Accepted condition has one of these reasons:
  * - TooLarge, NoRoom: rejected, because the request exceeds the whole cluster or what will be free at the
  *   start time. No placeholders are created. The Reservation is re-evaluated as the cluster changes.
  * - Planned: accepted, and the start time is more than a minute away.
@@ -13,9 +17,6 @@
  *   has yet to admit a placeholder.
  * - Kept: the capacity is needed now, and all placeholders are scheduled.
  * - Over: the end time has passed.
- *
- * Machines cost money, so placeholders that need new node pool machines are created shortly before the start
- * time and deleted after the end time.
  */
 
 import { queueLabel } from '../../api/kinds/jobs/job-labels.ts';

@@ -1,12 +1,13 @@
 /**
- * Turns the usage that node agents report in each task's status into input for the vertical autoscaler. A
- * report is assumed to hold until the next one arrives. Pure functions.
+ * Turns the usage reports in each task's status into input for the vertical autoscaler. A node agent's report
+ * gives a task's median, 95th percentile and maximum usage over a recent measurement window. Usage is assumed
+ * to stay at those levels until the next report.
  *
  * For each container of a job, there are two results:
  * - Samples for the usage history, covering the time since the previous reconcile. An example is "200m of CPU
- *   for 30 seconds". A memory sample is a task's peak.
- * - One figure for what the container uses right now. For memory, this is the highest peak of any task. For
- *   CPU, take each task's median usage, and then the 95th percentile of those medians.
+ *   for 30 seconds". Memory samples use only the maximum from each report.
+ * - One number for the container's recent usage across all tasks. For memory, it is the largest of the
+ *   reported maximums. For CPU, it is the 95th percentile of the reported medians.
  */
 import type { Task } from '../../api/kinds/resources.ts';
 import type { Container } from '../../api/kinds/tasks/task-container.ts';

@@ -74,9 +74,11 @@ const smallest: Record<SizedResource, number> = { cpu: 10, memory: 16 * 1024 ** 
  */
 const units: Record<SizedResource, number> = { cpu: 1, memory: 1024 ** 2 };
 /**
- * How far a container's request can always fall short of the recommended target without being raised, by
- * resource. A shortfall of 10 millicores is not worth a resize, because it only slows the container down.
- * Memory has no such allowance, because a container that runs out of memory is killed.
+ * The minimum gap between a recommendation's target and its lowerBound, in millicores for CPU and bytes for
+ * memory. A container's request is raised only if it is below lowerBound.
+ *
+ * Being 10 millicores short is not worth a resize, because it only slows the container down. Memory has no
+ * minimum gap, because a container that runs out of memory is killed.
  */
 const tolerable: Record<SizedResource, number> = { cpu: 10, memory: 0 };
 /**
@@ -228,9 +230,9 @@ function stillHolds(known: ContainerRecommendation, fresh: Amounts): boolean {
     if (was === undefined || now === undefined) return was === now;
     if (isAbove(lower[name], fresh.most[name]) || isAbove(upper[name], fresh.most[name])) return false;
     if (isAbove(fresh.least[name], lower[name])) return false;
-    // A target that is capped at the allowed minimum or maximum must match that bound exactly, so the
-    // tolerance for small changes does not apply. Replace the recommendation if a cap starts to apply, stops
-    // applying, or changes its value.
+    // Small changes in the recommended request are normally ignored. The exception is a request that is
+    // capped at the allowed minimum or maximum, because it must equal that bound exactly. In that case, keep
+    // the previous recommendation only if the newly computed request is capped and equals the previous one.
     const isCapped = fresh.uncappedTarget[name] !== undefined;
     if (isCapped || capped[name] !== undefined) return isCapped && was === now;
     const isNarrower = (fresh.upperBound[name] ?? 0) < (upper[name] ?? 0) * hysteresis.upper;

@@ -96,9 +96,12 @@ export async function createOwned<T extends KubeObject>(
 }
 
 /**
- * Returns whether a workload may adopt an existing object that has no owner, instead of creating the object
- * `wanted`. A ControllerRevision can always be adopted. A Gantry Job or a ReplicaSet needs template labels
- * that show that it was created for a workload. A Job must also have the same `spec.type` as `wanted`.
+ * Returns whether a workload may adopt `object`, which has no owner and has the name of the object that the
+ * workload wants to create (`wanted`). This keeps a workload from taking over something that a user created.
+ *
+ * A Gantry Job or a ReplicaSet qualifies if its pod template has a `pod-template-hash` or
+ * `controller-revision-hash` label, because workload controllers add those labels. A Job must also have the
+ * same `spec.type` as `wanted`. A ControllerRevision has no spec to check, and always qualifies.
  */
 function isOrphan(object: KubeObject, wanted: Draft<KubeObject>): boolean {
   const { spec } = object as Partial<Job>;

@@ -60,9 +60,9 @@ export async function syncPodOwnership(
     const metadata = {
       resourceVersion,
       ownerReferences: isOwn ? others : [...others, ownerReference(job)],
-      // Whether the pod is being released or adopted, make sure that it has the label with its job's name.
-      // The job controller lists pods by this label to see which pod names are in use. A released pod still
-      // occupies its name.
+      // Label the pod with the name of the Gantry Job that created it, even when removing that Job as the
+      // pod's owner. The job controller lists pods by this label to see which pod names are in use, and a pod
+      // without an owner still uses its name.
       labels: { [jobNameLabel]: name },
     };
     await ignoringChanges(() => client.patch(Task, task.metadata, { type: 'merge', body: { metadata } }));

@@ -36,8 +36,9 @@ export interface AllocatorOptions {
 }
 
 /**
- * A framework that lets offers expire is temporarily allowed to hold only half as many offers. This
- * restriction lasts for this many offer timeouts: 10 minutes with the default timeout of 60 s.
+ * How long a framework is throttled after it lets an offer expire, as a multiple of the offer timeout. The
+ * default timeout of 60 s gives 10 minutes. For example, a framework that held 8 offers when one expired may
+ * hold at most 4 at a time during that period.
  */
 const timeoutsRemembered = 10;
 

@@ -10,12 +10,13 @@ import {
 } from './offered-resources.ts';
 
 /**
- * A cached finding that no framework wanted these amounts of a node's resources, or anything less. It saves
- * the allocator from checking every framework again in each cycle. It expires at `untilMs`.
- *
- * A framework can start to want resources sooner, for example when it sends REVIVE. The allocator numbers
- * such events 1, 2, 3 and so on. `demandSequence` is the last number issued before this finding, so the
- * finding does not apply to a framework with a higher-numbered event.
+ * Records that no framework wanted a node's free resources, so that the allocator can skip the node instead
+ * of checking every framework again in each cycle.
+ * - `amounts`: the resources that were free. The record does not apply if more become free.
+ * - `untilMs`: when the record expires.
+ * - `demandSequence`: the value, when the record was made, of a counter that goes up whenever any framework
+ *   may want more resources (for example, on REVIVE). It shows which frameworks have asked for more since
+ *   then. The node is not skipped for those.
  */
 export interface Unwanted {
   amounts: ResourceAmounts;
@@ -81,9 +82,12 @@ export class FrameworkView {
   readonly made = new Map<string, number>();
   readonly offers = new Set<OfferedResources>();
   /**
-   * Tells the allocator when to reconsider this framework for nodes that it did not want. Events such as
-   * subscribing or sending REVIVE are numbered in order across all frameworks. This is the number of this
-   * framework's latest event. A node is reconsidered if it was found to be unwanted before that event.
+   * A sequence number for this framework's latest request for offers, such as a SUBSCRIBE or REVIVE call. The
+   * numbers come from one counter that all frameworks share.
+   *
+   * When no framework wants a node, the allocator saves the counter's value and skips the node. If this
+   * number is higher than the saved value, this framework has asked for offers since, and is considered for
+   * the node again.
    */
   demandSequence = 0;
 

@@ -75,9 +75,9 @@ export class DeclineFilters {
   }
 
   /**
-   * Records that a framework let an offer expire without responding. The framework moves to the back of the
-   * line for these resources, so that other frameworks get them first. A framework is moved back only on its
-   * second decline, so this method records two declines at once.
+   * Records that a framework let an offer expire without responding, so that other frameworks get these
+   * resources first. The expired offer counts as two declines, because it takes two to put a framework last
+   * in the offer order.
    */
   addUnanswered(offer: OfferedResources, amounts: ResourceAmounts): void {
     this.add(offer, amounts, 0);
@@ -124,9 +124,10 @@ export class DeclineFilters {
   }
 
   /**
-   * Marks the end of an allocation cycle, which is one pass of offering free resources to frameworks. Each
-   * decline is stamped with the number of the current cycle. Among frameworks that keep declining a node, the
-   * one with the oldest stamp gets the next offer.
+   * Advances the cycle number. Call this after each pass of offering free resources to frameworks.
+   *
+   * Each decline records the cycle in which it happened. If several frameworks keep declining a node, the one
+   * that declined longest ago gets the next offer, so that they take turns.
    */
   endCycle(): void {
     this.#cycle++;

@@ -27,9 +27,12 @@ export class DemandChanges {
   }
 
   /**
-   * Tells when the queue last gained room under its resource limit, as a position in the sequence of events
-   * that this class numbers. Returns 0 if it never has. Nodes that the queue's frameworks could not use
-   * before that event are worth offering to them again.
+   * Returns a sequence number for the last time that the queue gained room under its resource limit, or 0 if
+   * it never has. The numbers come from a counter that goes up whenever any framework may want more
+   * resources.
+   *
+   * The allocator saves the counter's value when it starts to skip a node that no framework wants. A higher
+   * number here means that the queue's frameworks may be able to use that node now.
    */
   of(queue: string): number {
     return this.#ofQueues.get(queue) ?? 0;

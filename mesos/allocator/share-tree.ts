@@ -104,10 +104,11 @@ export class ShareTree<Leaf extends Contender> {
   }
 
   /**
-   * Finds the framework that should get the next offer. Tries the frameworks in fair-share order, and returns
-   * the first one for which `isTaken` is true, meaning that the framework can take the offer. `isOpen` says
-   * whether a top-level role may receive the offer at all. If it may not, all frameworks in that role and its
-   * subroles are skipped.
+   * Returns the framework that should get the next offer: the first one, in fair-share order, that passes
+   * both callbacks.
+   * - `isOpen(role)`: whether a top-level role may receive the offer. If not, all frameworks in that role and
+   *   its subroles are skipped.
+   * - `isTaken(leaf)`: whether the offer can go to this framework.
    */
   first(isTaken: (leaf: Leaf) => boolean, isOpen: (role: string) => boolean = () => true): Leaf | undefined {
     if (!this.#isSorted) this.#sort(this.#root);

@@ -137,10 +137,15 @@ function isInside({ metadata }: Task, namespace: string | undefined, unit: strin
 }
 
 /**
- * Limits a Mesos role's unused reserved resources (`room`) to what can really be offered. A placeholder task
- * holds capacity for the role on the node, and tasks that use the reservation must fit into what remains of
- * that capacity (`left`). For example, if 4 reserved CPUs are unused but only 3 remain, the result has 3.
- * Persistent volumes are passed through unchanged.
+ * Returns how much of a Mesos reservation can be offered, which for each resource is the smaller of two
+ * amounts:
+ * - `room`: what is reserved, minus what tasks use as Mesos reserved resources.
+ * - `left`: the capacity that the reservation holds on the node, minus the full requests of the tasks that
+ *   run in that capacity.
+ *
+ * For example, 4 CPUs are reserved. A task in the reservation requests 2 CPUs, but only 1 of them is recorded
+ * as reserved. Then `room` is 3, `left` is 2, and 2 CPUs can be offered. Persistent volumes are not limited
+ * by `left`.
  */
 function within(room: ResourceAmounts, left: ResourceAmounts): ResourceAmounts {
   const rest = { ...left };

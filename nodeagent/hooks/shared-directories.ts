@@ -6,9 +6,9 @@ import { stat } from 'node:fs/promises';
 import type { StartHook } from './hook.ts';
 
 export const sharedDirectoriesHook: StartHook = async ({ node, root, spec }) => {
-  // The directories are meant for containers without an image, which run the node's own programs in an
-  // isolated file system. A node without cgroups does not isolate its tasks. They already see all of the
-  // node's files, and need no mounts.
+  // Skip the `gantry up --mount` directories in two cases:
+  // - The node has no cgroups. It does not isolate its tasks, so they already see all of the node's files.
+  // - The container has an image. The mounts are meant for containers that run the node's own programs.
   if (!node.cgroups || root.from !== 'host') return undefined;
   const mounts = spec.mounts ?? [];
   for (const { path, writable } of node.sharedDirectories ?? []) {

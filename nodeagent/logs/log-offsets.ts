@@ -120,11 +120,12 @@ export class LogOffsets {
 }
 
 /**
- * Caches a position in a log (a mark), so that a later request can start reading there.
+ * Adds a mark to a log's list of marks. A mark maps an offset in the formatted output to a position in a log
+ * file, so that a later request can start reading there.
  *
- * The list keeps about one mark per `betweenMarks` bytes of output, plus a final mark for the furthest
- * position read. Each new mark overwrites that final mark, until the gap to the mark before it would reach
- * `betweenMarks`.
+ * To stay short, the list keeps about one mark per `betweenMarks` bytes of output, plus the furthest position
+ * read. For example, if the list ends with A and B, a new mark C replaces B if C is less than `betweenMarks`
+ * bytes after A. Otherwise C is appended.
  */
 function note(marks: Mark[], mark: Mark): void {
   const [before, last] = [marks.at(-2), marks.at(-1)];

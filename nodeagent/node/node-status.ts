@@ -170,8 +170,9 @@ const heartbeatMs = 5 * 60_000;
 function heartbeat({ conditions }: NodeStatus, nowMs: number, startedMs = 0): string {
   const { lastHeartbeatTime = '' } = conditionOf(conditions, 'Ready') ?? {};
   const lastMs = Date.parse(lastHeartbeatTime);
-  // A newly started agent must not keep the previous agent process's heartbeat, because `gantry join` waits
-  // for a fresh one. The extra second makes up for timestamps being truncated to whole seconds.
+  // Reuse the Node's `lastHeartbeatTime` only if this agent process wrote it. A newly started agent must
+  // write a new time at once, because `gantry join` waits for that. The stored time is rounded down to whole
+  // seconds, so add one second to it before comparing it with the agent's start time.
   const isOwn = lastMs + 1000 > Math.min(startedMs, nowMs);
   return isOwn && nowMs - lastMs < heartbeatMs ? lastHeartbeatTime : timestamp(nowMs);
 }

@@ -32,11 +32,12 @@ const dayMs = 24 * 3600_000;
  */
 const memoryDays = 30;
 /**
- * The initial safety margin for overcommit. At 0.5, the node lends out the unused resources of only half of
- * its tasks.
+ * The initial safety margin for overcommit. The margin is the fraction of a node's tasks that are assumed to
+ * spike to their full requests at the same time, so a higher value is safer. At 0.5 with 10 tasks, the node
+ * lends out nothing from the 5 tasks that have the most unused resources.
  *
- * This is a compromise. It is safe enough, because it is rare for more than half of the tasks to spike at the
- * same time. It also leaves enough CPU and memory to be worth lending.
+ * The value is a compromise. More than half of the tasks rarely spike together, and the other half still
+ * leaves enough CPU and memory to be worth lending.
  */
 const first = 0.5;
 const least = 0.1;

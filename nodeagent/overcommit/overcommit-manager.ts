@@ -283,8 +283,8 @@ async function loadState(directory: string): Promise<OvercommitState | undefined
     } = JSON.parse(await readFile(fileIn(directory), 'utf8')) as OvercommitState;
     const numbers = [margin.ends, margin.taskDays, margin.atMs, before.cpuMilli, before.memoryBytes];
     if (!forecasts || !numbers.every(Number.isFinite)) return undefined;
-    // `surging` is the value of the overcommit safety margin itself. Files saved by earlier agent versions
-    // lack it, so start from the default margin in that case.
+    // State files from older agents do not store the fraction of tasks that are assumed to spike at the same
+    // time (`surging`). For such a file, start again from the default safety margin.
     const known = Number.isFinite(margin.surging) ? margin : newMargin(margin.atMs);
     return { forecasts, margin: known, told: before };
   } catch {

@@ -255,9 +255,11 @@ export class UnconfinedRuntime implements Runtime {
   }
 
   /**
-   * Returns a container's directory. The parent directory, `p`, is used by this driver only. The agent
-   * deletes any container that its driver lists but that belongs to no task. With a shared parent, it could
-   * delete the files of a container that another driver started and that is still running.
+   * Returns a container's directory, `<rootDirectory>/p/<cid>`.
+   *
+   * No other runtime driver may use the subdirectory "p", because the agent deletes every container that its
+   * driver lists and that belongs to no task. If drivers shared a directory, the agent could delete the files
+   * of a running container that another driver started.
    */
   #directory(cid = ''): string {
     return join(this.#options.rootDirectory, 'p', cid);

@@ -46,9 +46,9 @@ export class FetchCaches {
   async #namespaceUid({ metadata: { namespace = '', name, uid } }: Task): Promise<string> {
     const { client } = this.#options;
     const { metadata } = await client.get(Namespace, { name: namespace });
-    // The namespace's UID selects the directory of cached downloads. If the namespace was deleted and
-    // recreated, the UID fetched above is the new one, and a task from the old namespace must not use it.
-    // Rule that out by checking, after the fetch, that the task still exists.
+    // A task from a deleted namespace must not get the download cache of a new namespace with the same name.
+    // So check that the task still exists, after reading the Namespace. Deleting a namespace deletes its
+    // tasks, so if the task exists, the UID that was just read belongs to the task's own namespace.
     const current = await client.get(Task, { namespace, name });
     if (current.metadata.uid !== uid) throw new Error(`task "${name}" was deleted`);
     return metadata.uid ?? '';

@@ -200,9 +200,9 @@ export class TaskVolumes {
       if ((await currentVersion(directory)) === undefined) throw error;
     });
     if (files) await this.#write(directory, volume, files);
-    // The ConfigMaps, Secrets or tokens in this volume can change, so a later call must write the files
-    // again. Forget this finished setup. It was remembered only so that concurrent callers could share one
-    // write.
+    // Each volume's setup promise is cached, so that concurrent callers share one write. Remove this volume's
+    // promise now that the write is done. Its ConfigMaps, Secrets or tokens can change, so the next request
+    // for the volume must write the files again.
     this.#setups.delete(name);
     return directory;
   }

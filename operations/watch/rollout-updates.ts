@@ -103,9 +103,9 @@ export function rolloutUpdates(context: WatchContext, rollout: Rollout): Observa
       );
       const stalls = steps.pipe(
         switchMap(() => stalled),
-        // Report a stalled rollout only when the reasons for the stall differ from the previous reasons. The
-        // placeholder below makes "no reasons" the starting point, so nothing is reported until a reason is
-        // known. The placeholder itself is never emitted.
+        // Report a stalled rollout only when the reasons for the stall change. `startWith` supplies a dummy
+        // update with no reasons for the first comparison, so that nothing is reported until a reason is
+        // known. `skip(1)` drops that dummy from the output.
         startWith<RolloutUpdate>({ summary: '', reasons: [] }),
         distinctUntilChanged((left, right) => left.reasons.join('\n') === right.reasons.join('\n')),
         skip(1),

@@ -42,9 +42,10 @@ export class PendingMachines {
     }
     while (sinceMs.length < missing) sinceMs.push(nowMs);
     const isLate = nowMs - (sinceMs[0] ?? nowMs) > arrivesWithinMs;
-    // An outage of the machine provider starts a backoff for the node pool, but does not extend one that is
-    // in progress. Extending it is unnecessary for two reasons. A pool in backoff is already used only as a
-    // last resort. Also, the node pool controller already pauses between its attempts to provision a machine.
+    // Treat an outage of the machine provider as a failure only if the node pool is not in backoff yet.
+    // Otherwise every update during one outage could double the backoff. A longer backoff would protect
+    // nothing: the autoscaler already avoids the pool unless no other pool can run a task, and the node pool
+    // controller already pauses between its attempts to provision a machine.
     const hasFailed = outage !== undefined && sinceMs.length > 0 && nowMs >= expected.backoffUntilMs;
     if (!isLate && !hasFailed) return;
     expected.late = `${sinceMs.length} ${sinceMs.length === 1 ? 'machine' : 'machines'} did not join the cluster (${outage ?? 'timed out'}); the autoscaler is backing off, and uses this pool only for tasks that no other pool can run`;

@@ -27,12 +27,13 @@ export class ClassIndex {
   readonly #profile: Profile;
   readonly #snapshot: Snapshot;
   /**
-   * An LRU cache of node scores for tasks that the scheduler spreads over racks or zones along with the rest
-   * of their job. Tasks with identical scheduling requirements share an entry, and the most recently used
-   * entry is last.
+   * Two LRU caches of node scores, with the most recently used entry last. The key is a task's scheduling
+   * requirements, so that similar tasks can reuse the scores.
+   * - `#ofJobs`: for tasks whose job is spread over racks or zones.
+   * - `#others`: for all other tasks, such as tasks without a job.
    *
-   * The next field is the same kind of cache for all other tasks, such as tasks without a job. The two are
-   * separate because the cache key does not say whether a task is spread.
+   * A task of each kind can have the same key, but the two are scored differently and must not share an
+   * entry.
    */
   readonly #ofJobs = new Map<string, EquivalenceClass>();
   readonly #others = new Map<string, EquivalenceClass>();

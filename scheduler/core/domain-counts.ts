@@ -16,7 +16,10 @@ export class DomainCounts {
    * by domain number.
    */
   readonly sums: Float64Array;
-  /** The per-domain sums above, added up over the whole cluster. */
+  /**
+   * The number of tasks that match the rule in all topology domains together, weighted if the rule is a
+   * preferred affinity rule. Pod affinity uses it to detect that no matching task exists anywhere.
+   */
   total = 0;
   /**
    * The number of topology domains that have at least one eligible node. The caller decides which nodes are

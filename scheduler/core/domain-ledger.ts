@@ -95,12 +95,14 @@ export class DomainLedger {
   }
 
   /**
-   * Returns a key such that nodes with the same key get the same result from the topology spread and affinity
-   * rules. The scheduler then runs the rules once per group of such nodes, not once per node.
+   * Returns a key for grouping the node with others that get the same result from the topology spread and
+   * affinity rules. The scheduler then runs the rules once per group, not once per node.
    *
-   * In a large topology domain, such as a zone, the key names the domain, so it stays the same as tasks are
-   * placed. In a small domain, such as a single host, the key is the domain's number of matching tasks.
-   * Otherwise every host would be a group of its own.
+   * Each rule adds one part to the key, chosen by the size of the node's topology domain:
+   * - Large domain, such as a zone: the domain's ID. Placing a task does not change the ID, so the zone's
+   *   many nodes need no regrouping.
+   * - Small domain, such as a single host: the number of matching tasks in the domain. For example, all hosts
+   *   without a matching task share a key. Using the ID would give one group per host and save no work.
    */
   partOf(slot: number): string {
     let part = '';

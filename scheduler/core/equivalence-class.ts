@@ -59,9 +59,9 @@ export interface ClassRules extends SlotForms {
  */
 const usualScore = 100;
 /**
- * A placeholder for the argument that tells a score plugin which nodes passed the filters. This file scores
- * nodes one at a time, so it never builds that array. The placeholder is safe, because plugins read the array
- * only when they score all nodes in one call.
+ * An empty array to pass to a score plugin's `preScore` in place of the array of per-node filter results,
+ * which this file never builds. This is safe because plugins read the filter results only when they score all
+ * nodes in one call, and this file scores one node at a time.
  */
 const noVerdicts = new Uint8Array(0);
 
@@ -101,11 +101,12 @@ export class EquivalenceClass {
   readonly #layout: number;
   #cursor = 0;
   /**
-   * The filter plugins that read only the node itself, such as its labels and taints, and not the tasks on
-   * it. They are kept apart so that they need not run again each time a task is added to the node or removed.
-   *
-   * The next two fields hold the score plugins of the same kind, and each node's cached total score from
-   * them. A node that these filters reject is cached as `infeasible`.
+   * Plugins that read only a node's own attributes, such as labels and taints, and their cached results.
+   * Unlike other plugins, they need not run again when a task is added to the node or removed.
+   * - `#factFilters`: the filter plugins.
+   * - `#factScorers`: the score plugins.
+   * - `#factTotals`: for each node, the weighted sum of the scores, or `infeasible` if a filter rejects the
+   *   node.
    */
   readonly #factFilters: FilterRule[];
   readonly #factScorers: ScoreRule[];
@@ -336,12 +337,13 @@ function isPerTask({ plugin }: { plugin: SlotScorer }): boolean {
 }
 
 /**
- * Returns a function that gives each node a key. The scheduler runs topology spread and affinity plugins once
- * for a group of nodes with the same key, so those plugins must not be able to tell the nodes apart. Two
- * nodes get the same key if both of these hold:
- * - They share a domain at every level in `domains`, for example the same zone and the same rack.
- * - They are interchangeable under the task's spread and affinity rules. `ledgers` decides this from the
- *   number of matching tasks in each domain.
+ * Returns a function that maps a node to a group key. The scheduler runs spreading and affinity plugins only
+ * once per group, so two nodes may share a key only if those plugins treat them alike. The key covers two
+ * kinds of rules:
+ * - The default spreading of a job's tasks. `domains` lists the topologies that it uses. With zone and rack,
+ *   for example, the nodes must be in the same zone and the same rack.
+ * - Explicit topology spread constraints and pod affinity, which may use other topologies, such as hostname.
+ *   `ledgers` holds their counts of matching tasks per domain, and supplies this part of the key.
  */
 function partKeys(ledgers: readonly DomainLedger[], domains: readonly Topology[]): GroupRules['keyOf'] {
   const numberOf = (slot: number): number =>

@@ -1,19 +1,20 @@
 /**
- * Quickly finds the best node for a task that has topology spread or affinity rules.
+ * Finds the best node for a task that has topology spread or affinity rules, without scoring every node
+ * again.
  *
- * A node's score has two parts. Its own part, such as how well the task fits, changes only when that node
- * changes. Its shared part comes from the spread and affinity rules, and placing one task can change it for a
+ * Most plugin scores, such as resource fit, change only when the node itself changes, so their total is
+ * cached per node. Spread and affinity scores are not cached, because placing one task can change them for a
  * whole zone.
  *
- * Only the own part is cached. Nodes that must have the same shared part, such as nodes in one zone, are
- * stored in small groups. Each decision computes the shared part once per group, and then looks at individual
- * nodes in only the most promising groups.
+ * Instead, nodes that the spread and affinity rules treat alike, such as nodes in one zone, are kept in small
+ * groups. For each task, those rules run once per group. Individual nodes are then examined only in groups
+ * that could beat the best node found so far.
  *
- * Invariant: the rules treat all nodes of a group alike. Between calls, each group knows which of its
- * feasible nodes has the best own score.
+ * Invariants: the rules treat all nodes of a group alike. Whenever a method of the ranking finishes, each
+ * group knows which of its feasible nodes has the highest cached score.
  *
- * Ties are broken by a number per node (`rank`) that the caller supplies. The caller may change those numbers
- * between calls, as long as their order stays the same.
+ * Ties go to the node with the lowest `rank`, a number that the caller passes in for each node. The caller
+ * may renumber the nodes, as long as their order stays the same.
  */
 import { infeasible, type Ranking, type ScorePenalty } from './score-tree.ts';
 
@@ -24,13 +25,14 @@ export interface GroupRules {
    */
   keyOf(slot: number): string | number;
   /**
-   * Runs the topology spread and affinity plugins once for each group of nodes that they treat alike. Both
-   * arrays have one entry per group:
-   * - `slots` is the input: the index of one node that stands for the group.
-   * - `raises` is the output: add the group's score to the entry. If the group fails a filter, set the entry
-   *   to `closed` (negative infinity), which rules the group out.
+   * Runs the topology spread and affinity plugins on one sample node from each group of nodes that they treat
+   * alike. `slots[i]` is the index of the sample node of group i, and `raises[i]` receives the group's score.
    *
-   * Skip groups that are already ruled out on entry. They have no feasible node to evaluate.
+   * For each group, an implementation must do one of the following:
+   * - If `raises[i]` is already negative infinity (the constant `closed`), skip the group. It has no feasible
+   *   node.
+   * - If the sample node fails a filter, set `raises[i]` to negative infinity.
+   * - Otherwise, add the sample node's score to `raises[i]`.
    */
   evaluate(slots: readonly number[], raises: number[]): void;
 }
@@ -67,11 +69,11 @@ export class GroupRanking implements Ranking {
   readonly #groups: Group[] = [];
   readonly #empty: number[] = [];
   /**
-   * For each group, the index of its best feasible node, or -1 if it has none. A group holds nodes that get
-   * the same score from topology spread and affinity rules, such as nodes in one zone.
-   *
-   * The next two arrays hold the two parts of that node's total score: the cached score from the other
-   * plugins, and the spread and affinity score for the current task.
+   * Three arrays with one element per group of nodes. A group holds nodes that topology spread and affinity
+   * rules treat alike, such as nodes in one zone.
+   * - `#firsts`: the index of the group's best feasible node, or -1 if it has none.
+   * - `#tops`: that node's cached score, which leaves out spread and affinity.
+   * - `#raises`: the group's spread and affinity score for the task being placed.
    */
   readonly #firsts: number[] = [];
   readonly #tops: number[] = [];
@@ -84,9 +86,9 @@ export class GroupRanking implements Ranking {
   }
 
   set(slot: number, value: number, rank: Int32Array): void {
-    // Do nothing if the node was infeasible and still is. A feasible node must be processed even if its score
-    // is unchanged. Node indexes are reused, so `slot` may now refer to a different node, which can win or
-    // lose ties differently.
+    // Skip the update only if the node was infeasible and still is. An unchanged score is not enough to skip
+    // it: the node index `slot` may have been reused for a different node. That node breaks ties differently,
+    // which can change which node is the best in its group.
     if (value === infeasible && this.values[slot] === infeasible) return;
     this.values[slot] = value;
     const group = this.#groupOf[slot]!;

@@ -204,13 +204,15 @@ export interface Plugin<FilterState = unknown, ScoreState = unknown> {
    */
   normalize?(raw: number, bounds: ScoreBounds): number;
   /**
-   * Implement this method only if the plugin's result for a node depends on tasks on other nodes, as with
-   * topology spread. Returns the plugin's counts of matching tasks per topology domain, such as per zone. The
-   * scheduler keeps those counts up to date for as long as it caches the plugin's state.
+   * Returns the plugin's counts of matching tasks per topology domain, such as per zone. The scheduler keeps
+   * the counts up to date for as long as it caches the plugin's state. Implement this method only if the
+   * result for a node depends on tasks on other nodes, as with topology spread.
    *
-   * The scheduler also uses the counts to evaluate just one node in place of many. The plugin must therefore
-   * give two nodes the same filter result and score if they are in the same domains, or in small domains with
-   * equal counts (see domain-ledger.ts).
+   * The scheduler runs such a plugin on one node and reuses the result for similar nodes. The plugin must
+   * therefore give two nodes the same filter result and score if, for each of its rules, one of these holds:
+   * - The nodes are in the same domain.
+   * - Their domains have at most 8 nodes each (`smallDomain` in domain-ledger.ts) and equally many matching
+   *   tasks. An example is two hosts that run no matching task, under a per-host rule.
    */
   ledgerOf?(state: FilterState | ScoreState): DomainLedger;
   /**
@@ -224,16 +226,15 @@ export interface Plugin<FilterState = unknown, ScoreState = unknown> {
    */
   exceptions?(state: ScoreState): ReadonlyMap<number, unknown>;
   /**
-   * Implement this method if the plugin's score depends on the task's job, and is the same throughout a rack
-   * or zone. An example is spreading a job's tasks over zones. The scheduler cannot cache such a score across
-   * jobs, but it can score one node in place of many. If the score differs from node to node, implement the
-   * method above instead.
+   * Returns the topologies that determine the plugin's score. For example, zone and rack means that nodes in
+   * the same zone and rack score the same, so the scheduler scores only one of them.
    *
-   * Returns the topology levels that determine the score. For example, zone and rack means that nodes in the
-   * same zone and rack score the same.
+   * Implement this method if the score depends on the task's job, and so cannot be cached across jobs, but is
+   * the same throughout a rack or zone. An example is spreading a job's tasks over zones. If the score
+   * differs from node to node, implement `exceptions` instead.
    *
-   * Returns an empty list for a task whose job does not affect the score. Apart from that, tasks with
-   * identical scheduling requirements must get the same list.
+   * Return an empty list if this task's job does not affect the score. All non-empty lists for tasks with
+   * identical scheduling requirements must be equal.
    */
   domainsFor?(task: SchedulingTask, snapshot: Snapshot): readonly Topology[];
 }

@@ -333,9 +333,10 @@ function lostWork({ startedMs, requests }: Resident, nowMs: number): number {
 /**
  * Converts a timestamp to hours since 1970, rounded up.
  *
- * Preemption measures how long each victim has run up to a fixed moment: the creation time of the preempting
- * task, rounded by this function. With the current time, the measurements would keep growing and could not be
- * cached. The rounding lets preempting tasks that were created in the same hour share the cached results.
+ * Preemption prefers victims that would lose the least running time. That time keeps growing, so it could not
+ * be cached if it were measured up to the present. Preemption measures it up to the creation time of the
+ * preempting task instead. Rounding that creation time lets tasks created in the same hour share the cached
+ * results.
  */
 export function hourOf(created: string): number {
   return Math.ceil((Date.parse(created) || 0) / 3_600_000);

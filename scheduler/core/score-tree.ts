@@ -116,10 +116,10 @@ export class ScoreTree implements Ranking {
       if (handicap(winner) === 0) {
         consider(winner);
       } else if (at < groups) {
-        // This step of the search covers a range of nodes. The range's top scorer loses points for the task
-        // being placed, so another node in the range may now be better. Search both halves of the range.
-        // Start with the half that does not contain the top scorer, because a good result there may let the
-        // search skip much of the other half.
+        // `winner` has the highest stored score in this subtree, but is penalized for the current task, for
+        // example because it already runs a task of the same job. Another node in the subtree may beat it, so
+        // search both children. Start with the child that does not contain `winner`, because a good score
+        // found there may let the search skip much of the other child.
         const side = winners[2 * at] === winner ? 1 : 0;
         search(2 * at + side);
         search(2 * at + 1 - side);

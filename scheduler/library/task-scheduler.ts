@@ -188,9 +188,9 @@ class OfferScheduler implements TaskScheduler {
 
   withdraw(offerId: string): void {
     const offer = this.#nodes.withdraw(offerId);
-    // The offer was rescinded, so another Mesos framework may now be using the node. Autoscaling must not
-    // mistake the node for an idle one. Clearing the offer time prevents that, because autoscaling ignores a
-    // node that has no offer time and runs none of our tasks.
+    // The offer was rescinded, so another Mesos framework may now be using the node. Forget when the node was
+    // last offered. Autoscaling treats a node that was offered to us and runs none of our tasks as idle, and
+    // could otherwise remove this one.
     if (offer) this.#nodes.get(offer.node).offeredMs = undefined;
   }
 }

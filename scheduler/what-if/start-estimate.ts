@@ -34,11 +34,13 @@ export interface StartEstimateTimes {
   /** How long a task must be pending before other tasks may be moved for it. */
   movesAfterMs: number;
   /**
-   * How long another task could occupy the capacity that the pending task is waiting for, in milliseconds.
-   * The scheduler sets capacity aside for a task only after a long wait, so other tasks can get there first.
+   * The longest that a competing task could run if it took the capacity that the pending task needs, in
+   * milliseconds. That can happen because the scheduler holds capacity for a task only once the task has been
+   * pending for a long time.
    *
-   * The value is the largest `activeDeadlineSeconds` among the other pending tasks and the tasks that batch
-   * jobs have yet to create. Unset if none of them has a deadline.
+   * Competing tasks are the other pending tasks, and the tasks that batch jobs have yet to create. The value
+   * comes from their largest `activeDeadlineSeconds`. Tasks without a deadline are ignored, and the value is
+   * unset if no competing task has one.
    */
   futureTaskDurationMs?: number | undefined;
 }
@@ -230,12 +232,12 @@ function awaitingDeadlines(
 }
 
 /**
- * Returns the worst-case delay, in milliseconds from now, if other tasks take the capacity that this pending
- * task is waiting for.
+ * Returns how late this pending task could start, in milliseconds from now, if another task takes the
+ * capacity that it needs.
  *
- * The scheduler sets capacity aside for a task only after a long wait. At worst, another task starts just
- * before that wait ends, and runs for its full `activeDeadlineSeconds`. The result is the rest of the wait
- * plus that running time. It is 0 if the wait is over, or if no such task is expected.
+ * The scheduler starts to hold capacity for a task once the task has been pending for twice `movesAfterMs`.
+ * At worst, a competing task starts just before that moment, and runs for its full `activeDeadlineSeconds`.
+ * Returns 0 if that moment has passed, or if no competing task has a deadline.
  */
 function overtakenForMs(
   { created }: SchedulingTask,

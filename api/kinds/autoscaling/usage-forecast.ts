@@ -68,9 +68,11 @@ export interface UsageSamples {
    */
   times: readonly { amount: number; seconds: number }[];
   /**
-   * The usage level at time `atMs`. If the samples come from several tasks, this is one high value that
-   * represents them all, such as the largest memory usage of any task. The forecast's peak rises to this
-   * value at once, or falls towards it slowly.
+   * The newly measured usage at time `atMs`. For several tasks, pass a value near the top of their range,
+   * such as the memory usage of the largest task.
+   *
+   * The forecast tracks the recent maximum usage. A measurement above that maximum raises it at once. A
+   * measurement below it lowers it only gradually.
    */
   peak: number;
   atMs: number;

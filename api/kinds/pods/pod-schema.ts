@@ -306,9 +306,12 @@ export const podSchema: TSchema = objectShape(
 export const taskSpecSchema: Schema = taskSpecShape as unknown as Schema;
 
 /**
- * Builds part of the Pod schema by recursively merging the Task schema (`known`) with the Pod-specific
- * additions (`more`). If both set the same JSON Schema keyword, the Task schema wins. The exception is the
- * mark that says what an omitted field means, which the Pod additions override.
+ * Builds the schema of a Pod field from the schema of the same field in a Task (`known`) and the extras that
+ * only Pods have (`more`). Nested fields are merged in the same way.
+ *
+ * If both schemas set the same keyword, the Task's value wins. The exception is the Gantry keyword
+ * `absentMeans`, for which the Pod's value wins. That keyword says whether omitting a field is the same as
+ * setting it to false or to an empty value.
  */
 function mergeSchemas(known: Schema | TSchema, more: Schema): Schema {
   const { properties, items, ...rest } = known as Schema;

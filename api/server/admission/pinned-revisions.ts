@@ -50,12 +50,13 @@ function pinned(kind: string, object: AnyObject): Set<string> {
   const templates = jobSpecsOf(kind, object).flatMap(({ spec }) => templatesOf(spec));
   const annotated = kind === kindId(names.Task) ? [object] : templates.map(({ template }) => template);
   const pins = annotated.flatMap(({ metadata }) => [...parseConfigPins(metadata)]);
-  // A user who points a job at an old revision of a ConfigMap or Secret could read the old content through
-  // the job's tasks. That user must therefore have `get` permission on the ConfigMap or Secret.
+  // A job can also pin ConfigMap and Secret revisions outside its task template, in the annotation
+  // gantry.dev/followed-settings. Add those to the result, so that setting them requires `get` permission
+  // too. Otherwise, a user could edit the annotation and read an old Secret through the job's tasks.
   //
-  // Besides the task template, one annotation on the job can select old revisions, so include it too. With
-  // `spec.update.follow: settings`, the annotation lists the revisions that were last rolled out. The job
-  // keeps using a listed revision if the ConfigMap or Secret is deleted.
+  // The annotation is used by jobs that start a rollout whenever one of their ConfigMaps or Secrets changes
+  // (`spec.update.follow: settings`). It lists the revisions that were last rolled out. If the ConfigMap or
+  // Secret is deleted, the job keeps using the listed revision.
   if (kind === kindId(names.Job)) pins.push(...parseConfigPins(object.metadata, followedAnnotation));
   return new Set(pins.map(([name, { revision }]) => `${name}@${revision}`));
 }

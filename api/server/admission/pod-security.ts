@@ -77,9 +77,11 @@ function taskPlaces(task: AnyObject, isStored: boolean): TaskSpecLocation[] {
     activeDeadlineSeconds: _deadline,
     ...rest
   } = spec;
-  // A task that leaves `hostNetwork` unset runs on the host network, so check this existing task as if the
-  // field were true. New tasks do not need this. If the namespace forbids the host network, admission sets
-  // the field to false when they are created.
+  // Unlike a Kubernetes pod, a Gantry task uses the host network if `hostNetwork` is unset. The security
+  // policy must therefore see an unset field as true.
+  //
+  // This applies only to tasks that are already stored. A task that is being created gets `hostNetwork:
+  // false` by default if its namespace forbids the host network.
   return [{ spec: { ...rest, hostNetwork: spec.hostNetwork ?? true }, path: 'spec' }];
 }
 

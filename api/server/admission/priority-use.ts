@@ -23,9 +23,10 @@ interface ClassUse {
   /** The field path of the spec that contains `priorityClassName`. */
   path: string;
   /**
-   * The task spec that runs with this PriorityClass. It is compared before and after an update: the user
-   * needs the RBAC verb `use` on the class only if the spec has changed. The replica count is not part of
-   * this value, so that scaling does not require that verb.
+   * The spec that uses the PriorityClass, such as the pod template spec of a Deployment. It is kept here to
+   * detect whether an update changes that spec. Such a change could run different code at the class's
+   * priority, so it requires the RBAC verb `use` on the class. The replica count is left out, so that scaling
+   * does not require that verb.
    */
   content: unknown;
 }

@@ -119,9 +119,12 @@ function isOfFramework(object: AnyObject): boolean {
 }
 
 /**
- * Returns whether the user may update the status of Queues. Only such a user is trusted to create tasks for
- * Mesos frameworks that bypass the namespace's default queue. The component that launches those tasks has
- * this permission, because it charges each task to a queue itself, in the transaction that creates the task.
+ * Returns whether the user may update the status of Queues. This permission identifies users who are trusted
+ * to do their own queue accounting.
+ *
+ * A new task is normally put in its namespace's default queue. A task that belongs to a Mesos framework is
+ * exempt, but only if its creator has this permission. Gantry's Mesos master has it, because it charges each
+ * task to a queue in the same transaction that creates the task.
  */
 function mayUpdateQueueStatus({ user, backend }: Call): boolean {
   const { group, plural: resource } = names.Queue;

@@ -73,8 +73,9 @@ class SameClusterRestore {
   readonly #staying = new Map<Item, boolean>();
   readonly #claimNamespaces: Set<string | undefined>;
   /**
-   * The store keys of the objects that this restore takes from the backup. These objects get back the IP
-   * addresses and ports that they had in the backup. The objects in the next set keep their current ones.
+   * The store keys of the objects that are reset to their state in the backup, or recreated from it. They get
+   * back the IP addresses and ports that they had at backup time. Objects that survive the restore without
+   * being reset (`#retained`) keep their current addresses and ports instead.
    */
   readonly #restored = new Set<string>();
   readonly #retained = new Set<string>();

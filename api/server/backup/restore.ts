@@ -96,9 +96,11 @@ export async function restore(backend: Backend, backup: Backup): Promise<Step[]>
       for (const batch of batchesOf(steps)) await write(backend.store, batch);
     }
     const { kv: restored } = await backend.store.get(clusterKey);
-    // Restore the previous versions of objects only if the backup is from another cluster. The cluster that
-    // the backup was taken from still has them. The UID of the kube-system Namespace identifies a cluster, so
-    // the backup is from another cluster if restoring it changed that UID.
+    // The objects are now restored. The backup also contains each object's change history. Copy that history
+    // only when restoring into a different cluster, because the original cluster still has it.
+    //
+    // A cluster is identified by the UID of its kube-system Namespace. If the restore changed that UID, the
+    // backup came from a different cluster.
     if (uidOf(known) !== uidOf(restored)) await putVersions(backend.store, backup.entries.filter(isVersion));
     return written ?? [];
   } finally {

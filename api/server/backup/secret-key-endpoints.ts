@@ -20,8 +20,11 @@ interface KeysRequest {
 }
 
 /**
- * Returns whether this is a request in which another API server downloads the Secret encryption keys. Such a
- * request needs no further authorization.
+ * Returns whether another API server is downloading the Secret encryption keys. All API servers share one
+ * store, so each needs the keys to decrypt the Secrets in it.
+ *
+ * The request has already been authenticated, and the API server's user name is enough to allow the download.
+ * Any other user must be a cluster administrator.
  */
 export function isKeyExchange({ request, path, user }: KeysRequest): boolean {
   return path === secretKeysContentPath && request.method === 'GET' && user.name === componentNames.apiServer;

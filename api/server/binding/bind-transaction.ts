@@ -272,10 +272,11 @@ export class BindTransaction {
       this.#tasks.set(task.key, kv && CachedObject.fromStore(task.key, kv));
     }
     await claims.learn(current.slice(2 * count + accepted.length));
-    // The failed transaction returned up-to-date copies of the tasks that it tried to bind. It did not cover
-    // tasks that this server had already rejected based on its cache. The cache may be stale, so such a
-    // rejection is final only after the task is read from the store. The data therefore counts as fresh only
-    // if no task was rejected.
+    // Record whether every task in the remaining bind requests has now been read from the store. Until then,
+    // rejecting a bind is not final, because the rejection may be based on a stale cache.
+    //
+    // The store sent back current copies of only the tasks in the failed transaction. Binds that this server
+    // rejected beforehand were not in that transaction, so their tasks may still be stale.
     this.#fresh = accepted.length === this.#open.length;
   }
 

@@ -67,9 +67,9 @@ export async function evictAndNominate(backend: BindBackend, requests: Requests)
     commitWithRetries(guard, backend, requests),
   );
   const victims = written.filter(({ metadata }) => metadata.deletionTimestamp !== undefined);
-  // Name the scheduler that requested the preemption as the source of the eviction Events. The updated tasks
-  // start with the preempting ones, so take the first task's scheduler. If no preempting task was updated,
-  // this falls back to the scheduler of the first victim.
+  // Each eviction Event should show the scheduler that requested the preemption as its source. `written`
+  // lists the preempting tasks before the victims, so use the scheduler of its first element. If the request
+  // has no preempting tasks, that element is a victim.
   const component = written[0]?.spec.schedulerName ?? '';
   await reportEvictions(backend, victims, { component, type: 'Warning' });
 }

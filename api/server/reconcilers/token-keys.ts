@@ -30,10 +30,7 @@ interface PublishedKey {
   untilMs: number;
   /**
    * The public keys (PEM) of this API server's earlier signing keys. They are published so that tokens signed
-   * before a key rotation can still be verified.
-   *
-   * `rotation`, the next field, is the ID of the key rotation that generated the current key. Older Gantry
-   * versions write neither field.
+   * before a key rotation can still be verified. Unset in entries written by older Gantry versions.
    */
   former?: string[];
   rotation?: number;

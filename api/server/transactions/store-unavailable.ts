@@ -7,8 +7,9 @@
 import { ApiError, hasReason } from '../../meta/api-error.ts';
 
 /**
- * The longest time that a request may have spent in a queue and still be sent to an unresponsive store. When
- * a store call times out, queued requests that have waited longer than this are rejected immediately.
+ * Limits how long writes wait behind each other during a store outage. When a store call fails because the
+ * store is unavailable, the writes that have waited behind it for at least this long are rejected. Writes
+ * that arrived more recently still get their own attempt.
  */
 export const maxQueuedMs = 1000;
 

@@ -181,10 +181,12 @@ export class KindCache {
     [this.#ring, this.#ringStart, this.#ringBytes] = [[], 0, 0];
     this.oldestRevision = revision;
     this.#facts = undefined;
-    // Some callers remember this counter and later ask which objects have changed since, to update a cached
-    // selector result, for example. After a reset, any object may have changed. Increment the counter without
-    // buffering an event. The buffer then holds fewer events than those callers have missed, which makes them
-    // rescan all objects.
+    // Force a full rescan by callers that track this cache incrementally, such as cached selector results.
+    // The cache's contents were just replaced, so any object may have changed.
+    //
+    // Those callers save the change count, and later ask for the changes made since. They rescan all objects
+    // if the event buffer no longer has all of those changes. Counting one change here, with no event in the
+    // buffer, guarantees that outcome.
     this.#changes++;
     for (const listener of this.#listeners) listener.onReset();
   }

@@ -23,8 +23,9 @@ import type { AllocationRecords } from './allocation-records.ts';
 export const maxAttempts = 16;
 
 /**
- * Describes how to bind a task that is created with `spec.nodeName` already set. The transaction that creates
- * the task also allocates its resources on that node.
+ * The node of a new task that already has `spec.nodeName` set, and a function that allocates the task's
+ * resources there. Such a task skips the scheduler, so the API server allocates the resources in the same
+ * transaction that creates the task.
  */
 export interface Placement {
   node: string;

@@ -109,9 +109,9 @@ export class JointAllocationRecords extends AllocationRecords {
   }
 
   /**
-   * The base class remembers each committed allocation record, so that later writes need not wait for the
-   * watch cache. This subclass is discarded after one transaction and has no later writes, so it remembers
-   * nothing.
+   * Does nothing, on purpose. This method normally saves a node's newly committed resource allocations, so
+   * that later transactions need not wait for the watch cache. An instance of this class is discarded after
+   * one transaction, so nothing would read the saved copy.
    */
   override wrote(): void {}
 }

@@ -108,13 +108,14 @@ export function readAllocation(record: AllocationRecord | PlannedRecord | undefi
 
 function writtenAllocation({ tasks, ...rest }: Allocation): WrittenAllocation {
   /**
-   * Tasks with equal resources share one entry, which keeps the stored record small. This map finds a task's
-   * entry in two ways:
+   * Groups the node's tasks by their allocated resources, so that identical resources are written to the
+   * store only once.
    *
-   * - By JavaScript object identity, which is fast. This works for tasks read from the store, because those
-   *   with equal resources already share one object.
-   * - By the JSON text of the resources. This is needed for a newly added task, which has an object of its
-   *   own.
+   * Each group is in this map under two kinds of key:
+   * - The resources object itself, for a fast lookup. Tasks that were read from the store share one such
+   *   object if their resources are equal.
+   * - The JSON text of the resources. A newly added task has its own resources object, so only the text finds
+   *   its group.
    */
   const groups = new Map<TaskAllocation | string, AllocationGroup>();
   for (const [key, held] of Object.entries(tasks)) {

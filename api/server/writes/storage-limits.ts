@@ -61,9 +61,11 @@ const allowances = {
    */
   controllers: 1.25,
   /**
-   * An update that grows an object by at most 1 KiB is allowed until the namespace reaches 150% of its
-   * storage limit. Controllers can fill a namespace only to 125%, so a user still has room to scale down a
-   * job.
+   * Lets users still make small edits in a full namespace, such as scaling down a job to free storage. Even
+   * that edit can make the job object a few bytes larger. An update counts as small if it adds at most 1 KiB.
+   *
+   * This multiplier is higher than the one for controllers, so that controllers cannot use up the room for
+   * these edits.
    */
   smallUpdates: 1.5,
 };
@@ -75,9 +77,9 @@ const smallUpdateBytes = 1024;
  */
 const burstSeconds = 300;
 /**
- * How many seconds' worth of its write rate limit a namespace may use in one burst, for updates that do not
- * grow an object. This is more than other writes get, so these updates still succeed when the others are
- * throttled. They cannot be unlimited, because each update stores a full new copy of the object.
+ * Like the burst allowance above, but for updates that do not make an object larger. The extra 60 seconds let
+ * users still shrink or fix objects while the namespace's other writes are throttled. These updates need a
+ * limit too, because each one stores a full new copy of the object.
  */
 const shrinkingBurstSeconds = 360;
 

@@ -97,16 +97,18 @@ const selectSiteDirectives = (
  * shorter one.
  *
  * Normalization: rules and backends see the normalized path, so `/a//b/../c` becomes `/a/c`. A path that
- * could still escape its prefix, such as `/a/..%2Fb`, is rejected. `%2F` is forwarded unchanged, because some
- * applications need it. Others decode it, so it counts as a slash when rules are matched.
+ * could still escape its prefix, such as `/a/..%2Fb`, is rejected. An encoded slash (`%2F`) is forwarded
+ * unchanged, because some applications need it. Rules match it as a slash, because some backends decode it to
+ * one.
  *
  * ACME: the proxy responds to HTTP-01 challenges (RFC 8555, section 8.3) itself, even if a prefix rule
  * matches. The exception is a challenge whose exact path has a rule. Other ACME clients create such rules to
  * receive their own challenges.
  *
- * Performance: most requests already have a normalized path and are simply forwarded to one backend. For
- * them, `http-request allow` skips the remaining `http-request` directives. One regular expression costs more
- * than all the directives up to that point, so each is guarded by a cheap string comparison.
+ * Performance: most requests already have a normalized path and are simply forwarded to one backend. They
+ * take a fast path, which ends at `http-request allow`. Evaluating one regular expression costs more than the
+ * whole fast path. A regular expression therefore runs only after a cheap string comparison has shown that it
+ * might match.
  */
 const routeRequestDirectives = (
   site: string,

@@ -78,9 +78,9 @@ export class EngineImages {
       try {
         const [root, archive] = [join(scratch, 'rootfs'), join(scratch, 'archive')];
         makeSkeleton(root);
-        // Add busybox to the skeleton image, so that pod sandboxes can run their pause process from it.
-        // Containers that specify no image also start from the skeleton image. Placing busybox in /usr hides
-        // it from them, because they get the host's /usr mounted there.
+        // Pod sandboxes run their pause process from this image, which needs busybox. The image is also the
+        // root file system of containers that specify no image, and those containers should not see busybox.
+        // So put it in /usr, where the mount of the host's /usr hides it in those containers.
         await runCommand('sh', ['-c', 'cp -L "$(command -v busybox)" "$0"', join(root, 'usr/busybox')]);
         await symlink('busybox', join(root, 'usr/sh'));
         await symlink('busybox', join(root, 'usr/sleep'));

@@ -27,11 +27,12 @@ export class TaskSandboxes {
   }
 
   /**
-   * Call this after deleting the container with agent ID `cid`, to remove its pod sandbox if that is now
-   * empty. `containers` holds what the CRI engine listed for that ID before the deletion.
+   * Removes the pod sandbox of a container that was just deleted, unless the sandbox has other containers.
+   * `cid` is Gantry's ID for the deleted container. `containers` lists the CRI containers that were labeled
+   * with that ID before the deletion, and tells which sandbox they were in.
    *
-   * The list is empty if the agent created a sandbox for the container but never the container itself. Such a
-   * sandbox is found by its label, which holds `cid`.
+   * The list is empty if the sandbox was created but the container never was. The sandbox is then found by
+   * its own label, which also holds `cid`.
    */
   async removeEmpty(cid: string, containers: readonly ListedContainer[]): Promise<void> {
     for (const { id, labels: its } of await this.#engine.sandboxes()) {

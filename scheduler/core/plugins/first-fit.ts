@@ -49,9 +49,10 @@ export const firstFit = {
  */
 const doublingMs = 30 * 60_000;
 /**
- * The scheduler prefers autoscaled nodes that run more jobs, because those nodes will stay in use longer. A
- * long-running task never finishes, so it counts as this many extra jobs, which makes its node more
- * attractive.
+ * The bonus that a node gets for each long-running task on it, measured in jobs. The scheduler prefers
+ * autoscaled nodes with many jobs, because they are the least likely to become empty and be removed. A
+ * long-running task keeps its node in use indefinitely, so it adds this much to the node's job count. For
+ * example, a node that runs one job with one long-running task ranks as if it ran 5 jobs.
  */
 const jobsPerService = 4;
 
@@ -87,20 +88,21 @@ function machineScore(snapshot: Snapshot, slot: number, joinedMs: number): numbe
   // Prefer machines with older jobs and with more jobs. Old jobs tend to keep running, so such machines will
   // stay in use anyway.
   //
-  // Age and number are combined into one time, and an earlier time scores higher. Take the start time of the
-  // oldest job, and move it 30 minutes earlier for each doubling of the job count. For example, two jobs from
-  // 12:00 rank like one job from 11:30. In that count, a job is worth half as much for every 30 minutes that
-  // it is younger than the oldest. The ranking never depends on the current time.
+  // Rank the machine as if it ran a single job, where an earlier start scores higher. Each job has a weight:
+  // 1 for the oldest, 1/2 for a job that started 30 minutes later, and so on. The single job starts when the
+  // oldest job did, minus 30 minutes for each doubling of the total weight. For example, two jobs from 12:00
+  // rank like one job from 11:30. The ranking never depends on the current time.
   return 98 - lateness(firstMs - doublingMs * Math.log2(jobs));
 }
 
 /**
- * Returns the amount to subtract from a machine's score, given the time at which it joined the cluster or its
- * jobs started. A later time subtracts more. New tasks then go to older machines, and newer machines can
- * become empty and be removed.
+ * Converts a timestamp to a score penalty that is larger for later times. For an empty machine, the caller
+ * passes the time at which it joined the cluster. For a machine in use, it passes a combined start time of
+ * all the machine's jobs. New tasks thus go to older machines, so that newer ones can become empty and be
+ * removed.
  *
- * Each minute since 1970 subtracts one millionth, which is the smallest score difference that the scheduler
- * distinguishes. Times within the same minute tie, and the node name then decides.
+ * The penalty is one millionth per minute since 1970. A millionth is the smallest score difference that the
+ * scheduler distinguishes. Times within the same minute tie, and the node name then decides.
  */
 function lateness(ms: number): number {
   return Math.min(49, Math.floor(ms / 60_000) / 1e6);
@@ -116,8 +118,9 @@ function jobStarts({ residents }: Snapshot, slot: number, joinedMs: number): num
     if (isReservation || startedMs === notStarted) continue;
     starts.set(job, Math.min(starts.get(job) ?? startedMs, startedMs));
   }
-  // Machines with older jobs attract more tasks, so a job must not look older than the machine that it runs
-  // on. That could happen because a task that has not started yet reports its creation time, which may be
-  // before the machine joined.
+  // Raise each start time to at least the time at which the machine joined the cluster. A task that has not
+  // started yet reports its creation time as its start time, and it may have been pending long before the
+  // machine existed. A new machine would then look long in use, and attract tasks that should go to older
+  // machines.
   return Array.from(starts.values(), (startMs) => Math.max(startMs, joinedMs));
 }

@@ -35,12 +35,14 @@ interface ScoreState {
   fit: ScoredResource[];
   typicals: readonly Typical[];
   /**
-   * A cache of fragmentation calculators. A calculator estimates how much of a node's free GPU capacity the
-   * cluster's typical GPU requests could not use. Nodes share a calculator if node affinity allows the same
-   * typical requests on them. The key identifies that set of requests.
-   *
-   * The next two fields remember each node's calculator, and the version of the node for which it was chosen.
-   * The calculator is chosen again after the node changes.
+   * Caches the calculators that estimate how much of a node's free GPU capacity the cluster's typical tasks
+   * could not use. Only tasks whose node affinity matches the node can use its GPUs, so different nodes can
+   * need different calculators.
+   * - `kinds`: the calculators, keyed by which typical tasks match. For example, "101" is for nodes that
+   *   match the first and the third.
+   * - `bySlot`: each node's calculator, by node index.
+   * - `asOf`: each node's version when its calculator was chosen. A newer version means that it must be
+   *   chosen again.
    */
   kinds: Map<string, ExpectedFragmentation>;
   bySlot: (ExpectedFragmentation | undefined)[];

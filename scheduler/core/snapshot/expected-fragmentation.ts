@@ -65,8 +65,9 @@ export class ExpectedFragmentation {
    */
   readonly #sizes: readonly number[];
   /**
-   * For each GPU request size, how many GPUs of the node being evaluated have room for such a request. This
-   * shows whether a task fits on the node. The array is reused for every node, to avoid allocations.
+   * For each per-GPU amount that typical tasks request, such as half a GPU, the number of GPUs on the current
+   * node that have that much free. A task that needs two whole GPUs, for example, fits only if the number for
+   * a whole GPU is at least 2. The array is reused for every node, to avoid allocations.
    */
   readonly #devices: Int32Array;
   readonly #scraps: Int32Array;

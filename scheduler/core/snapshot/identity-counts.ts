@@ -46,12 +46,12 @@ export class PresenceTable {
   }
 
   /**
-   * Updates the per-node task counts that affinity and topology spreading use. Tasks are counted together if
-   * they have the same identity: the same namespace, labels and affinity terms. The `change` argument names
-   * an identity and the amounts to add, such as +1 for a new task.
+   * Updates a node's task counts for affinity and topology spread rules. Tasks are counted together if they
+   * have the same identity: the same namespace, labels and affinity terms. `change` gives an identity, and
+   * how much to add to its number of tasks (`count`) and of terminating tasks (`ending`).
    *
-   * The result is the same change, but with this table's shared object for that identity. Readers can then
-   * compare identities by reference.
+   * The table keeps one object per distinct identity. The returned value equals `change` but refers to that
+   * object, so that the caller can compare identities with `===`.
    */
   change(slot: number, change: TaskChange): TaskChange {
     const { count, ending } = change;

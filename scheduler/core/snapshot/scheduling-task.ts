@@ -135,10 +135,10 @@ const commonParts = new JsonMemo<CommonPart>(1000);
 function commonPart(task: Task): CommonPart {
   const { metadata, spec } = task;
   if (!isAdmitted(task)) return commonPartOf(task);
-  // The scheduling requirements that are derived from a task's spec are cached, so that they are computed
-  // once per job and not once per task. Each task of a job has a unique label, so labels in the cache key
-  // would defeat that sharing. Include them only for affinity and topology spread rules, which depend on
-  // them.
+  // Cache the scheduling requirements, so that they are computed once per job and not once per task. Leave
+  // the task's labels out of the cache key, because one label differs for each task of a job. The exception
+  // is a task with pod affinity or topology spread rules. Those rules depend on its labels, so all of its
+  // labels go into the key, even though it then gets a cache entry of its own.
   const labels = hasInterTaskRules(spec) ? metadata.labels : undefined;
   const key = [metadata.namespace, labels, commonSpec(spec), reservationFor(task)];
   return commonParts.get(key, () => commonPartOf(task));

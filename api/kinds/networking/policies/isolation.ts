@@ -27,10 +27,10 @@ export interface Allowance {
   /** The allowed peers. If unset, all peers are allowed. */
   peers?: Peer[];
   /**
-   * The allowed destination ports. If unset, this field allows all ports of all protocols.
+   * The allowed destination ports. If unset, only `peers` limits the traffic.
    *
-   * The field is also unset when an egress rule refers to a port by name, such as `http`. The port number can
-   * then differ between destination pods, so the port restriction is stored in `peers` instead.
+   * A named port in an egress rule, such as `http`, is not listed here, because its number can differ between
+   * destination pods. It is enforced through `peers`, where each peer then carries the port name.
    */
   ports?: PortRange[];
 }

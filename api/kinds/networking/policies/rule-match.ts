@@ -22,11 +22,12 @@ export interface ConnectionAttempt {
    */
   port: number;
   /**
-   * Reports whether a pod is among those that a network policy rule selects (`group`, see peer-groups.ts).
-   * `element` is normally the pod's IP address.
+   * Checks whether the other end of the connection is one of the pods that a network policy rule selects.
+   * `group` describes the selected pods (see peer-groups.ts). `element` is the IP address to look for, such
+   * as `10.0.0.5`.
    *
-   * If the rule refers to a port by name, the port number can differ between pods. The group then consists of
-   * address and port pairs, and `element` has the form `10.0.0.5 . 8080`.
+   * If an egress rule uses a named port, the port number can differ between pods, so it must match too.
+   * `element` is then an address and a port, joined by a dot as in an nftables set: `10.0.0.5 . 8080`.
    */
   isIn: (group: PeerGroup, element: string) => boolean;
 }
