@@ -7,10 +7,10 @@ import { directoryFlags } from './local-cluster-rows.ts';
 
 const providerFlags = [
   { flags: '--issuer-url <url>', description: 'URL of the OpenID Connect provider' },
-  { flags: '--client-id <id>', description: 'client ID registered with the provider' },
+  { flags: '--client-id <id>', description: 'client ID registered with the OpenID Connect provider' },
   {
     flags: '--ca-data <base64>',
-    description: 'base64-encoded CA certificate of the provider, if it uses a private CA',
+    description: 'base64-encoded CA certificate of the OpenID Connect provider, if it uses a private CA',
   },
 ];
 
@@ -37,7 +37,7 @@ export const administrationRows: readonly CommandRow[] = [
       {
         flags: '--keep <count>',
         description:
-          'treat the argument as a directory: write a timestamped backup there and keep only the newest <count>',
+          'treat <file> as a directory: write a timestamped backup there and keep only the newest <count> backups',
       },
     ],
     examples: '  gantry backup today.backup\n  gantry backup --keep 7 /var/backups/gantry      # from cron',
@@ -48,7 +48,10 @@ export const administrationRows: readonly CommandRow[] = [
     arguments: '<file>',
     summary: 'preview a restore of the cluster from a backup; add --yes to perform it',
     flags: [
-      { flags: '--yes', description: 'perform the restore instead of previewing it' },
+      {
+        flags: '--yes',
+        description: 'perform the restore; without this flag, the command only shows a preview',
+      },
       {
         flags: '--without-secrets',
         description: 'skip Secrets, for example if their encryption key is lost',
@@ -136,7 +139,7 @@ export const administrationRows: readonly CommandRow[] = [
       {
         flags: '--grace <duration>',
         description:
-          'how long tokens signed with the old keys stay valid after tasks get new service account tokens',
+          'how long to keep accepting the old service account tokens after the new ones are issued',
         default: '2m',
       },
       ...rotationFlags,
@@ -164,7 +167,7 @@ export const administrationRows: readonly CommandRow[] = [
   {
     name: 'login',
     summary:
-      "log in with the cluster's OpenID Connect provider; the login applies to gantry, kubectl and all other clients",
+      "log in with the cluster's OpenID Connect provider; gantry, kubectl and other clients that use the same kubeconfig share the login",
     flags: [
       {
         flags: '--device',
@@ -177,7 +180,8 @@ export const administrationRows: readonly CommandRow[] = [
   },
   {
     name: 'credential',
-    summary: 'print the token of the last login, refreshing it if needed (kubeconfig exec plugin)',
+    summary:
+      "print the token from the last 'gantry login', refreshing it if needed; kubectl runs this command as an exec credential plugin",
     flags: providerFlags,
     load: async () => (await import('./login/login.ts')).credential,
   },

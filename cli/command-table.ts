@@ -131,7 +131,7 @@ const readRows: readonly CommandRow[] = [
         default: '1d',
       },
       { flags: '--to <time>', description: 'end of the time range (default: now)' },
-      { flags: '--month', description: 'start the time range on the first day of this month' },
+      { flags: '--month', description: 'start the time range on the first day of the current month' },
       { flags: '-o, --output <format>', description: 'output format: csv' },
       allNamespaces,
     ],
@@ -148,7 +148,8 @@ const readRows: readonly CommandRow[] = [
       recursive,
       {
         flags: '--from <time>',
-        description: 'past time (5m, yesterday, monday) or revision to compare from',
+        description:
+          "point to compare from: a past time (5m, yesterday, monday), or a revision listed by 'gantry history'",
       },
       { flags: '--to <time>', description: 'time or revision to compare to (default: now)' },
       allNamespaces,
@@ -233,7 +234,7 @@ const writeRows: readonly CommandRow[] = [
       {
         flags: '--force',
         description:
-          'kill tasks after one second; their nodes must still confirm that the tasks have terminated',
+          'kill tasks after one second; unlike in Kubernetes, a task object is removed only after its node confirms that the task has terminated',
       },
       {
         flags: '--cascade <how>',
@@ -360,7 +361,7 @@ const mesosRow: CommandRow = {
     {
       flags: '--trust-loopback',
       description:
-        "without --credentials, accept unauthenticated requests from any user or task, not only from the master's own user and root",
+        'accept unauthenticated requests from every user and task on this machine; by default, a master without --credentials serves only root and the OS user who started it',
     },
     {
       flags: '--acls <file>',
@@ -373,7 +374,8 @@ const mesosRow: CommandRow = {
     },
     {
       flags: '--advertise <host>',
-      description: 'host name to advertise to frameworks and other masters (default: the listen address)',
+      description:
+        'host name at which Mesos frameworks and other Mesos masters reach this master (default: the listen address)',
     },
     {
       flags: '--region <name>',

@@ -7,7 +7,8 @@ import { type CommandFlag, filename } from './command-flags.ts';
 
 const driver: CommandFlag = {
   flags: '--driver <name>',
-  description: 'how tasks run: in containers (oci, cri) or as plain processes (unconfined)',
+  description:
+    'how tasks run: in containers that Gantry starts with an OCI runtime (oci), in containers managed by a CRI runtime such as containerd (cri), or as plain processes (unconfined)',
   choices: ['auto', 'oci', 'cri', 'unconfined'],
 };
 const store: CommandFlag = {
@@ -38,7 +39,8 @@ export const localClusterRows: readonly CommandRow[] = [
     flags: [
       {
         ...filename,
-        description: 'apply this manifest once the cluster is up, and wait for its jobs; may be repeated',
+        description:
+          'apply this manifest once the cluster is up, and wait until the jobs in the manifest are ready; may be repeated',
       },
       {
         flags: '--nodes <count>',
@@ -68,13 +70,13 @@ export const localClusterRows: readonly CommandRow[] = [
       {
         flags: '--scheduler <name=profile>',
         description:
-          "run an additional scheduler with the given profile (a built-in name such as spread, or a YAML file); the name 'default-scheduler' changes the default scheduler's profile instead; may be repeated",
+          "run an additional scheduler with this name and profile (a built-in profile such as spread, or a YAML file); use default-scheduler=PROFILE to set the default scheduler's profile instead; may be repeated",
         repeatable: true,
       },
       {
         flags: '--mount <directory>',
         description:
-          'mount this host directory at the same path in containers that specify no image and run programs from the host; read-only unless written as DIR:rw; may be repeated',
+          "mount this host directory at the same path in every container that has no image (such containers run the host's programs); read-only unless written as DIR:rw; may be repeated",
         repeatable: true,
       },
       {
@@ -84,7 +86,8 @@ export const localClusterRows: readonly CommandRow[] = [
       },
       {
         flags: '--mesos [port]',
-        description: 'serve the Mesos API on this port of 127.0.0.1 (default 5050, or the next free port)',
+        description:
+          'enable the Mesos API on 127.0.0.1, optionally on the given port (default 5050, or the next free port)',
       },
       {
         flags: '--monitoring',
@@ -121,7 +124,8 @@ export const localClusterRows: readonly CommandRow[] = [
   {
     name: 'store move',
     arguments: '<from> <to>',
-    summary: "move a cluster's data to another, empty store; its API servers must be stopped",
+    summary:
+      "move a cluster's data to another, empty datastore, such as from the embedded database to etcd; stop the cluster's API servers first",
     examples: "  gantry store move embedded:/var/lib/gantry 'etcd://10.0.0.10:2379,10.0.0.20:2379'",
     load: async () => (await import('./commands/local-cluster.ts')).storeMove,
   },
@@ -156,7 +160,7 @@ export const directoryFlags: readonly CommandFlag[] = [
   },
   {
     flags: '--data-dir <dir>',
-    description: 'directory for the store, images, volumes and logs',
+    description: "directory for the cluster's database, images, volumes and logs",
     default: '/var/lib/gantry',
   },
   {

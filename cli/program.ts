@@ -17,7 +17,7 @@ export const globalFlags: readonly CommandFlag[] = [
   { flags: '--context <name>', description: 'kubeconfig context to use' },
   {
     flags: '--name <cluster>',
-    description: "cluster to use, by the name given to 'gantry up' or 'gantry server'",
+    description: "cluster to use, by the name that was set with 'gantry up --name' or 'gantry server --name'",
   },
   { flags: '-n, --namespace <name>', description: 'namespace to use for this command' },
 ];

@@ -70,7 +70,7 @@ export const schedulingRows: readonly CommandRow[] = [
       {
         flags: '--policies',
         description:
-          "compare the machine hours and task waiting times of Gantry's cluster autoscaling with models of Cluster Autoscaler, Karpenter and Fenzo",
+          "simulate a workload under Gantry's cluster autoscaler and under models of other autoscalers (Cluster Autoscaler, Karpenter, Netflix Fenzo), and compare their machine hours and task waiting times",
       },
       {
         flags: '--load <name>',
@@ -80,12 +80,12 @@ export const schedulingRows: readonly CommandRow[] = [
       {
         flags: '--failures',
         description:
-          'simulate machine failures during a --trace or --load run; if --policies is set, some new machines also fail to join the cluster',
+          'simulate machine failures during a --trace or --load run; in an autoscaler comparison (--policies), also simulate newly provisioned machines that never join the cluster',
       },
       {
         flags: '--live',
         description:
-          "replay the trace on the current cluster, which must have been started with 'gantry up --sim'",
+          "run the --trace or --load workload on the current cluster, which must have simulated nodes from 'gantry up --sim'",
       },
       {
         flags: '--speed <n>',
@@ -95,11 +95,11 @@ export const schedulingRows: readonly CommandRow[] = [
       {
         flags: '--hours <n>',
         description:
-          'with --policies or --live, the hours of synthetic load to simulate (default 6); with --trace, replay only this many hours at the end of the trace',
+          'hours of workload to simulate with --policies or --live: the length of a synthetic workload (default 6), or the last <n> hours of a --trace file',
       },
       {
         flags: '--cores <n>',
-        description: 'average number of cores that the synthetic load uses (default 100)',
+        description: 'total CPU cores that the synthetic workload (see --load) uses on average (default 100)',
       },
       { flags: '--seed <n>', description: 'random seed for the synthetic load (default 1)' },
       { flags: '-o, --output <format>', description: 'output format: json, csv or svg (a chart)' },

@@ -293,7 +293,7 @@ export class LeaderElection {
       if (!signal.aborted)
         this.#logger.error(
           { err: error, identity: this.identity },
-          'this process was elected leader, but the work that it runs as leader (onStarted) failed',
+          "this process was elected leader, but its onStarted callback, which does the leader's work, failed; the process remains the leader",
         );
     }
   }

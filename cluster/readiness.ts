@@ -156,7 +156,7 @@ export async function waitForJobs(
       const names = [...waiting].join(', ');
       throw new ApiError(
         'Timeout',
-        `these jobs were not available within ${timeoutMs / 1000} s: ${names}; see 'gantry describe job ${[...waiting][0]}'`,
+        `timed out after ${timeoutMs / 1000} s waiting for these jobs to become available: ${names}; see 'gantry describe job ${[...waiting][0]}'`,
       );
     }
     await sleep(clock, 50);

@@ -204,7 +204,7 @@ export class Supervisor {
     if (!running || running.startedAs === digestOf(part)) return;
     this.#logger.info(
       { part: part.name, pid: running.pid },
-      'terminating a component because its configuration changed',
+      'terminating a component to restart it with its new configuration',
     );
     await terminate(running, graceMs, this.#clock);
   }

@@ -71,7 +71,10 @@ export function controllersCommand(): Command {
       '--store-signing-cert-file <file>',
       'etcd CA certificate, used to sign certificates for servers that join as etcd members',
     )
-    .option('--store-signing-key-file <file>', 'private key for --store-signing-cert-file')
+    .option(
+      '--store-signing-key-file <file>',
+      'private key of the etcd CA certificate in --store-signing-cert-file',
+    )
     .option(
       '--machine-providers <dir>',
       'directory of machine providers, the programs that node pools run to provision and deprovision machines; if unset, node pools cannot run programs',

@@ -30,7 +30,7 @@ export function mesosCommand(): Command {
     .option('--acls <file>', 'Mesos ACL file that specifies which principals may use which roles')
     .option(
       '--operators <principals>',
-      'principals that may view all frameworks and make changes to Mesos agents (comma-separated)',
+      'principals that may view all frameworks and drain, reserve or otherwise manage Mesos agents through the operator API (comma-separated)',
     )
     .option('--namespace <name>', 'namespace in which to create frameworks and their tasks', defaultNamespace)
     .option(

@@ -72,7 +72,7 @@ export async function serveMesos(options: MesosOptions): Promise<RunningMaster> 
   if (credentials && options.trustLoopback)
     throw new ApiError(
       'BadRequest',
-      '--trust-loopback has no effect with --credentials: give only one of them',
+      '--trust-loopback cannot be used with --credentials: give only one of them',
     );
   const operators = options.operators?.split(',').map((name) => name.trim()) ?? [];
   const unknown = operators.find((name) => !credentials?.has(name));

@@ -124,7 +124,10 @@ export class NodeAgent {
     // If this cleanup fails, only log the error. An orphaned container or file that cannot be removed must
     // not prevent the agent from managing its tasks.
     await this.#removeOrphans().catch((error: unknown) =>
-      logger.warn({ err: error }, 'failed to remove orphaned containers or files'),
+      logger.warn(
+        { err: error },
+        'failed to remove containers or files that no longer belong to any task; the agent starts anyway',
+      ),
     );
     executors?.start({ onChange: (uid) => this.#reports.add(uid), onEnd: () => this.#syncOnce() });
     for (const runner of this.#runners.values()) runner.start();

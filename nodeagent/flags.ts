@@ -44,7 +44,7 @@ const rows = {
   machine: optional(
     '--machine <dir,dir,dir>',
     read.list,
-    "Gantry's configuration, data and runtime directories on this machine, in that order; 'gantry server' and 'gantry join' set this so that 'gantry upgrade' can upgrade the machine",
+    "comma-separated paths of Gantry's existing configuration, data and runtime directories, in that order; 'gantry server' and 'gantry join' set this so that 'gantry upgrade' can upgrade the machine",
   ),
   driver: flag(
     '--driver <name>',
@@ -134,7 +134,7 @@ const rows = {
   diskBandwidth: optional(
     '--disk-bandwidth <bytes per second>',
     read.rate,
-    'total disk bandwidth of the node that tasks can request, such as 500M; if unset, the node offers no disk bandwidth to request',
+    'total disk bandwidth of the node that tasks can request, in bytes per second, such as 500M; if unset, the node offers no disk bandwidth to request',
   ),
   systemReserved: flag(
     '--system-reserved <name=amount,…>',
@@ -284,7 +284,7 @@ const rows = {
     '--lending-half-life-seconds <n>',
     read.wholeNumber,
     '300',
-    'half-life for overcommit: of the resources that a task requests but stops using, other tasks can use half after this many seconds, three quarters after twice as long, and so on',
+    "how quickly unused resources become available for overcommit: after a task's usage drops, other tasks can use half of the freed amount after this many seconds, three quarters after twice as long, and so on",
   ),
   lendingEndsPerDay: flag(
     '--lending-ends-per-day <n>',

@@ -106,7 +106,7 @@ export async function profileOfScheduler(
   const { plugins, ...settings } = named === undefined ? await settingsOf(client, schedulerName) : {};
   if (plugins !== undefined)
     onWarning(
-      `scheduler ${schedulerName} has custom plugins (${plugins}) that this command has not loaded; to include them, pass the scheduler's profile with --profile FILE`,
+      `scheduler ${schedulerName} has custom plugins (${plugins}) that this command has not loaded, so its results may differ from the scheduler's decisions; to include them, pass the scheduler's profile with --profile FILE`,
     );
   const { profile, userPlugins } =
     named === undefined ? await profileOf(settings) : await chooseProfile({ profile: named });

@@ -50,7 +50,7 @@ export async function serveDebug(source: DebugSource, at: string): Promise<Debug
     if (refusal !== undefined)
       throw new ApiError(
         'Forbidden',
-        `${refusal}. Read /decisions on the scheduler's machine as the user who runs it, or use 'gantry why'`,
+        `${refusal}. Send the HTTP request for /decisions from the scheduler's machine, as the user who runs the scheduler, or use 'gantry why'`,
       );
     const items = source.records.list(queryOf(request).get('task') ?? undefined);
     return reply.type('application/json').send(`${JSON.stringify({ items })}\n`);
@@ -88,6 +88,11 @@ export function metricsText({ metrics, queue }: Pick<DebugSource, 'metrics' | 'q
       [[{}, fraction]],
       'Fraction of binds rejected because of a conflicting concurrent change.',
     ),
-    metric('scheduler_pending_tasks', 'gauge', pending, 'Number of pending tasks, by scheduling queue.'),
+    metric(
+      'scheduler_pending_tasks',
+      'gauge',
+      pending,
+      "Number of pending tasks in each of the scheduler's internal queues (active, deciding, backoff, parked).",
+    ),
   );
 }

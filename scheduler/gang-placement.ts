@@ -106,7 +106,7 @@ function explained(
   const never = most < needed ? `; even an empty cluster would fit at most ${most}` : '';
   const fit = best
     ? `${best.places.size} fit`
-    : `no group of nodes with the same ${within} label has capacity for that many`;
+    : `no group of nodes with the same ${within} label has capacity for ${needed} tasks`;
   const message = `the gang needs ${needed} tasks scheduled together, but ${fit}${never}`;
   if (!found) {
     const rejected = togetherRejections(snapshot, within);

@@ -153,7 +153,10 @@ export class PendingReporter {
   async #patch(task: Task, report: Report, body: Record<string, unknown>): Promise<void> {
     const { version, untilMs = 0 } = report.outdated ?? {};
     if (version === task.metadata.resourceVersion && this.#options.clock.monotonicMs() < untilMs)
-      throw new ApiError('Conflict', 'the cached task is out of date; waiting for the watch to catch up');
+      throw new ApiError(
+        'Conflict',
+        "cannot update the pending task's status yet, because the scheduler's cached copy of the task is out of date",
+      );
     const key = splitKey(keyOf(task)) as ObjectKey;
     try {
       await this.#options.client.patch(Task, key, { type: 'merge', body }, { subresource: 'status' });

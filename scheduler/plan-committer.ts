@@ -194,7 +194,7 @@ function evictionsOf({ queued, preemption }: Displacement): Eviction[] {
       ...(byMoves && victim.priority >= victimLimit(queued.task.priority)
         ? {
             reason: 'Moved',
-            message: `evicted to free capacity for task ${queued.task.key} on node ${node}; this task was chosen because it fits on another node`,
+            message: `evicted to free capacity for task ${queued.task.key} on node ${node}; the evicted task was chosen because it fits on another node`,
           }
         : { reason: 'Preempted', message: preemptionMessage(victim, { by: queued.task.key, node }) }),
       ...(overridesBudgets ? { overridesBudget: true } : {}),

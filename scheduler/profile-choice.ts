@@ -73,7 +73,10 @@ export async function profileOf(settings: ProfileSettings): Promise<ProfileChoic
   const scorers = entries.filter(({ plugin }) => plugin.score).map(({ plugin }) => plugin.name);
   const unknownScorer = Object.keys(weights).find((name) => !scorers.includes(name));
   if (unknownScorer !== undefined)
-    throw invalidField(`weights.${unknownScorer}`, `the weight of a scoring plugin: ${scorers.join(', ')}`);
+    throw invalidField(
+      `weights.${unknownScorer}`,
+      `named after one of the scoring plugins: ${scorers.join(', ')}`,
+    );
   const profile = new Profile(entries.map((entry) => weighed(entry, weights[entry.plugin.name])));
   return { profile, settings, ...(userPlugins ? { userPlugins } : {}) };
 }
@@ -89,7 +92,8 @@ function checked(content: unknown): ProfileSettings {
   const fields = asRecord(content, 'the file');
   const { extends: base, weights = {}, requestedToCapacityRatio: ratio, plugins, ...others } = fields;
   const [unknown] = Object.keys(others);
-  if (unknown !== undefined) throw invalidField(unknown, 'removed: it is not a known field');
+  if (unknown !== undefined)
+    throw invalidField(unknown, 'removed or corrected, because a scheduler profile has no such field');
   for (const [field, value] of Object.entries({ extends: base, plugins }))
     if (value !== undefined && typeof value !== 'string') throw invalidField(field, 'a string');
   for (const [plugin, weight] of Object.entries(asRecord(weights, 'weights')))

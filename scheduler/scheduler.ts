@@ -328,7 +328,10 @@ export class Scheduler {
 
   #bindFailed({ loop, reporter }: Term, { queued, node }: Placed, error: Error): void {
     const { key, uid } = queued.task;
-    this.#logger.info({ task: key, node, err: error }, 'failed to bind the task to the node');
+    this.#logger.info(
+      { task: key, node, err: error },
+      'failed to bind the task to the node; the scheduler will retry unless the task was deleted',
+    );
     this.#core.bindFailed({ key, uid }, hasReason(error, 'NotFound') && !this.#tasks.cache.get(key));
     this.#setAgain([key]);
     // If the bind failed with an error that a retry cannot fix, report the error in the task's status so that

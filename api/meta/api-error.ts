@@ -73,7 +73,7 @@ export const reasons = {
   InsufficientStorage: {
     status: 507,
     retryable: true,
-    doc: "The store's disk is full or its quota is used up; nothing was written.",
+    doc: 'The cluster datastore is out of disk space or has reached its size limit, or no cluster IP or node port is available. Nothing was written.',
   },
 } as const satisfies Record<string, ReasonRow>;
 

@@ -32,7 +32,7 @@ export function apiServerCommand(): Command {
     .addOption(
       new Option(
         '--etcd-data-dir <dir>',
-        'data directory of the etcd member on this machine; if set, the API server reports when its disk is full, defragments etcd and clears the etcd NOSPACE alarm',
+        "data directory of the etcd member on this machine; if set, the API server says in its errors when etcd's disk is full, defragments etcd when at least half of its database file is unused, and clears the etcd NOSPACE alarm",
       ).env('GANTRY_ETCD_DATA_DIR'),
     )
     .option('--bind <ip>', 'address to listen on; may be repeated (default: 127.0.0.1)', append)

@@ -51,7 +51,7 @@ const rows = {
   ],
   'namespace-write-rate': [
     'quantity',
-    'maximum sustained bytes per second written to the objects of a namespace, shared by all its users; cluster administrators and system components are exempt',
+    'maximum sustained rate, in bytes per second, at which all users together may write API objects in one namespace; further writes get status 429; cluster administrators and system components are exempt',
     formatBytes(defaultStorageSettings.writeBytesPerSecond),
   ],
 } satisfies Record<string, [unit: string, description: string, byDefault: string | number]>;

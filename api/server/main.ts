@@ -157,7 +157,9 @@ function followCertificates(known: ServerFiles, onChange: (renewed: ServerFiles)
 
 /** Exits the process, so that its supervisor restarts it. The new process then reopens the store. */
 function exitOnBrokenStore(): void {
-  logger.error('exiting because the store rejects all writes until it is reopened');
+  logger.error(
+    'the API server is exiting because a write to its embedded store failed; the store rejects all writes until the API server is restarted',
+  );
   process.exit(1);
 }
 

@@ -115,7 +115,7 @@ export class Metrics {
     );
     this.#rejected = new Counter({
       name: 'apiserver_rejected_requests_total',
-      help: 'Number of requests rejected because too many requests of the same class (such as reads or writes) or from the same tenant were in flight.',
+      help: 'Number of requests rejected because too many requests of the same class (such as reads or writes) were in flight, in total or from one client.',
       labelNames: ['lane', 'reason'],
       registers,
     });
@@ -148,7 +148,7 @@ export class Metrics {
     );
     const ends = {
       name: 'certificate_not_after_seconds',
-      help: 'Expiry time of the certificate, in seconds since the Unix epoch.',
+      help: 'Expiry time of the certificate named in the "certificate" label, in seconds since the Unix epoch.',
     };
     this.#gaugeBy(['certificate'], ends, function* () {
       for (const [certificate, { untilMs }] of certificates.all()) yield [{ certificate }, untilMs / 1000];

@@ -211,6 +211,11 @@ export class LevelLog implements RevisionLog {
     if (this.#freeBytes() < fullBytes) {
       return new ApiError('InsufficientStorage', `the disk is full; ${advice}`, {}, error);
     }
-    return new ApiError('Timeout', `a write failed and may or may not have happened; ${advice}`, {}, error);
+    return new ApiError(
+      'Timeout',
+      `a write to the data store returned an error, so the change may or may not have been saved; ${advice}`,
+      {},
+      error,
+    );
   }
 }

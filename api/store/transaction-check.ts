@@ -27,7 +27,10 @@ export function checkTransaction({ operations, compares }: Transaction): number 
   let sizeBytes = 0;
   for (const operation of operations) {
     if (keys.has(operation.key)) {
-      throw new ApiError('BadRequest', `key ${JSON.stringify(operation.key)} is written twice`);
+      throw new ApiError(
+        'BadRequest',
+        `invalid transaction: key ${JSON.stringify(operation.key)} is written twice, but a transaction may write each key only once`,
+      );
     }
     keys.add(operation.key);
     sizeBytes += overheadBytes + operation.key.length;

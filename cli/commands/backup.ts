@@ -60,7 +60,7 @@ async function save({ io, session, signal }: CommandContext, file: string): Prom
     const keys = new Set(entries.flatMap(({ value }) => encryptionKeyIdOf(value) ?? []));
     if (keys.size > 0)
       io.out(
-        `Secrets in this backup are encrypted with key ${[...keys].join(', ')}, which is not included; export it with 'gantry key save'\n`,
+        `Secrets in this backup are encrypted with key ${[...keys].join(', ')}, which is not included. You need the key to restore them; export the key with 'gantry key save'\n`,
       );
   } catch (error) {
     await rm(draft, { force: true });

@@ -177,7 +177,7 @@ async function objectsAt(
   if (missing !== undefined)
     throw new ApiError(
       'NotFound',
-      `${shownName(resource, missing)} did not exist at either of the times being compared`,
+      `${shownName(resource, missing)} existed neither at the --from time nor at the --to time (default: now)`,
     );
   return all
     .filter(([, { metadata }]) => names.length === 0 || names.includes(metadata.name))

@@ -135,7 +135,9 @@ async function certificateIn(file: string): Promise<string> {
   });
   const [pem = await certificateOfKubeconfig(file)] = certificatesIn(text);
   if (readCertificate(pem).ca)
-    throw new UsageError(`${file} is a CA certificate; replace it with 'gantry certificate rotate-ca'`);
+    throw new UsageError(
+      `${file} is a CA certificate, which cannot be revoked; to replace the cluster's CA, run 'gantry certificate rotate-ca'`,
+    );
   return pem;
 }
 

@@ -35,7 +35,7 @@ export const listKeys: CommandFunction = async (context) => {
   if (problem) context.io.out(`\n${problem}\n`);
   if (plain > 0)
     context.io.out(
-      `\n${plain} Secrets are not encrypted yet. Once encryption is active, the API server encrypts them automatically.\n`,
+      `\n${plain} Secrets are not encrypted yet. The API server encrypts them automatically, unless the cluster still runs, or could be rolled back to, a release without encryption support.\n`,
     );
   if (unreadable.length > 0)
     context.io.out(`\nCannot decrypt these Secrets because their key is missing: ${unreadable.join(', ')}\n`);

@@ -26,7 +26,7 @@ export function sizeEntries(job: Job, nowMs: number): Entry[] {
     ...line(
       'Not resized',
       scaledBy &&
-        `${scaledBy.join(' and ')}: these requests stay unchanged because horizontal autoscaling is based on them`,
+        `${scaledBy.join(' and ')}: vertical autoscaling does not change these requests, because horizontal autoscaling is based on them`,
     ),
     ...optionalSection('Containers', containers),
   ]);

@@ -13,7 +13,7 @@ export function describeNodePool(pool: NodePool, nowMs: number): Entry[] {
   return [
     ...metadataEntries(pool, nowMs),
     ...line('Nodes', `${status.nodes} of ${desiredNodeCount(pool)} desired, ${status.ready} ready`),
-    ...line('Allowed', `${spec.min} to ${spec.max} nodes, including ${spec.warm} kept as warm spares`),
+    ...line('Allowed', `${spec.min} to ${spec.max} nodes, including ${spec.warm} kept idle for future tasks`),
     ...line('Reason', status.reason),
     ...line('Node resources', amounts({ cpu, memory, ...resources })),
     ...line('Node labels', formatPairs(labels)),

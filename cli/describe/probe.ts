@@ -44,7 +44,7 @@ export function describeProbe(probe: Probe, nowMs: number): Entry[] {
       'Objective',
       left === undefined
         ? undefined
-        : `${spec.objective} availability over 30 days; ${percent(left)} of the error budget remains`,
+        : `target of ${spec.objective} availability over 30 days; ${percent(left)} of the error budget remains`,
     ),
     { key: 'Availability', rows: [['WINDOW', 'SHARE', 'GOOD', 'BAD'], ...rows] },
     ...notificationEntries(status.notifications, nowMs),

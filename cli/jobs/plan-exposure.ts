@@ -99,7 +99,7 @@ function portOf({ service: { metadata, spec }, workload }: Target, wanted: strin
         ports.find(({ port, targetPort = port }) => targets.includes(String(targetPort))));
   if (chosen) return chosen.port;
   const known = ports.map(({ name, port }) => name ?? port).join(', ');
-  throw new UsageError(`--port ${wanted}: no such port; Service ${metadata.name} has ${known}`);
+  throw new UsageError(`--port ${wanted}: no such port; Service ${metadata.name} has these ports: ${known}`);
 }
 
 /**

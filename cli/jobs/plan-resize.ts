@@ -58,7 +58,7 @@ function summaryOf({ gains, frees, allocatable, rightSized, autoscaled, unmeasur
     ...(gains.length > 0 ? [`\nIn total, resizing ${totalText(frees, allocatable)}.`] : []),
     ...autoscaled.map(
       (job) =>
-        `${workloadName(job)} keeps its current ${scaledBy(job).join(' and ')} requests, because its horizontal autoscaling is based on them.`,
+        `No change is recommended for the ${scaledBy(job).join(' and ')} requests of ${workloadName(job)}, because its horizontal autoscaling is based on them.`,
     ),
     ...(rightSized > 0 ? [`${counted(rightSized)} the right size.`] : []),
     ...(unmeasured.length > 0 ? [`No usage data yet for ${unmeasured.map(workloadName).join(', ')}.`] : []),

@@ -23,7 +23,10 @@ export const rolloutHistory: CommandFunction<{ revision?: string }> = async (con
   const session = await context.session();
   const objects = await rolloutTargets(args, session);
   if (objects.some(isJob)) {
-    if (options.revision !== undefined) throw new UsageError('--revision is not supported for jobs');
+    if (options.revision !== undefined)
+      throw new UsageError(
+        '--revision is not supported for Gantry jobs; omit it to list the changes in each revision',
+      );
     return history(context, args, options as never);
   }
   const { io, clock } = context;
@@ -49,7 +52,9 @@ export const rolloutUndo: CommandFunction<{ toRevision?: string }> = async (cont
   const objects = await rolloutTargets(args, session);
   if (objects.every(isJob)) return undo(context, args, options);
   if (objects.some(isJob))
-    throw new UsageError('jobs and other workloads must be rolled back in separate commands');
+    throw new UsageError(
+      'cannot roll back Gantry jobs together with other kinds of workload; run one command for the jobs and another for the rest',
+    );
   return eachReported(context, objects, async (located) => {
     const { revision, changed } = await rollBack(session.client, located, options.toRevision);
     const done = changed

@@ -34,7 +34,7 @@ export const imageRows: readonly CommandRow[] = [
   {
     name: 'image save',
     arguments: '<image>',
-    summary: 'save an image from the nodes to an archive',
+    summary: 'save an image to an archive, reading it from the first node that has it',
     flags: [
       { flags: '-o, --output <file>', description: 'archive to write' },
       {

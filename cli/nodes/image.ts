@@ -158,7 +158,7 @@ async function imageStores(
   if (chosen.length === 0)
     throw new ApiError(
       'NotFound',
-      'the cluster has no ready node with a node agent to store images; check the nodes with "gantry get nodes"',
+      'no node can store images: the cluster has no ready node other than simulated ones; check the nodes with "gantry get nodes"',
     );
   const stores = new Map<string, ImageStore>();
   for (const node of chosen) {

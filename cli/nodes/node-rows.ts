@@ -7,7 +7,7 @@ import { type CommandFlag, profile } from '../command-flags.ts';
 
 /** Flags shared by `gantry rebalance` and `gantry plan rebalance`. */
 export const moveFlags: readonly CommandFlag[] = [
-  { flags: '--moves <count>', description: 'for rebalance, the maximum number of task moves (default 10)' },
+  { flags: '--moves <count>', description: 'maximum number of tasks to move when rebalancing (default 10)' },
   {
     flags: '--for <aims>',
     description:
@@ -24,7 +24,7 @@ const drainFlags: readonly CommandFlag[] = [
   {
     flags: '--deadline <duration>',
     description:
-      'total time for the drain; the time is divided among the priority bands (ranges of task priority), and tasks that are still running when the time for their band ends are deleted',
+      'total time for the drain; each priority band (range of task priority), lowest first, gets a share of the time, with the largest share for production; tasks still running when their share ends are deleted',
   },
   { flags: '--timeout <duration>', description: 'give up after this time; the nodes stay cordoned' },
   { flags: '--force', description: 'also evict tasks that no controller would replace' },
@@ -63,7 +63,7 @@ export const nodeRows: readonly CommandRow[] = [
     name: 'rebalance',
     arguments: '[nothing...]',
     summary:
-      'move tasks of long-running (Service) jobs one at a time, by default to spread them and make room for pending tasks; each replacement starts before the old task stops',
+      'move tasks of long-running jobs to other nodes, one at a time, starting each replacement before the old task stops; the default goals are to spread tasks over nodes and zones and to make room for pending tasks',
     flags: [
       ...moveFlags,
       {

@@ -86,6 +86,6 @@ async function requestWithProgress<T>(
   }
   throw new ApiError(
     'ServiceUnavailable',
-    `node ${node.metadata.name} closed the connection before sending a result`,
+    `node ${node.metadata.name} closed the connection before reporting whether the operation succeeded; check with 'gantry image list', and run the command again if needed`,
   );
 }

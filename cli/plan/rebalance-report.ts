@@ -59,5 +59,5 @@ function heldText(held: readonly SkippedJob[]): string {
       ({ job, why, gain }) =>
         `moving the tasks of job ${job} causes downtime, because ${why}; pass --allow-gaps to move them anyway. Benefit of moving them: ${gain}\n`,
     );
-  return `${lines.join('')}${held.length > namedAtMost ? `${held.length - namedAtMost} more jobs cannot be moved without downtime; pass --allow-gaps to move them anyway\n` : ''}`;
+  return `${lines.join('')}${held.length > namedAtMost ? `${held.length - namedAtMost} more jobs cannot be moved without downtime; pass --allow-gaps to accept the downtime and move them\n` : ''}`;
 }

@@ -56,7 +56,10 @@ export function liveSummaryText({
 }: LiveSummary): string {
   const { p50, p95, max } = waitingSeconds;
   return formatTable([
-    ['tasks', `${tasks}: ${placed} placed, ${tasks - placed} never placed, ${endedEarly} terminated early`],
+    [
+      'tasks',
+      `${tasks}: ${placed} placed, ${tasks - placed} never placed; ${endedEarly} of the placed tasks were terminated early by preemption or node loss`,
+    ],
     [
       'waiting',
       `p50 ${p50} s, p95 ${p95} s, longest ${max} s, measured in real time rather than simulated time`,
@@ -92,7 +95,7 @@ export function studyText({
       ? []
       : [
           [
-            'ideal policy that knows task end times and never moves tasks',
+            'baseline: autoscaler that knows task end times and never moves tasks',
             known.toFixed(1),
             percent(known / least - 1),
             ...rest,

@@ -36,7 +36,7 @@ export async function topPast(
 ): Promise<number> {
   if (options.selector || options.containers)
     throw new UsageError(
-      '-l and --containers cannot be combined with --from; usage history can only be selected by name',
+      '-l and --containers cannot be combined with --from; usage history has no per-container view, and objects can only be selected by name',
     );
   const by = options.sortBy;
   if (by !== undefined && by !== 'cpu' && by !== 'memory')

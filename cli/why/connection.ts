@@ -15,7 +15,8 @@ export async function whyConnection(
   [client = '', server = '', port, ...more]: readonly string[],
   { session, json }: { session: Session; json: boolean },
 ): Promise<string> {
-  if (server === '' || more.length > 0) throw new UsageError(`specify a client and a server: ${usage}`);
+  if (server === '' || more.length > 0)
+    throw new UsageError(`specify a client and a server, each a task, a job or an IP address: ${usage}`);
   const { from, to, ports } = await explainConnection({ from: client, to: server, port }, session);
   if (ports.length === 0) throw new UsageError(`${server} declares no ports; specify one: ${usage}`);
   if (json) return jsonText({ from: nameOf(from), to: nameOf(to), ports });
@@ -56,6 +57,6 @@ function reasonOf(side: SideVerdict, from: ConnectionEndpoint, to: ConnectionEnd
     case 'Itself':
       return 'allowed: traffic from a task to itself is always allowed';
     case 'Outside':
-      return `allowed: ${name} is outside the cluster, where network policies do not apply`;
+      return `allowed: ${name} is outside the cluster, so no network policy applies to its side of the connection`;
   }
 }

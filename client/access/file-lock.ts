@@ -36,6 +36,6 @@ async function take(path: string, clock: Clock): Promise<void> {
   }
   throw new ApiError(
     'Timeout',
-    `the file is locked by another process; if no other process is changing it, remove the stale lock ${path}`,
+    `timed out waiting for the lock file ${path}; another process holds the lock, or crashed and left it behind. If no gantry or kubectl command is running, delete the lock file and try again`,
   );
 }

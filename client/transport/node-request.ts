@@ -104,7 +104,11 @@ async function responseError(answer: IncomingMessage): Promise<ApiError> {
     return ApiError.fromStatus(JSON.parse(text), statusCode);
   } catch {
     return ApiError.fromStatus(
-      { message: text.slice(0, 500) || `the agent responded with HTTP ${statusCode}` },
+      {
+        message:
+          text.slice(0, 500) ||
+          `the node agent responded with HTTP status ${statusCode} and no error message`,
+      },
       statusCode,
     );
   }

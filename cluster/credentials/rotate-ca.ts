@@ -69,7 +69,7 @@ export async function rotateCa(context: RotationContext, { restart = false }): P
   const steps = new Steps(4, output, clock);
   let rotation = await steps.run('new CA', async (note) => {
     if (restart || !known?.root || (await serverLeftOut(context, known))) return prepare(context, known);
-    note('continuing the rotation that is under way');
+    note('resuming a CA rotation that was started earlier');
     return known;
   });
   for (const [phase, title] of [
@@ -104,7 +104,7 @@ export async function finishCaRotation(context: RotationContext, ownCertificate?
   if (!rotation?.root || !hasReached(rotation, 'ReissueNodes'))
     throw new ApiError(
       'Conflict',
-      `cannot finish the CA rotation: not all servers and nodes have certificates from a new CA yet; run '${command}' first`,
+      `cannot finish the CA rotation: it has not been started, or has not yet issued new certificates to all servers and nodes; run '${command}' first`,
     );
   const { root } = rotation;
   if (ownCertificate !== undefined && !isTrustedBy(ownCertificate, root))
@@ -117,7 +117,7 @@ export async function finishCaRotation(context: RotationContext, ownCertificate?
     if (rotation.phase !== 'Finish') await enter(context, rotation);
   });
   await steps.run(
-    'write the new CA to service account token Secrets and delete join tokens',
+    'update ca.crt in service account token Secrets, and delete the join tokens tied to the previous CA',
     async (note) => {
       await patchTokenSecrets(context, { 'ca.crt': Buffer.from(root).toString('base64') });
       note(`deleted ${await deleteJoinTokens(context)} join tokens that were tied to the previous CA`);
@@ -133,7 +133,7 @@ export async function finishCaRotation(context: RotationContext, ownCertificate?
   );
   for (const name of context.skip)
     output.err(
-      `Warning: ${name} was skipped and may still trust the previous CA. Join it to the cluster again with a new token; if it is a server, run 'gantry leave' on it first.\n`,
+      `Warning: ${name} was excluded from the rotation with --skip and may still trust the previous CA. Join it to the cluster again with a token from 'gantry token create'; if it is a server, run 'gantry leave' on it first.\n`,
     );
   return 0;
 }

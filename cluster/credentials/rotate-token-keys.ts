@@ -46,14 +46,14 @@ export async function rotateTokenKeys(context: RotationContext, graceMs: number)
   await steps.run('switch servers to new signing keys', async () => {
     if (known?.phase !== 'Reissue') await enter('Sign', servers);
   });
-  const secrets = await steps.run('issue new tokens to tasks and Secrets', async () => {
+  const secrets = await steps.run('issue new service account tokens to tasks and token Secrets', async () => {
     await enter('Reissue', nodes);
     return patchTokenSecrets(context, { token: null });
   });
   for (const secret of secrets)
     output.out(`Secret ${secret} has a new token; update any copies of the old token\n`);
   await steps.run('wait for applications to reload their tokens', () => sleep(clock, graceMs));
-  await steps.run('retire the old signing keys on the servers', () => enter('Retire', servers));
+  await steps.run('make servers reject tokens signed with the old keys', () => enter('Retire', servers));
   output.out(
     `service account key rotation finished in ${steps.elapsedSeconds} s; tokens signed with the old keys are now rejected\n`,
   );

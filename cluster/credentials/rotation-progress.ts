@@ -115,7 +115,7 @@ export async function checkMachines(context: RotationContext): Promise<void> {
   if (!(await machinesOf(context)).some(({ isServing }) => isServing))
     throw new ApiError(
       'Conflict',
-      'no API server can take part in the rotation: at least one must run with --advertise-address and not be excluded with --skip',
+      'cannot rotate credentials: no API server can take part, because each one is excluded with --skip or runs without --advertise-address',
     );
 }
 

@@ -136,7 +136,7 @@ export async function followOnce(
   }
   if (signal.aborted) return true;
   await writeCredentialsRecord(client, { [key]: report });
-  logger.info({ phase: rotation.phase }, 'completed a phase of the CA rotation');
+  logger.info({ phase: rotation.phase }, 'this server completed its part of the current CA rotation phase');
   return true;
 }
 
@@ -173,7 +173,7 @@ async function replaceFiles(
   await refreshCopies(kubeconfigIn(home, 'admin'), machine.kubeconfigs).catch((error: unknown) =>
     follower.logger.warn(
       { err: error },
-      'failed to update a copy of admin.kubeconfig with the new certificates; if a copy stops working, replace it with admin.kubeconfig from this server',
+      "failed to write the new admin credentials to a kubeconfig file that was copied from admin.kubeconfig; if that file stops working, copy this server's admin.kubeconfig again",
     ),
   );
 }
@@ -202,7 +202,7 @@ async function switchAuthority(
     if (!hasReason(error, 'BadRequest')) throw error;
     logger.warn(
       { err: error },
-      'the previous CA cannot cross-sign the new one; the rotation continues, but programs that read ca.crt only at startup must be restarted',
+      'the previous CA cannot cross-sign the new one, for example because it has pathlen:0; the rotation continues, but afterwards you must restart any task that reads ca.crt only at startup',
     );
     return '';
   });

@@ -25,7 +25,7 @@ export async function patchTokenSecrets(
     } catch (error) {
       if (!hasReason(error, 'NotFound', 'Invalid', 'Forbidden', 'BadRequest')) throw error;
       output.err(
-        `Warning: failed to update Secret ${keyOf(secret)}, so you must recreate it: ${messageOf(error)}\n`,
+        `Warning: failed to update service account token Secret ${keyOf(secret)}, so its credentials will stop working after the rotation; delete the Secret and create it again: ${messageOf(error)}\n`,
       );
     }
   }

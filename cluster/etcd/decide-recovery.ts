@@ -35,7 +35,7 @@ export function recoveryRefusal(own: Survivor, peers: readonly Peer[]): string |
   const running = voters.filter(({ isRunning }) => isRunning);
   const names = running.map(({ name }) => name).join(', ');
   if (running.length > 0 && running.length + 1 > (voters.length + 1) / 2)
-    return `etcd is running on ${names}, which makes a quorum together with ${own.name}. Instead of recovering, run 'gantry server' on this machine. If ${names} cannot be repaired, stop etcd there before you recover`;
+    return `recovery should not be needed: etcd is running on ${names}, which makes a quorum together with ${own.name}. Run 'gantry server' on this machine to restore the quorum. To recover from this server alone anyway, first stop etcd on ${names}`;
   const ahead = running.find(({ raftIndex = 0 }) => raftIndex > (own.raftIndex ?? Number.POSITIVE_INFINITY));
   if (ahead)
     return `server ${ahead.name} has newer data than ${own.name}. Run '${recoverCommand}' on that server instead`;

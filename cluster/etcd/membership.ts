@@ -59,7 +59,7 @@ async function refuseRunning(
   throw new ApiError(
     'Conflict',
     running.name === name
-      ? `a server named ${name} is running at ${running.endpoint}: choose another --node-name, or run 'gantry leave' there first`
+      ? `the name is already in use: a server named ${name} is running at ${running.endpoint}; choose another --node-name, or first run 'gantry leave' on that server`
       : `etcd still lists ${address} as the address of server ${running.name}, which now runs at ${running.endpoint}; run 'gantry server' on that server to update its address, then join again`,
   );
 }

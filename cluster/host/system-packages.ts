@@ -15,6 +15,6 @@ export async function installPackages(script: string, sets: readonly string[]): 
   if (exitCode !== 0)
     throw new ApiError(
       'ServiceUnavailable',
-      `system packages are missing; see the output above${sets.includes('node') ? ", or use 'gantry up --driver unconfined' to run tasks without containers" : ''}`,
+      `required system packages are missing; install the packages listed above and try again${sets.includes('node') ? ", or use 'gantry up --driver unconfined' to run tasks without containers" : ''}`,
     );
 }

@@ -124,7 +124,7 @@ export async function leaveCluster(flags: LeaveFlags, context: MachineContext): 
   });
   if (kept.length > 0)
     output.out(
-      `The data of these volumes was kept:\n${volumeLines(kept)}To use it again, join the same cluster under the name ${machine.name}.\nTo delete it, run this command again with --delete-volumes.\n`,
+      `The data of these volumes was kept:\n${volumeLines(kept)}To use it again, join this machine to the same cluster with --node-name ${machine.name}.\nTo delete it, run this command again with --delete-volumes.\n`,
     );
   return 0;
 }
@@ -141,7 +141,7 @@ async function removeOwnNode(
   const { home } = context;
   const { name } = machine;
   if (machine.server?.member?.isRemoved)
-    return `run 'gantry remove node/${name}' to remove the node, unless another machine now uses that name`;
+    return `this server was already removed from etcd; if the cluster still lists its Node, run 'gantry remove node/${name}' on another server, unless a replacement machine has joined under that name`;
   try {
     const client = connect(await loadClusterConfig([kubeconfigIn(home, 'node')]), { deadlineMs });
     try {

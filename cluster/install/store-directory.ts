@@ -44,7 +44,7 @@ export async function storeDirectory(client: Pick<Client, 'get'>): Promise<Store
     if (!hasReason(error, 'NotFound')) throw error;
     throw new ApiError(
       'Conflict',
-      "other servers cannot join this cluster, because joining requires an etcd that Gantry manages, and the first server uses Gantry's embedded single-server store or an external etcd; use 'gantry store move' to migrate the data to another store",
+      "other servers cannot join this cluster, because it keeps its data in the embedded store or an external etcd (set with --store). Servers can join only if Gantry manages etcd, which is the default for 'gantry server'; 'gantry store move' copies the data between stores",
       {},
       error,
     );

@@ -53,7 +53,7 @@ export function superviseMachine(home: MachineHome, supervision: Supervision): S
   const self = identify(process.pid);
   if (!self)
     throw new Error(
-      "cannot start Gantry's process supervisor: failed to read its own process start time, which identifies it together with its PID",
+      "cannot start Gantry's process supervisor: failed to read the start time of the current process from /proc, or from 'ps' on systems other than Linux",
     );
   const parts = async (): Promise<Component[]> => {
     const machine = await readMachine(home);
@@ -73,7 +73,7 @@ export function superviseMachine(home: MachineHome, supervision: Supervision): S
       await refuseServiceAddresses(range).catch((error: unknown) =>
         logger.warn(
           { err: error },
-          'failed to add an unreachable route for the Service CIDR; this machine runs no node agent and cannot reach Services, so connections to Service IPs will leave through the default route instead of failing immediately',
+          'failed to add the route that rejects traffic to the Service CIDR on this machine, which has no node agent; connections to Service IPs will leave through the default route instead of failing immediately',
         ),
       );
   };

@@ -115,7 +115,10 @@ function mountOf(flag: string): string {
   const [, directory = flag, access = ''] = /^(.*?)(:rw|:ro)?$/.exec(flag) ?? [];
   const path = resolve(directory);
   if (statSync(path, { throwIfNoEntry: false })?.isDirectory()) return `${path}${access}`;
-  throw new ApiError('BadRequest', `--mount ${flag}: ${path} is not a directory; use DIR or DIR:rw`);
+  throw new ApiError(
+    'BadRequest',
+    `--mount ${flag}: ${path} does not exist or is not a directory; specify an existing directory as DIR or DIR:rw`,
+  );
 }
 
 /**
@@ -147,7 +150,9 @@ function refuseChange(
     nodeCount < ownCount && `has ${ownCount} nodes, and 'gantry up' cannot remove nodes`,
     simulated < (known.simulated ?? 0) &&
       `has ${known.simulated} simulated nodes, and 'gantry up' cannot remove nodes`,
-    wantsDriver && driver !== known.driver && `uses the driver ${known.driver}, which cannot be changed`,
+    wantsDriver &&
+      driver !== known.driver &&
+      `runs its tasks with --driver ${known.driver}, which cannot be changed`,
     members > 0 &&
       memberCount(options, members) !== members &&
       `has ${members} etcd members, and that number cannot be changed`,
@@ -168,7 +173,7 @@ function planStore(
   if (known && wanted !== undefined && wanted !== known.store) {
     throw new ApiError(
       'Conflict',
-      `cluster ${home.name} already keeps its data in ${known.store}, and this command cannot change its store; ${recreateAdvice(home)}`,
+      `cluster ${home.name} already uses the storage backend ${known.store}, which this command cannot change; ${recreateAdvice(home)}`,
     );
   }
   return known?.store ?? wanted ?? `embedded:${home.path('store')}`;

@@ -62,8 +62,8 @@ export async function keepVolumes(home: ClusterHome, record: ClusterRecord): Pro
   }
   const up = `gantry up${clusterNameFlag(home.name)} --agent-flag allow-host-path=${directory}:rw`;
   const again = kept.some(({ spec }) => spec?.claimRef)
-    ? `To use it again, run this before you apply your workloads:\n  ${up} -f ${directory}\n`
-    : `To use it again, run this command, then mount the data as a hostPath volume:\n  ${up}\n`;
+    ? `To use the data again, run this before you apply your workloads:\n  ${up} -f ${directory}\n`
+    : `To use the data again, run this command, then mount the data as a hostPath volume:\n  ${up}\n`;
   return `The data of these volumes was kept:\n${volumeLines(kept)}${again}To delete it:\n  rm -r ${directory}\n`;
 }
 

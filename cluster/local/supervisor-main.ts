@@ -19,7 +19,10 @@ const home = clusterHome(name, { home: '', gantryHome, isRoot: process.getuid?.(
 const installation = { node: process.execPath, dist: fileURLToPath(new URL('..', import.meta.url)) };
 const logger = processLogger('supervisor');
 const self = identify(process.pid);
-if (!self) throw new Error('cannot determine the start time of the supervisor process');
+if (!self)
+  throw new Error(
+    'the supervisor cannot start: it failed to read its own process start time, which it needs to detect PID reuse',
+  );
 
 async function currentParts(): Promise<Component[]> {
   const record = await readRecord(home);

@@ -124,7 +124,7 @@ export async function onClock<T>(clock: VirtualClock, work: Promise<T>): Promise
 function refuse(): never {
   throw new ApiError(
     'Unauthorized',
-    "the test cluster's API server does not authenticate requests; use one of the test cluster's own clients, which set the user",
+    "the test cluster's API server accepts no credentials; use one of the test cluster's own clients, which set the user directly",
   );
 }
 

@@ -75,7 +75,10 @@ export async function versionOf(directory: string): Promise<string> {
     new ApiError('BadRequest', `the Gantry build in ${directory} does not run: ${why}`);
   if (exitCode !== 0) throw problem(stderr.trim().split('\n').slice(-8).join('\n'));
   const { gitVersion } = (JSON.parse(stdout) as { clientVersion: { gitVersion: string } }).clientVersion;
-  if (!/^v[\d.]+\+\w+$/.test(gitVersion)) throw problem(`it reports the invalid version ${gitVersion}`);
+  if (!/^v[\d.]+\+\w+$/.test(gitVersion))
+    throw problem(
+      `'gantry version' reports ${gitVersion}, but a version of the form v1.2.3+build is required`,
+    );
   return gitVersion.slice(1);
 }
 

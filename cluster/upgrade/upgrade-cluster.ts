@@ -81,7 +81,7 @@ export async function upgradeCluster(flags: UpgradeFlags, context: UpgradeContex
     output.out(
       left === 0
         ? `all machines run ${release.version}\n`
-        : `${left} of the machines ${left === 1 ? 'was' : 'were'} not upgraded\n`,
+        : `${left} of the machines ${left === 1 ? 'was' : 'were'} not upgraded; see the warnings above\n`,
     );
     return left === 0 ? 0 : 1;
   });

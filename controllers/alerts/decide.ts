@@ -142,7 +142,8 @@ function withFewUnsent(all: readonly Notification[]): Notification[] {
     all.filter((each) => each.state === 'Pending' && isResolved(each)),
     maxUnsent,
   );
-  const error = 'dropped because too many newer notifications are waiting for this receiver';
+  const error =
+    'this notification will not be sent, because too many newer notifications are waiting for the same receiver';
   return all.map((each) => (surplus.has(each) ? { ...each, state: 'GivenUp', error } : each));
 }
 

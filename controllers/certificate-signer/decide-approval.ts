@@ -77,7 +77,10 @@ function decideNodeServer({ request, requested }: ApprovalInput): ApprovalDecisi
   const own = nodeOf(request);
   if (own === undefined) return undefined;
   if (requested.commonName !== `${nodeUserPrefix}${own}`)
-    return denied('OtherNode', `node ${own} may not request a certificate for ${requested.commonName}`);
+    return denied(
+      'OtherNode',
+      `node ${own} may not request a certificate for ${requested.commonName}; the common name must be the node's own user name, ${nodeUserPrefix}${own}`,
+    );
   const verified = verifiedHosts(request.metadata);
   const foreign = requested.names.map(({ value }) => value).filter((host) => !verified.includes(host));
   return foreign.length === 0

@@ -165,7 +165,7 @@ function requireDepth(pathLength: number | undefined): void {
   if (pathLength !== 0) return;
   throw new ApiError(
     'BadRequest',
-    'the cluster CA cannot sign intermediate CAs (pathlen:0); no more servers can join this cluster, because each one needs an intermediate CA',
+    'the cluster CA cannot sign intermediate CAs (pathlen:0); no more control plane servers can join this cluster, because each one needs an intermediate CA',
   );
 }
 

@@ -56,7 +56,9 @@ export function desiredCertificate(
     else hosts.push(host);
   }
   if (asked.length === 0)
-    problems.push(`no hosts are listed for Secret ${secret.split('/')[1]}; add them to spec.tls`);
+    problems.push(
+      `the Ingress lists no hosts for the certificate in Secret ${secret.split('/')[1]}; add them to the Ingress's spec.tls`,
+    );
   return { requester, hosts, ...(problems[0] ? { problem: problems[0] } : {}) };
 }
 

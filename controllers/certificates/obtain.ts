@@ -48,7 +48,7 @@ export async function checkChallengePreconditions(
   const byHttp = hosts.filter((host) => challenge === 'http-01' && !isWildcard(host));
   if (byHttp.length < hosts.length) {
     if (!dnsProgram)
-      return `${hosts.find((host) => !byHttp.includes(host))} requires a DNS-01 challenge, because it is a wildcard or DNS-01 is the configured challenge type; set dns-program in ConfigMap kube-system/gantry-acme to a program that creates TXT records`;
+      return `${hosts.find((host) => !byHttp.includes(host))} requires a DNS-01 challenge, but no DNS program is configured; set dns-program in ConfigMap kube-system/gantry-acme to the name of a program in the --dns-programs directory that creates TXT records`;
     const problem = await dnsProgramProblem({ directory: dnsPrograms, program: dnsProgram });
     if (problem) return problem;
   }

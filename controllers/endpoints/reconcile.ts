@@ -106,7 +106,7 @@ async function reconcileService(service: Service, { cache, client, events }: Con
   let problem: string | undefined;
   const mayPublish = (task: Task, port: EndpointPort): boolean => {
     if (!isForeignPort(task, port, () => neighboursOf(task, { cache }))) return true;
-    problem ??= `port ${port.port}/${port.protocol} of task ${task.metadata.name} is left out of the Service's endpoints: the task uses the host network of node ${task.spec.nodeName} without declaring that port, and a task in another namespace has declared it there. Declare the port in the container to reserve it for this task, or set hostNetwork: false`;
+    problem ??= `port ${port.port}/${port.protocol} of task ${task.metadata.name} is left out of the Service's endpoints: the task uses the host network of node ${task.spec.nodeName}, where that port belongs to a task in another namespace. Declare the port in the container, so that the task is scheduled to a node where the port is free, or set hostNetwork: false`;
     return false;
   };
   const groups = isLeft

@@ -304,7 +304,8 @@ function reachOf(decision: GatewayDecision, { cache }: Context): GatewayReachabi
   const { phase, conditions = [] } = cache(Job).get(`${namespace}/${name}`)?.status ?? {};
   if (phase === 'Queued') {
     const why = conditions.find(({ type }) => type === 'Admitted')?.message ?? '';
-    const message = `the Gateway's proxies are waiting for admission in the namespace's queue. ${why}`.trim();
+    const message =
+      `the Gateway's proxies are waiting for the namespace's Queue to admit them. ${why}`.trim();
     return { addresses, problem: { reason: 'NoResources', message } };
   }
   const why = tasks.flatMap(({ status }) => whyNotRunning(status) ?? [])[0];

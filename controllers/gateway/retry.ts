@@ -60,7 +60,7 @@ export function retryOf(rule: RawRule): { retry?: Retry; ignoredSettings: string
   const afterSilence = eachMs > 0 && (allMs === 0 || (attempts + 1) * eachMs <= allMs);
   if (eachMs > 0 && !afterSilence)
     ignoredSettings.push(
-      'does not retry when timeouts.backendRequest expires, because its attempts together could exceed timeouts.request (raise timeouts.request, or lower timeouts.backendRequest or retry.attempts)',
+      'does not retry when timeouts.backendRequest expires, because all attempts together could take longer than timeouts.request (raise timeouts.request, or lower timeouts.backendRequest or retry.attempts)',
     );
   return { retry: { attempts, codes, afterSilence }, ignoredSettings };
 }

@@ -120,7 +120,7 @@ const fitsMap = (path: string): boolean => path.length <= maxPathLength;
 function takenMessage(site: string, { ingress, host }: Pick<HostClaim, 'ingress' | 'host'>): string {
   const what = site === anySite ? 'the catch-all host (rules without a host)' : `host ${site}`;
   return host === site
-    ? `${what}: Ingress ${keyOf(ingress)} claimed it first, so it can be used only in the namespace of that Ingress`
+    ? `${what}: Ingress ${keyOf(ingress)} used this host first, so only the namespace of that Ingress can use the host`
     : `${what}: Ingress ${keyOf(ingress)} claimed ${host} first; to let this namespace use the host, the owner of that Ingress can list the namespace in its ${shareWildcardAnnotation} annotation`;
 }
 
@@ -199,7 +199,7 @@ class IngressRoutesBuilder implements IngressDecision {
             this.#report(
               other,
               'Conflict',
-              `requests for ${place} are rejected with 403, because Ingress ${keyOf(ingress)} requires access control on this path that Gantry cannot enforce`,
+              `requests for ${place} are rejected with 403, because Ingress ${keyOf(ingress)} or its backend Service protects this path with access control annotations that Gantry cannot enforce`,
             );
           map.set(place, forbidden);
           this.routes.rules.set(claim, ruleName('Ingress', ingress, `${index}.${at}`));

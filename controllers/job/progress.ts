@@ -60,7 +60,7 @@ export function serviceProgress(job: Job, counts: Counts, nowMs: number): Progre
       ? is(
           'True',
           triedOutReason,
-          `${count} The update is waiting to be promoted${traffic ? `; the canaries receive ${traffic} of Ingress traffic` : ''}.`,
+          `${count} The update is waiting for you to promote it${traffic ? `; the canaries receive ${traffic} of Ingress traffic` : ''}.`,
         )
       : isStuck
         ? is('False', 'ProgressDeadlineExceeded', `The rollout exceeded its progress deadline: ${count}`)

@@ -60,7 +60,7 @@ function subnetSizeOf(range: AddressRange, flags: typeof defaultClusterRange): b
   const partSize = 1n << BigInt(allBits - bits);
   if (range.size / partSize > maxSubnets)
     return refuse(
-      `would split ${flags.clusterCidr} into more than ${maxSubnets} node subnets; use a shorter prefix length or a smaller --cluster-cidr`,
+      `would split ${flags.clusterCidr} into more than ${maxSubnets} node subnets; lower --${flag}, or use a smaller range for --cluster-cidr`,
     );
   return partSize;
 }

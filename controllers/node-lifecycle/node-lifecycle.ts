@@ -88,7 +88,7 @@ export class NodeLifecycle {
     } catch (error) {
       this.#options.logger.warn(
         { err: error, action: action.type },
-        'the node lifecycle controller failed to update a node or one of its tasks',
+        'the node lifecycle controller failed to update a node or one of its tasks; continuing with its other updates',
       );
     }
   }

@@ -100,7 +100,7 @@ export function duplicateNodeError(
   const isOld =
     Date.parse(seen.nodeNamed(name)?.metadata.creationTimestamp ?? '') < Date.parse(machine.since) - skewMs;
   return isOld
-    ? `was not provisioned: the provider returned node ${name}, which already existed before the machine was requested`
+    ? `was not provisioned: the provider must create a new node, but returned node ${name}, which existed before the machine was requested`
     : undefined;
 }
 

@@ -11,7 +11,7 @@ import { isProvisioning, type ProviderResult, pauseMs, provisioningSeconds } fro
 import { idPrefix, lacksMachineId, type Match } from './matching.ts';
 
 const unlabelledNodeMessage =
-  'is no longer tracked by the node pool, because it may already have joined as a node that lacks the gantry.dev/machine label';
+  'was not matched to a node in time; the node pool stops tracking it but does not deprovision it, because it may have joined as a node that lacks the gantry.dev/machine label';
 
 export class ProvisioningTracker {
   readonly poolEvents: Happening[] = [];

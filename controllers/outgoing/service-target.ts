@@ -35,7 +35,7 @@ export function serviceTarget(
   const service = cache(Service).get({ namespace: other, name });
   const wanted = service?.spec.ports?.find((each) => each.port === port);
   if (!service || !wanted)
-    throw new ApiError('NotFound', `Service ${other}/${name} with port ${port} not found`);
+    throw new ApiError('NotFound', `Service ${other}/${name} does not exist or has no port ${port}`);
   const { targetPort = port, protocol } = wanted;
   for (const task of cache(Task).list(other)) {
     if (!isMember(service, task) || !isServing(task)) continue;

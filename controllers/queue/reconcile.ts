@@ -143,7 +143,7 @@ async function reconcileQueues({ cache, client, events }: Context): Promise<unde
   decisions.sort((left, right) => newlyReserved(left.admissions) - newlyReserved(right.admissions));
   for (const decision of decisions) {
     await write(decision, client);
-    const message = `Deleted to free capacity: queue ${decision.queue.metadata.name} is over its spec.limit, must return capacity that it borrowed beyond spec.guaranteed, or needs the capacity for higher-priority jobs`;
+    const message = `Task deleted to free capacity: queue ${decision.queue.metadata.name} is over its spec.limit, must return capacity that it borrowed beyond spec.guaranteed, or needs the capacity for higher-priority jobs`;
     for (const task of decision.preempted)
       events.record(task, { type: 'Warning', reason: 'Preempted', message });
   }

@@ -103,7 +103,7 @@ export function decideReservation(view: ReservationView): ReservationDecision {
   const { reservation, units, nowMs } = view;
   const window = currentOrNextWindow(reservation.spec, nowMs);
   if (!window) {
-    const message = `the reservation expired at ${reservation.spec.until}; tasks that used it keep their resources`;
+    const message = `the reservation expired at ${reservation.spec.until}; tasks that already run on the reserved capacity continue as ordinary tasks`;
     return outcome(view, { isAccepted: false, reason: 'Over', message }, { delete: units });
   }
   const isEarly = window.fromMs - leadMs > nowMs;

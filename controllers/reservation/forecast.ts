@@ -183,7 +183,7 @@ function lackOf(
       : "no node matches the reservation's nodeSelector, affinity and tolerations";
   for (const [name, amount] of Object.entries(resourceAmounts(spec.resources))) {
     const largest = capacities.reduce((most, { amounts }) => Math.max(most, amounts[name] ?? 0), 0);
-    if (largest === 0) return `no node has any ${name}`;
+    if (largest === 0) return `no node has any allocatable ${name}`;
     if (largest < amount)
       return `the amount in spec.resources must fit on one node, but the largest node has only ${formatAmount(name, largest)} of ${name}`;
   }

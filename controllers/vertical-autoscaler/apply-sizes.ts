@@ -41,7 +41,7 @@ export async function applySizes(
     done += refusals.filter((problem) => problem === undefined).length;
   }
   if (done > 0) {
-    const message = `Resized ${done === 1 ? '1 task' : `${done} tasks`} to match measured usage`;
+    const message = `Resized the resource requests of ${done === 1 ? '1 task' : `${done} tasks`} to match measured usage`;
     context.events.record(job, { type: 'Normal', reason: 'Resized', message });
   }
   if (move) await moveTask(job, move, context);

@@ -100,6 +100,6 @@ function sizedCondition(job: Job, { waiting }: SizingPlan, refusal: string | und
     type,
     status: 'True',
     reason: 'FollowsUse',
-    message: "The tasks' resource requests are adjusted to match their measured usage.",
+    message: "The tasks' resource requests are continually adjusted to match their measured usage.",
   };
 }

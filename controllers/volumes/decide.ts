@@ -74,7 +74,7 @@ const waitsForTask: ClaimAction = {
 
 function noProvisionerEvent({ spec }: PersistentVolumeClaim): ClaimAction {
   const named = JSON.stringify(spec.storageClassName ?? '');
-  const message = `no PersistentVolume is reserved for this claim (spec.claimRef), and storage class ${named} does not provision volumes`;
+  const message = `storage class ${named} does not provision volumes, and no PersistentVolume names this claim in spec.claimRef; to bind an existing volume, set its spec.claimRef or the claim's spec.volumeName`;
   return { do: 'tell', type: 'Normal', reason: 'FailedBinding', message };
 }
 

@@ -48,7 +48,7 @@ async function writeJob(
   }
   throw new ApiError(
     'AlreadyExists',
-    `job ${jobNames[0]} already exists and is not owned by this ${owner.kind}`,
+    `cannot create the Gantry job that runs this ${owner.kind}: job ${jobNames[0]} already exists and is not owned by this ${owner.kind}`,
   );
 }
 

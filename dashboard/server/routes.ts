@@ -144,7 +144,10 @@ function admit(request: IncomingMessage, { authenticator, open = [] }: Dashboard
     );
   if (!pages.has(path) && !isOpen) authenticator.requireKey(keyOf(request));
   if (isAction && request.headers.origin !== origin)
-    throw new ApiError('Forbidden', `actions are accepted only from the dashboard at ${origin}`);
+    throw new ApiError(
+      'Forbidden',
+      `requests that log in or change the cluster are accepted only from the dashboard at ${origin}, but this request has a different or missing Origin header`,
+    );
 }
 
 function servePages(server: HttpServer, files: string, cache: ResponseCache): void {

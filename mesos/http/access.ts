@@ -68,7 +68,7 @@ export function operatorOnly(): (socket: Socket) => Promise<void> {
     if (refusal === undefined) return;
     throw new MesosHttpError(
       403,
-      `${refusal}. Without --credentials, this master serves only processes of the user who started it. Start it with --credentials, or with --trust-loopback if all users and tasks on this machine are trusted`,
+      `${refusal}. Without --credentials, this master accepts requests only from root and the user who started it. Start it with --credentials, or with --trust-loopback if all users and tasks on this machine are trusted`,
     );
   };
 }

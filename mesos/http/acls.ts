@@ -30,7 +30,11 @@ export function parseAcls(text: string): RoleAccess {
   if (!Array.isArray(written)) throw aclError('register_frameworks', 'must be a list');
   const rules = written.map((rule, at): Rule => {
     const path = `register_frameworks[${at}]`;
-    if (!isJsonObject(rule)) throw aclError(path, 'must be an object with principals and roles');
+    if (!isJsonObject(rule))
+      throw aclError(
+        path,
+        'must be an object such as {"principals": {"values": ["name"]}, "roles": {"type": "ANY"}}',
+      );
     return {
       principals: entityOf(rule['principals'], `${path}.principals`),
       roles: entityOf(rule['roles'], `${path}.roles`),

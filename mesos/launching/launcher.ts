@@ -149,7 +149,7 @@ export class Launcher {
       if (late && isUnbound(late))
         await this.#drop(
           late,
-          'the task will not run: it was created after its launch had already been reported to the framework as dropped',
+          'the task will not run: the API server created it too late, after the Mesos master had already told the framework that the launch failed',
         );
     }
   }
@@ -221,7 +221,7 @@ export class Launcher {
     } catch (error) {
       this.#options.logger.debug(
         { err: error, task: key },
-        'failed to delete a finished task whose Mesos task ID a new task reuses',
+        'failed to delete a finished task before launching a new task with the same Mesos task ID',
       );
     }
   }

@@ -73,7 +73,7 @@ export class Acknowledgements {
       const failed = alone.filter(({ status }) => status === 'rejected').length;
       this.#logger.info(
         { failed, of: writes.length },
-        "failed to save some Mesos status update acknowledgements in the tasks' annotations",
+        'failed to record in some tasks that their Mesos framework has acknowledged their status updates',
       );
     }
   }

@@ -63,7 +63,10 @@ export class ExecutorMessages {
         sessionOf(framework)?.send({ type: 'MESSAGE', message });
       }
     } catch (error) {
-      logger.debug({ err: error, executor }, "failed to read an executor's messages; retrying");
+      logger.debug(
+        { err: error, executor },
+        "failed to read a Mesos executor's messages to its framework; retrying",
+      );
     } finally {
       this.#streams.delete(uid);
     }

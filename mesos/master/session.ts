@@ -70,7 +70,7 @@ export class Session {
     const call = (isAboutTasks ? this.#calls : this.#barrier).then(work).catch((error: unknown) => {
       this.#logger.error(
         { err: error, framework: this.framework.metadata.name, call: what },
-        'failed to process a scheduler call',
+        "failed to process a call from a Mesos framework's scheduler",
       );
     });
     this.#calls = Promise.all([this.#calls, call]);

@@ -62,7 +62,8 @@ function droppedReports(task: Task): TaskStatus[] {
     state,
     source: 'SOURCE_MASTER',
     reason: 'REASON_INVALID_OFFERS',
-    message: task.status.message ?? 'the offered resources were taken by other tasks',
+    message:
+      task.status.message ?? 'the task was not launched, because other tasks took the offered resources',
     agent_id: { value: agent },
     executor_id: { value: id },
     uuid: uuidOf(`${task.metadata.uid} ${id} ${state}`),

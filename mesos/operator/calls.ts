@@ -119,7 +119,7 @@ export async function handleOperatorCall(
   if (!master.isOperator && !isForAllPrincipals(type))
     throw new MesosHttpError(
       403,
-      `only operators may call ${type}; add the principal to --operators of the master`,
+      `only Mesos operator principals may call ${type}; add your principal to the Mesos master's --operators flag`,
     );
   try {
     const part = await answer(master, call);

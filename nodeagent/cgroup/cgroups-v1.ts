@@ -53,7 +53,8 @@ export class CgroupsV1 extends GroupTree implements Cgroups {
    */
   async limitDisk(path: string, disk: string, bytesPerSecond: number): Promise<void> {
     const groups = await groupTree(join(this.root, 'blkio', path));
-    if (groups.length === 0) throw new Error('the container has no blkio cgroup');
+    if (groups.length === 0)
+      throw new Error('cannot limit disk bandwidth: the container has no blkio cgroup');
     for (const group of groups)
       for (const way of ['read', 'write'])
         writeFileSync(join(group, `blkio.throttle.${way}_bps_device`), `${disk} ${bytesPerSecond}`);

@@ -139,7 +139,12 @@ export class Evictor {
   #startDiskCleanup(): void {
     const { logger } = this.#options;
     this.#diskCleanup ??= this.#reclaimDisk()
-      .catch((error: unknown) => logger.warn({ err: error }, 'failed to free disk space'))
+      .catch((error: unknown) =>
+        logger.warn(
+          { err: error },
+          'failed to free disk space on the node by removing unused images and the logs of finished tasks',
+        ),
+      )
       .finally(() => {
         this.#diskCleanup = undefined;
       });

@@ -76,7 +76,7 @@ export class NodeShutdown {
       const shareMs = Math.max(0, deadlineMs - clock.monotonicMs()) * next.share;
       logger.info(
         { band: next.band, tasks: next.tasks.length, shareMs },
-        'node shutdown: terminating the next group of tasks, in priority order',
+        'node shutdown: terminating the tasks of the lowest remaining priority band',
       );
       for (const { uid } of next.tasks) {
         tried.add(uid);

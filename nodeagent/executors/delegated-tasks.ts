@@ -33,7 +33,7 @@ export class DelegatedTasks {
       } catch (error) {
         this.#logger.warn(
           { path, err: error },
-          'failed to read the state file of a Mesos executor task; deleting it',
+          'failed to read the state file of a Mesos executor task; deleting the file',
         );
         rmSync(path, { force: true });
       }

@@ -172,7 +172,7 @@ export class Executors {
   running(uid: string): RunningExecutor {
     const executor = this.#running.get(uid);
     if (executor) return executor;
-    throw new ApiError('NotFound', 'the task is not a Mesos executor that is running on this node');
+    throw new ApiError('NotFound', `no running Mesos executor on this node has the task UID ${uid}`);
   }
 
   async #open(record: TaskRecord, endpoint: Endpoint): Promise<void> {
@@ -271,7 +271,7 @@ export class Executors {
       const executor = this.#running.get(uid);
       executor?.beat();
       if ((executor?.disconnectedMs ?? 0) < subscribeTimeoutMs) continue;
-      const message = `the node agent stopped the Mesos executor, because it had not been subscribed for ${subscribeTimeoutMs / 1000} s`;
+      const message = `the node agent stopped the Mesos executor, because the executor had no connection to the agent for ${subscribeTimeoutMs / 1000} s`;
       this.#options.evict(uid, { reason: 'ExecutorSilent', message, isOwnFault: true });
     }
     return isOpen;

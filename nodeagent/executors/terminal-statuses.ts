@@ -65,7 +65,7 @@ export function afterExecutor(executor: TaskRecord, { said }: Pick<DelegatedTask
     return {
       state: 'TASK_LOST',
       reason,
-      message: 'the task is lost: the node agent shut down its Mesos executor',
+      message: "the task is lost: the node agent shut down the task's Mesos executor",
     };
   const message = end?.message ?? `the task's executor exited with code ${end?.exitCode ?? 'unknown'}`;
   if (end?.reason === 'OOMKilled')

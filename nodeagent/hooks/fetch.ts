@@ -44,7 +44,7 @@ export const fetchHook: StartHook = async (start) => {
   spec.args = [`${place}/node`, `${place}/programs/${program}`, ...words];
   if (name !== fetchName || !words.includes('--cache')) return undefined;
   const cache = await node.fetchCaches?.open(record.task).catch((error: unknown) => {
-    const message = `the node's download cache is unavailable, so ${fetchName} runs without it: ${messageOf(error)}`;
+    const message = `the node's download cache is unavailable, so ${fetchName} downloads the task's files without caching them: ${messageOf(error)}`;
     start.onEvent('Warning', 'FetchCacheUnavailable', message);
   });
   if (!cache) return undefined;

@@ -19,7 +19,7 @@ export const networkHook: StartHook = async ({ node, record, spec, tasks }) => {
   if (!node.networks)
     return {
       reason: 'NetworkNotReady',
-      message: `the task sets hostNetwork: false, but node ${node.name} has no task network; its agent needs --task-cidr and a container driver, and must not use an external containerd (--cri-endpoint)`,
+      message: `the task sets hostNetwork: false, but node ${node.name} cannot give tasks their own IP addresses; its agent must run with --task-cidr, with the oci or cri driver, and without --cri-endpoint`,
     };
   const ports = [...containers, ...initContainers].flatMap((container) => container.ports ?? []);
   const hasUsers = !hostUsers && node.userNamespaces && node.userNamespaces.problem === undefined;

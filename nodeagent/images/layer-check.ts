@@ -58,7 +58,8 @@ function entryProblem({ path, type, linkPath }: ArchiveEntry): string | undefine
     // Device nodes under /dev are harmless, because the container's own /dev mount hides them.
     return /^(\.\/)?dev\//.test(path) ? undefined : 'is a device node outside /dev';
   if (type === 'sparse-file') return 'is a sparse file';
-  if (type === 'unknown') return 'is a sparse file or has an unknown type';
+  if (type === 'unknown')
+    return 'is a sparse file or has an unknown type; Gantry supports neither in an image';
   return undefined;
 }
 

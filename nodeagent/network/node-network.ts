@@ -77,7 +77,8 @@ export class NodeNetwork {
   readonly #ranges: RangeData | undefined;
   /** One route manager for each of the node's IP families. Empty if the node has no task network. */
   readonly #routes: readonly NodeRoutes[];
-  #proxyProblem: string | undefined = 'the service proxy is disabled on this node';
+  #proxyProblem: string | undefined =
+    'the service proxy is disabled on this node (--service-proxy none), so Service IPs do not work on this node and Service names resolve to endpoint IPs instead';
   #dnsProblem =
     "the cluster DNS server is disabled on this node (--dns-port 0), so tasks use the node's resolv.conf";
 
@@ -218,7 +219,7 @@ export class NodeNetwork {
     const problem = this.#routeProblem;
     const forgery = this.sources?.problem;
     const where = this.taskRanges.join(' and ');
-    const message = `tasks can get their own IP address from the range ${where}${forgery ? `; source address spoofing is not prevented (${forgery})` : ''}`;
+    const message = `tasks with hostNetwork: false get their own IP address from the range ${where}${forgery ? `; source address spoofing is not prevented (${forgery})` : ''}`;
     return problem === undefined
       ? { type, status: 'True', reason: 'OwnNetworks', message }
       : {
@@ -286,7 +287,7 @@ export class NodeNetwork {
         this.#dnsProblem = `DNS cannot listen on ${address}: ${(error as Error).message}`;
         logger.warn(
           { address, err: error },
-          "failed to start the DNS server on one of the node's addresses; not retrying until the agent restarts",
+          "failed to start the DNS server on this address, and not retrying until the agent restarts; tasks use the DNS server on the node's other address if there is one, or else the node's resolv.conf",
         );
       }
     }

@@ -207,7 +207,7 @@ export class Waker {
         demand(listener.jobs).catch((error: unknown) =>
           logger.warn(
             { err: error, jobs: listener.jobs },
-            'failed to tell the API server that a connection is waiting for a job; the job may not scale up from zero',
+            'failed to ask the API server to scale a job up from zero for an incoming connection; the job may stay at zero replicas',
           ),
         );
       }

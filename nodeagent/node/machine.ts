@@ -100,7 +100,7 @@ export function pressureConditions({ memory, disk }: Pressure): Omit<Condition, 
           type: 'DiskPressure',
           status: 'True',
           reason: 'AgentHasDiskPressure',
-          message: 'less than 5 % of the disk is free',
+          message: "less than 5 % of the disk that holds the agent's --root-dir is free",
         }
       : { type: 'DiskPressure', status: 'False', reason: 'AgentHasNoDiskPressure' },
     { type: 'PIDPressure', status: 'False', reason: 'AgentHasSufficientPID' },

@@ -160,7 +160,10 @@ export class NodeLease {
     const renewTime = lease?.spec.renewTime;
     if (this.#otherHolder?.agent !== holder) {
       this.#otherHolder = { agent: holder, renewTime, seenMs: this.#clock.monotonicMs() };
-      logger.warn({ node, holder }, "another agent holds this node's lease; waiting for it to expire");
+      logger.warn(
+        { node, holder },
+        "another agent with the same node name holds this node's lease; waiting for the lease to expire; if that agent is still running, give this machine its own node name",
+      );
     } else if (this.#otherHolder.renewTime !== renewTime) this.#take(holder);
     const durationMs = 1000 * (lease?.spec.leaseDurationSeconds ?? leaseDurationSeconds);
     return (

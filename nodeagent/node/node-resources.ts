@@ -78,7 +78,7 @@ export async function nodeResources(options: NodeResourcesOptions): Promise<Node
   await cgroups.limit(flags.cgroupParent, limits).catch((error: unknown) => {
     logger.warn(
       { err: error },
-      'failed to set the combined resource limits for all tasks on the node, possibly because the tasks already use more than those limits; the agent continues to start',
+      'failed to set the combined resource limits for all tasks on the node, possibly because the tasks already use more than those limits; the agent starts anyway, but those limits may not be enforced',
     );
   });
   const usage = usageSampler(options);

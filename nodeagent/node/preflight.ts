@@ -66,7 +66,10 @@ export async function preflight(wanted: DriverChoice, options: PreflightOptions)
     };
   }
   if (wanted !== 'auto')
-    throw new ApiError('ServiceUnavailable', `driver ${wanted} cannot be used on this machine: ${problem}`);
+    throw new ApiError(
+      'ServiceUnavailable',
+      `the container runtime selected with --driver ${wanted} cannot be used on this machine: ${problem}`,
+    );
   return plainProcesses(problem ?? '', options);
 }
 
@@ -75,7 +78,7 @@ async function plainProcesses(why: string, { rootDirectory }: PreflightOptions):
   const images =
     imageProblem === undefined
       ? 'containers that specify an image can still run, in user namespaces'
-      : `images are not supported: ${imageProblem}`;
+      : `containers that specify an image cannot run on this node: ${imageProblem}`;
   return {
     driver: 'unconfined',
     reason: `tasks run as plain processes without resource limits: ${why}; ${images}`,

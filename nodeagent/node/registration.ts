@@ -125,7 +125,7 @@ export class Registration {
       if (!hasReason(error, 'Forbidden')) throw error;
       logger.debug(
         { node: identity.name, err: error },
-        "the API server forbids the agent to update its Node's labels, possibly because an administrator changed one; leaving them unchanged",
+        "the API server does not allow the agent to update its Node's labels, possibly because an administrator edited a label that the agent set at registration; keeping the current labels",
       );
     }
   }

@@ -29,7 +29,7 @@ export function securityConditions({
       status: hasUsers ? 'True' : 'False',
       reason: hasUsers ? 'OwnUsers' : 'UsersOfTheNode',
       message: hasUsers
-        ? 'by default, containers that specify an image run in a user namespace, so root in the container is not root on the node'
+        ? 'by default, containers that run from an image (rather than from programs on the host) use a user namespace, so root in the container is not root on the node'
         : `root in a container is also root on the node: ${userNamespaceProblem}`,
     },
     runtimeCondition(runtimeVersion, hasUsers),

@@ -59,7 +59,7 @@ export function agentMetrics(nodeName: string, records: readonly TaskRecord[]): 
       'process_cpu_seconds_total',
       'counter',
       one((user + system) / 1e6),
-      'Total user and system CPU time in seconds.',
+      'Total user and system CPU time of the node agent process, in seconds.',
     ),
     metric(
       'process_resident_memory_bytes',

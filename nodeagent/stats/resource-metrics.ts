@@ -33,7 +33,7 @@ export function resourceMetrics(node: NodeUsage | undefined, tasks: readonly Tas
       'resource_scrape_error',
       'gauge',
       [[{}, node ? 0 : 1]],
-      '1 if the agent has no usage sample for the node, and otherwise 0.',
+      '1 if the agent has no CPU and memory measurement of the node to report in this scrape, and otherwise 0.',
     ),
   );
 }

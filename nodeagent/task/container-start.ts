@@ -118,7 +118,7 @@ export class ContainerStart {
       Object.assign(container, before);
       return {
         reason: 'CreateContainerError',
-        message: `failed to save the task's state on the node: ${messageOf(error)}`,
+        message: `the container was not started, because the agent failed to save the task's state on the node: ${messageOf(error)}`,
       };
     }
   }

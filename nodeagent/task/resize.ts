@@ -49,7 +49,7 @@ export function decideResize(current: Resources, container: Container, usedBytes
     const used = formatBytes(Math.ceil(usedBytes / 1024) * 1024);
     return {
       do: 'wait',
-      message: `container ${container.name} uses ${used} of memory, more than its new limit of ${wanted.limits?.['memory']}`,
+      message: `container ${container.name} uses ${used} of memory, more than its new limit of ${wanted.limits?.['memory']}; the resize waits until usage drops below that limit`,
     };
   }
   return { do: 'apply' };

@@ -64,7 +64,7 @@ function adopted({ isLost, ...record }: TaskRecord & { isLost?: boolean }): Task
     record.lost ??= {
       reason: 'SandboxChanged',
       message:
-        'the task was interrupted because its network namespace broke or its node restarted; an older agent version did not record which',
+        'the task was interrupted by a node restart or a failure of its network; the older agent version that detected this did not record the exact cause',
     };
   return record;
 }

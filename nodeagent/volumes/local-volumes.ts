@@ -100,7 +100,7 @@ export class LocalVolumes {
       await client.patch(PersistentVolume, { name }, { type: 'merge', body });
       logger.info(
         { volume: name },
-        'finished cleaning up a deleted PersistentVolume; its data is erased only if it was dynamically provisioned with reclaim policy Delete',
+        'finished deleting a PersistentVolume; the agent erases the data of dynamically provisioned volumes with reclaim policy Delete, and keeps the data of all other volumes',
       );
     } catch (error) {
       // Ignore the error: the PersistentVolume was changed or deleted concurrently, and the resulting watch

@@ -114,7 +114,7 @@ export class TaskVolumes {
     const path = this.#record.task.spec.claimPaths?.[claim];
     if (path !== undefined) return path;
     throw new Error(
-      `cannot mount PersistentVolumeClaim ${JSON.stringify(claim)}: the task's spec.claimPaths does not say where its volume is on this node`,
+      `cannot mount PersistentVolumeClaim ${JSON.stringify(claim)}: the API server did not record the volume's path in spec.claimPaths when it bound the task to this node`,
     );
   }
 

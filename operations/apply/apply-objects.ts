@@ -108,7 +108,7 @@ async function decideStep(client: Client, wanted: DesiredObject, asked?: ServerS
       ? spared
       : {
           warning:
-            "was not created with 'gantry apply'; fields that the manifest does not list are kept, but a field that you later remove from the manifest is deleted",
+            "was not created with 'gantry apply', so fields that are missing from the manifest are kept; from now on, removing a field from the manifest deletes it from the object",
         }),
   };
 }

@@ -80,7 +80,8 @@ export function undoMessage(located: Located, result: UndoResult): string {
   const name = nameOf(located);
   const together = result.settings.length > 0 ? `, with ${result.settings.join(', ')}` : '';
   if (result.outcome === 'recreated') return `${name} recreated from revision ${result.revision}${together}`;
-  if (result.change === '' && together === '') return `${name} already matches that version`;
+  if (result.change === '' && together === '')
+    return `${name} already matches the version to restore; nothing was changed`;
   return `${name} reverted: ${result.change}${together}`;
 }
 
@@ -141,7 +142,7 @@ async function chosenVersion(client: Client, located: Located, text: string): Pr
   const [, generation] = /^v(\d+)$/.exec(text) ?? [];
   if (generation === undefined && !/^\d+$/.test(text))
     throw new UsageError(
-      `${text} is not a valid version; use a version such as v3 or a revision number such as 1234, as shown by 'gantry history'`,
+      `${text} is not a valid version; run 'gantry history' and use a value from its VERSION column, such as v3, or its REVISION column, such as 1234`,
     );
   if (generation === undefined) {
     const exact = await objectAt(client, located, text).catch((error: unknown) => {

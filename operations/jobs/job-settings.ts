@@ -134,7 +134,7 @@ async function restoreWrite(
   if (!then)
     throw new ApiError(
       'NotFound',
-      `cannot restore ${name}: the cluster's history no longer has revision ${revision}, which that version of the job used; nothing was changed`,
+      `cannot restore ${name} together with the job: the content that the job used (revision ${revision}) is no longer in the cluster's history; nothing was changed`,
     );
   const now = await client.get(resource, key).catch(undefinedIfNotFound);
   const { metadata, ...content } = then;

@@ -123,7 +123,9 @@ function downtimeWarnings(
     const why = whyCannotSurge(job);
     return why === undefined
       ? []
-      : [`job ${key} runs on no other node, and will be unavailable while its tasks are moved: ${why}`];
+      : [
+          `job ${key} has ready tasks only on the affected nodes, and will be unavailable while its tasks are moved: ${why}`,
+        ];
   });
 }
 

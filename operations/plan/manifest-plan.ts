@@ -152,7 +152,7 @@ export async function planManifest(options: PlanOptions): Promise<ManifestPlan> 
   if (!whole) {
     const ofJobs = await changesWithoutCluster(dryRuns, { jobs, tasks: live.tasks });
     onWarning(
-      'the plan does not show where tasks would run, whether queues would admit them, or changes to jobs that run on every node (PerNode); that requires permission to list nodes and the tasks of all namespaces',
+      'the plan is incomplete, because you lack permission to list nodes and the tasks of all namespaces; it omits task placement, queue admission, and changes to jobs that run on every node (PerNode)',
     );
     return withoutPlacement([...manifest.singleTasks(), ...ofJobs]);
   }

@@ -24,7 +24,7 @@ export function progressOf(
   if (failed?.status === 'True') return { state: 'stuck', text: `failed: ${failed.message}` };
   if (isConditionTrue(status.conditions, 'Complete')) return { state: 'done', text: batchText(job) };
   if (status.observedGeneration !== metadata.generation)
-    return { state: 'underway', text: 'waiting for the job controller' };
+    return { state: 'underway', text: 'waiting for the job controller to observe the latest spec' };
   if (spec.suspend) return { state: 'stuck', text: 'is suspended' };
   const waits = conditionOf(status.conditions, 'Admitted');
   if (waits?.status === 'False') return { state: 'underway', text: `waiting: ${waits.message}` };

@@ -48,7 +48,7 @@ function bestFrom(cluster: MoveSimulation, from: string): ReturnType<Objective['
     // move with that of the fuller of the two nodes after it.
     const gain = before - Math.max(...after);
     const text =
-      `${from} is ${percent(before)} full and ${to} is ${percent(cluster.fullness(to))} full; ` +
+      `${from} is ${percent(before)} full and ${to} is ${percent(cluster.fullness(to))} full, by the higher of CPU and memory requests; ` +
       `after the move, they are ${percent(after[0])} and ${percent(after[1])} full`;
     if (gain >= leastGain && gain > (best?.gain ?? 0)) best = { relocation, gain, text };
   }

@@ -115,7 +115,8 @@ class PlanSimulation {
 
 const undecided: Explanation = {
   reason: 'Unschedulable',
-  message: 'the simulation ended before the task was scheduled',
+  message:
+    'the simulation ended without a scheduling decision for the task, so it is not known whether the task would fit',
   total: 0,
   rejected: [],
 };

@@ -66,9 +66,9 @@ export function whyNoUnit({ tasks }: WhatIfCluster, task: Task): string | undefi
     .filter(([name, amount]) => name !== 'pods' && amount > (first.size[name] ?? 0))
     .map(
       ([name, amount]) =>
-        `the task requests ${formatAmount(name, amount)} of ${name}, but each placeholder reserves only ${formatAmount(name, first.size[name] ?? 0)}`,
+        `the task requests ${formatAmount(name, amount)} of ${name}, but the Reservation holds only ${formatAmount(name, first.size[name] ?? 0)} per task`,
     );
   return beyond.length > 0
     ? `the task requests more than Reservation ${reservation} sets aside for a single task: ${beyond.join('; ')}`
-    : `the capacity of Reservation ${reservation} is split into units, and no single unit has enough left for this task`;
+    : `Reservation ${reservation} holds its capacity in spec.count separate units; the task's requests must fit in one unit, and none has enough unused capacity`;
 }

@@ -122,7 +122,7 @@ test('diff reports arguments that it cannot compare', async () => {
   const { metadata } = await line.cluster.client.list(Job);
   const past = `--from ${metadata.resourceVersion}`;
   const refusals = {
-    [`job/typo ${past}`]: 'job/typo did not exist at either of the times being compared',
+    [`job/typo ${past}`]: 'job/typo existed neither at the --from time nor at the --to time (default: now)',
     'jobs --to 5m': 'specify what to compare',
     jobs: 'specify what to compare',
     '-f web.yaml --to 5m': '-f compares manifests with the live objects',

@@ -72,7 +72,7 @@ function drain(flags: string, stuck: readonly string[] = []): Promise<CommandRes
 }
 
 const downtimeWarning = (job: string): string =>
-  `job default/${job} runs on no other node, and will be unavailable while its tasks are moved: spec.update.maxSurge is 0\n`;
+  `job default/${job} has ready tasks only on the affected nodes, and will be unavailable while its tasks are moved: spec.update.maxSurge is 0\n`;
 
 describe('drain', () => {
   it('cordons the node and evicts tasks by priority band, lowest first', async () => {

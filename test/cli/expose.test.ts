@@ -115,7 +115,10 @@ it('expose matches an existing Service port by container port name, and rejects 
   expect((await line.gantry('expose job/web --host a.example --port 8080')).code).toBe(0);
   expect(await pathsOf()).toEqual([['a.example', [['/', 'web', 80]]]]);
   const { code, err } = await line.gantry('expose job/web --host a.example --port 8081');
-  expect([code, err]).toEqual([expect.any(Number), expect.stringContaining('Service web has metrics, web')]);
+  expect([code, err]).toEqual([
+    expect.any(Number),
+    expect.stringContaining('Service web has these ports: metrics, web'),
+  ]);
   expect(code).not.toBe(0);
 });
 

@@ -70,7 +70,9 @@ test('history shortens a change to one line, and shows only the sizes of Secret 
 
 test('undo reports when the object already matches the requested version', async () => {
   await line.gantry('apply -f -', { stdin: manifest });
-  expect((await line.gantry('undo job/web --to v1')).out).toBe('job/web already matches that version\n');
+  expect((await line.gantry('undo job/web --to v1')).out).toBe(
+    'job/web already matches the version to restore; nothing was changed\n',
+  );
 });
 
 test('undo reverts the last change, and a second undo reverts the first undo', async () => {

@@ -98,7 +98,7 @@ it('reports increases, and keeps the requests that horizontal autoscaling depend
     'job/small   2       100m → 100m   64Mi → 128Mi   0, -128Mi   Recommend   7d, too short',
     '',
     'In total, resizing frees 0 of cpu (0% of the cluster) and takes 128Mi of memory (1% of the cluster).',
-    'job/small keeps its current cpu requests, because its horizontal autoscaling is based on them.',
+    'No change is recommended for the cpu requests of job/small, because its horizontal autoscaling is based on them.',
     '',
   ]);
   expect((await line.gantry('describe job small')).out).toMatch(/Not resized: +cpu: /);

@@ -53,7 +53,7 @@ test('apply --wait and rollout status report each step until all tasks are up to
     code: 0,
     out: [
       'job/web created',
-      'job/web: waiting for the job controller',
+      'job/web: waiting for the job controller to observe the latest spec',
       'job/web: 1 of 2 tasks up to date, 1 ready, 1 old',
       'job/web: 2 of 2 tasks up to date, 2 ready',
       '',
@@ -74,7 +74,7 @@ test('rollout restart changes the template, and rollout status waits for the con
   const { code, err } = await line.gantry('rollout status job/web --timeout 1s');
   expect({ code, err }).toEqual({
     code: 1,
-    err: 'error: job/web: waiting for the job controller after 1 s\n',
+    err: 'error: job/web: waiting for the job controller to observe the latest spec after 1 s\n',
   });
 });
 

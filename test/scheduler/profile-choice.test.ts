@@ -42,7 +42,7 @@ it('a profile can score by a utilization curve', async () => {
 
 it.each([
   ['extends: fastest', 'extends must be one of pack, spread'],
-  ['weights: {NodePorts: 1}', 'weights.NodePorts must be the weight of a scoring plugin'],
+  ['weights: {NodePorts: 1}', 'weights.NodePorts must be named after one of the scoring plugins'],
   ['weights: {BestFit: -1}', 'weights.BestFit must be a non-negative integer'],
   ['wieghts: {}', 'wieghts must be removed'],
   ['requestedToCapacityRatio: {shape: 5}', 'requestedToCapacityRatio.shape must be a list'],

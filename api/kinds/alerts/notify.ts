@@ -18,7 +18,7 @@ const webhookShape = closedObject(
       }),
     ),
     secret: secretName(
-      "The Secret's `url` key, if present, holds the webhook URL. Every other key, such as Authorization, is sent as an HTTP header of that name.",
+      "If webhook.url is unset, the Secret's `url` key provides the URL. Every other key, such as Authorization, is sent as an HTTP header of that name.",
     ),
   },
   {
@@ -51,7 +51,7 @@ const alertmanagerShape = closedObject(
       maxLength: 2048,
     }),
     secret: secretName(
-      'The name of a Secret. Each of its keys is sent to the Alertmanager as an HTTP header of that name.',
+      'Each of its keys, except `url`, is sent to the Alertmanager as an HTTP header of that name.',
     ),
   },
   { description: 'Sends alerts to a Prometheus Alertmanager, and resolves them when the problem clears.' },
@@ -62,7 +62,7 @@ const ruleShape = closedObject({
     list(
       oneOf(
         alertTypes,
-        "An alert type. Failed: a batch job failed, tasks of a service are crashing, or a Probe is down. Stuck: a rollout is not progressing, or a task has been pending for too long. Late: a job did not start or finish on time. AtRisk: a Probe is on course to miss its availability objective, or its target's certificate is about to expire. Recovered: one of these problems has cleared.",
+        "An alert type. Failed: a Batch job failed, tasks of a long-running job are crashing, or the target of a Probe object (an uptime check) is down. Stuck: a rollout is not progressing, or a task has been pending for too long. Late: a job did not start or finish on time. AtRisk: a Probe is on course to miss the SLO in its spec.objective, or its target's certificate is about to expire. Recovered: one of these problems has cleared.",
       ),
       'The alert types to send to the receivers of this rule. Defaults to all types.',
       { minItems: 1, maxItems: alertTypes.length },
@@ -124,5 +124,5 @@ export type Notification = Static<typeof notificationShape>;
 
 export const notificationsShape = list(
   notificationShape,
-  "The notifications about this object's own problems and recoveries, and the delivery state of each.",
+  'The alert notifications for this object, and the delivery state of each.',
 );

@@ -65,7 +65,7 @@ const containerRecommendation = closedObject({
   ),
   uncappedTarget: optional(
     quantities(
-      'The requests that would be recommended without the configured min and max. Set only if min or max changed the recommended requests (target).',
+      'The requests that would be recommended without the configured min and max. Set only if they differ from the `target` field.',
     ),
   ),
 });
@@ -95,7 +95,7 @@ export const recommendationShape = closedObject(
   },
   {
     description:
-      'The resource requests that the vertical autoscaler recommends for the tasks. For a Kubernetes workload such as a Deployment, the nested `resources` field shows the autoscaling settings from its gantry.dev/resources annotation.',
+      'The resource requests that the vertical autoscaler recommends for the tasks. For a Kubernetes workload such as a Deployment, status.recommendation.resources also holds a copy of the settings in its gantry.dev/resources annotation.',
   },
 );
 

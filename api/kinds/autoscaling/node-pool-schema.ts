@@ -77,7 +77,9 @@ const callShape = (description: string) =>
       ),
       webhook: optional(webhookShape),
       timeout: withDefault(
-        text('The timeout for one call, such as 2m. A call that times out is retried.'),
+        text(
+          'The timeout for one call to this command or webhook, such as 2m. A call that times out is retried.',
+        ),
         '2m',
       ),
     },
@@ -116,7 +118,7 @@ const nodePoolSpecShape = closedObject(
     ),
     balancedBy: optional(
       text(
-        'The key of a node label, such as the zone label, across whose values the machines are kept evenly spread. Scale-down first removes idle machines that have the most common value of the label. If unset, the oldest idle machines are removed first.',
+        'The key of a node label, such as the zone label, that keeps the pool balanced during scale-down. Idle machines are removed first from the zone, or other label value, that has the most nodes. If unset, the oldest idle machines are removed first. Does not affect scale-up.',
       ),
     ),
     arrivesWithin: withDefault(
@@ -149,7 +151,11 @@ const machineShape = closedObject(
     ),
     since: time('The time at which the machine entered its current phase.'),
     node: optional(text('The name of the node that the machine registered as.')),
-    failures: optional(count('The number of failed provider calls for the machine in its current phase.')),
+    failures: optional(
+      count(
+        'The number of calls to provision or deprovision the machine that have failed since it entered its current phase.',
+      ),
+    ),
     retryTime: optional(
       time('The time at which the failed call to provision or deprovision the machine will be retried.'),
     ),

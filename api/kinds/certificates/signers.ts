@@ -100,7 +100,9 @@ export function whyNotSigned(
       return (
         nameOf(requested, { dns: 'DNS', email: 'Email', ip: 'IP', url: 'URI' }) ??
         (requested.commonName === '' ? 'subject common name is required' : undefined) ??
-        (usages.length === 1 && usages[0] === 'cert sign' ? undefined : 'usages did not match [cert sign]')
+        (usages.length === 1 && usages[0] === 'cert sign'
+          ? undefined
+          : 'this signer requires spec.usages to be exactly ["cert sign"]')
       );
     case serviceSigner:
       return requested.names.length === 1 && taskOfHost(requested.names[0]?.value ?? '')

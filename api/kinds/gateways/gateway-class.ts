@@ -33,7 +33,10 @@ const gatewayClassShape = objectShape(
         ),
         description: optional(text('A description of the class.', { maxLength: 64 })),
       },
-      { description: 'The controller of the class and its parameters.' },
+      {
+        description:
+          "The controller that manages Gateways of this class, and the controller's configuration for the class.",
+      },
     ),
     status: withDefault(
       closedObject(

@@ -103,7 +103,7 @@ function successPolicyCauses({ successPolicy, completions = 1 }: WithPolicies): 
     if (message) return [{ field: `${path}.succeededIndexes`, message }];
     const most = succeededIndexes ? sizeOfRanges(succeededIndexes) : completions;
     if ((succeededCount ?? 0) <= most) return [];
-    const tooMany = `must be less than or equal to the number of indexes that the rule covers (${most})`;
+    const tooMany = `must be less than or equal to the number of ${succeededIndexes ? 'indexes in succeededIndexes' : 'completions'} (${most})`;
     return [{ field: `${path}.succeededCount`, message: tooMany }];
   });
 }

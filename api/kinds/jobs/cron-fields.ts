@@ -122,7 +122,7 @@ export function cronColumns<T extends Scheduled>({
     {
       name: 'Last Schedule',
       type: 'string',
-      description: 'The time since the CronJob was last scheduled to create a job.',
+      description: 'The time since the scheduled time of the most recent run that created a job.',
       cell: ({ status: { lastScheduleTime: last } }, nowMs) =>
         last === undefined ? never : humanDuration(nowMs - Date.parse(last)),
     },

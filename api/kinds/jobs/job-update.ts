@@ -85,7 +85,7 @@ export const updateShape = closedObject(
     follow: optional(
       oneOf(
         ['settings'],
-        'Set this to `settings` to start a rolling update whenever a ConfigMap or Secret that the template references changes. If unset, such changes do not start an update.',
+        'The only allowed value is "settings", which starts a rolling update whenever a ConfigMap or Secret that the template references changes. If unset, such changes do not start an update.',
       ),
     ),
     keep: optional(keepShape),

@@ -102,7 +102,10 @@ export const jobSpecShape = closedObject(
     ),
     scale: optional(scaleShape),
     completions: optional(
-      count('For a Batch job, the number of indexes that must succeed. Defaults to 1.', { maximum: 100_000 }),
+      count(
+        'For a Batch job, the number of tasks that must succeed. Each has its own completion index, starting at 0. Defaults to 1.',
+        { maximum: 100_000 },
+      ),
     ),
     parallelism: optional(
       count(
@@ -154,11 +157,11 @@ const admissionShape = closedObject(
   {
     tasks: count('The number of tasks that the job may run concurrently. Set by the queue controller.'),
     held: count(
-      "The number of this job's tasks that count against the queue's quota: the admitted tasks, and any other tasks that have not terminated yet. The queue controller increases this number, and the job controller decreases it.",
+      "The number of this job's tasks that count against the queue's quota. It equals `tasks`, or is higher while tasks that are no longer admitted are still terminating. The queue controller increases this number, and the job controller decreases it.",
     ),
     reserved: optional(
       count(
-        "The number of this job's tasks that the queue will admit next. Their quota is reserved, but is still in use by other tasks that are terminating.",
+        'The number of additional tasks that the queue will admit for this job as soon as the preempted tasks of other jobs have terminated.',
       ),
     ),
     requests: quantities(
@@ -167,7 +170,7 @@ const admissionShape = closedObject(
   },
   {
     description:
-      'The number of tasks that the queue has admitted for this job, and the resources that each may request.',
+      'The number of tasks that the queue has admitted for this job, and the per-task resource requests that they were admitted with.',
   },
 );
 
@@ -189,7 +192,7 @@ const jobStatusShape = closedObject(
     ),
     pending: optional(count('The number of tasks that are waiting to be scheduled or are starting.')),
     running: optional(count('The number of running tasks.')),
-    succeeded: optional(count('The number of indexes that succeeded.')),
+    succeeded: optional(count('The number of completion indexes for which a task has succeeded.')),
     failed: optional(count("The number of failed attempts to run the job's tasks.")),
     completedIndexes: optional(text('For a Batch job, the indexes that succeeded, as ranges such as 0-3,7.')),
     failedIndexes: optional(

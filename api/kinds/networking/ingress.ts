@@ -58,7 +58,7 @@ export const ingressKind = messageKind<Ingress>(names.Ingress, {
     ],
     [
       'Certificate',
-      'The earliest expiry date of the TLS certificates, or the issuance status of automatically issued certificates.',
+      'The earliest expiry date of the TLS certificates. Shows "waiting" or "failed" instead if an automatically issued certificate is not available.',
       (ingress) =>
         ingress.metadata.annotations?.[certificateStatusAnnotation]?.split(': ')[0] ??
         certificateCell(ingress),

@@ -163,7 +163,9 @@ const container = closed('A container in the pod.', {
   restartPolicy: text(
     'The restart policy of this container. Supported only on init containers, where Always defines a sidecar.',
   ),
-  restartPolicyRules: listOf(open('A rule that decides whether this container is restarted. Has no effect.')),
+  restartPolicyRules: listOf(
+    open('A per-container restart rule. Accepted for compatibility with Kubernetes, but has no effect.'),
+  ),
 });
 
 /** The Pod volume types that Gantry's nodes do not support. */
@@ -224,9 +226,13 @@ const spec = closed('The containers to run, and the constraints on where to run 
     "If true, the containers use the node's IPC namespace. Not supported: a pod that sets it is rejected.",
   ),
   hostUsers: flag("Whether the containers use the node's user namespace."),
-  hostnameOverride: text('Overrides the hostname of the pod. Has no effect; use hostname instead.'),
+  hostnameOverride: text(
+    'Accepted for compatibility with Kubernetes, but has no effect. To set the hostname of the pod, use spec.hostname.',
+  ),
   shareProcessNamespace: flag('If true, the containers share one PID namespace.'),
-  setHostnameAsFQDN: flag("If true, the pod's hostname is its fully qualified domain name. Has no effect."),
+  setHostnameAsFQDN: flag(
+    "Accepted for compatibility with Kubernetes, but has no effect. In Kubernetes, it sets the pod's hostname to its fully qualified domain name.",
+  ),
   preemptionPolicy: text(
     'Whether the pod may preempt pods of lower priority. Has no effect; the PriorityClass determines the policy.',
   ),
@@ -245,14 +251,16 @@ const spec = closed('The containers to run, and the constraints on where to run 
   ephemeralContainers: listOf(container),
 });
 
-const address = closed('An IP address entry.', { ip: text('The IP address.') });
+const address = closed('One IP address: of the pod in podIPs, or of its node in hostIPs.', {
+  ip: text('The IP address.'),
+});
 const containerStatuses = listOf(
   named('The status of one container.', {
     allocatedResources: open('The resource requests that are allocated to the container on the node.'),
     allocatedResourcesStatus: listOf(open('The health of a resource that is allocated to the container.')),
     resources: open('The resource requests and limits that are currently applied to the container.'),
     volumeMounts: listOf(open('The status of a volume mount.')),
-    user: open('The user that the container runs as.'),
+    user: open('The user and group IDs that the container was started with.'),
     stopSignal: text('The signal that is sent to stop the container.'),
   }),
 );

@@ -29,14 +29,18 @@ interface Rule {
   unless?: (value: unknown) => boolean;
 }
 
-const noExtraPrivileges = 'tasks cannot be given additional privileges on their node';
+const noExtraPrivileges = 'Gantry does not support this privileged setting; remove the field';
 const isLinux = (value: unknown): boolean => (value as Json)['name'] === 'linux';
 const isBuiltInProfile = (value: unknown): boolean => (value as Json)['type'] !== 'Localhost';
 
 const podRules: readonly Rule[] = [
   { field: 'hostPID', because: noExtraPrivileges, pod: 'refused' },
   { field: 'hostIPC', because: noExtraPrivileges, pod: 'refused' },
-  { field: 'setHostnameAsFQDN', because: 'fully qualified hostnames are not supported', pod: 'runs' },
+  {
+    field: 'setHostnameAsFQDN',
+    because: "using the pod's fully qualified domain name as its hostname is not supported",
+    pod: 'runs',
+  },
   { field: 'hostnameOverride', because: 'use spec.hostname instead', pod: 'runs' },
   {
     field: 'runtimeClassName',
@@ -87,7 +91,7 @@ const mainContainerRules: readonly Rule[] = [
 const mountRules: readonly Rule[] = [
   {
     field: 'mountPropagation',
-    because: 'mounts created after a container starts are not propagated',
+    because: 'mount propagation between the node and the container is not supported',
     unless: (value) => value === 'None',
     pod: 'runs',
   },

@@ -151,7 +151,7 @@ const bucketsShape = (size: string) =>
           "The start of the five-minute, one-hour or one-day period that this entry of the Probe's history covers.",
         ),
         good: count('The number of successful checks in the period that starts at `from`.'),
-        bad: count('The number of failed checks in the period that starts at `from`.'),
+        bad: count("The number of failed checks in this entry's five-minute, one-hour or one-day period."),
       }),
       size,
     ),
@@ -181,7 +181,7 @@ const statusShape = closedObject(
         },
         {
           description:
-            'The history of check results, counted per period. Periods without any checks are omitted.',
+            'The number of successful and failed checks per five minutes, per hour and per day. Periods without any checks are omitted.',
         },
       ),
     ),
@@ -190,7 +190,7 @@ const statusShape = closedObject(
     ),
     notifications: optional(notificationsShape),
   },
-  { description: 'The results of the checks.' },
+  { description: "The current state of the Probe's target, and the history of check results." },
 );
 
 const description =

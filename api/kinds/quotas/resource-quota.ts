@@ -40,12 +40,12 @@ export const resourceQuotaKind = defineKind<ResourceQuota>({
     nameColumn,
     usedColumn(
       'Request',
-      'The current usage and the quota of each resource, except those whose name starts with "limits.", which are in the Limit column.',
+      'The current usage and the quota of each resource, such as requests.cpu or pods. The Limit column shows both values for the limits.* resources.',
       (name) => !name.startsWith('limits.'),
     ),
     usedColumn(
       'Limit',
-      'The current usage and the quota of each resource whose name starts with "limits.".',
+      'The current usage and the quota of each limits.* resource, such as limits.cpu or limits.memory.',
       (name) => name.startsWith('limits.'),
     ),
     ageColumn,

@@ -122,7 +122,8 @@ export const reservationKind = defineKind<Reservation>({
     {
       name: 'Status',
       type: 'string',
-      description: 'The state of the reservation, taken from the reason field of its Accepted condition.',
+      description:
+        'The state of the reservation: New (not evaluated yet), Planned (accepted, starts later), Waiting (capacity is not held yet), Kept (all capacity is held), Over (ended), or rejected as TooLarge, NoRoom or NotAllowed. The Accepted condition has the details.',
       cell: statusCell,
     },
     {
@@ -136,7 +137,7 @@ export const reservationKind = defineKind<Reservation>({
       name: 'Each',
       type: 'string',
       description:
-        'The resources reserved per unit. The Reservation holds spec.count units of this size, each of which must fit on one node.',
+        'The resources that each placeholder task reserves on one node. The Reservation has spec.count placeholder tasks.',
       cell: ({ spec }) =>
         Object.entries(spec.resources)
           .map(([name, amount]) => `${name} ${amount}`)

@@ -65,7 +65,12 @@ function annotationCauses({ metadata, globalDefault }: PriorityClass): Cause[] {
   if (annotationValue === undefined || annotationValue === 'false') return [];
   if (annotationValue !== 'true') return [unsupported(field, annotationValue, ['true', 'false'])];
   return globalDefault
-    ? [forbidden(field, 'cannot be "true" for the global default class, which all users must be able to use')]
+    ? [
+        forbidden(
+          field,
+          'cannot be "true" for the global default class: "true" restricts a class to users with the RBAC verb "use", but all users must be able to use the default class',
+        ),
+      ]
     : [];
 }
 

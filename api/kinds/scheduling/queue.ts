@@ -20,7 +20,7 @@ const queueSpecShape = closedObject(
   {
     guaranteed: withDefault(
       quantities(
-        'The resources that are guaranteed to the jobs in this queue, such as cpu: "8". All queues together can use at most the sum of their guarantees, even if the cluster is larger.',
+        'The resources that are guaranteed to the jobs in this queue, such as cpu: "8". The queue can exceed this amount by borrowing the unused guarantees of other queues. Queues share only the sum of their guarantees, not the whole cluster.',
       ),
       {},
     ),
@@ -52,7 +52,10 @@ const queueStatusShape = closedObject(
       ),
     ),
   },
-  { description: 'The usage of the queue, as last computed by the queue controller.' },
+  {
+    description:
+      'The number of admitted and waiting tasks, and the total resource requests of the admitted tasks, as last computed by the queue controller.',
+  },
 );
 
 const description =

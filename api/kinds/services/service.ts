@@ -66,7 +66,7 @@ export const serviceKind = defineKind<Service>({
       name: 'Selector',
       type: 'string',
       priority: 1,
-      description: 'The label selector of the backend tasks.',
+      description: "The Service's spec.selector, as comma-separated key=value pairs.",
       cell: ({ spec }) =>
         Object.entries(spec.selector ?? {})
           .map((label) => label.join('='))

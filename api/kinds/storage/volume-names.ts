@@ -111,7 +111,7 @@ export function unsupportedClaimReason({
   spec: { dataSource?: unknown; dataSourceRef?: unknown; volumeMode: string };
 }): string | undefined {
   if ((spec.dataSource ?? spec.dataSourceRef) !== undefined)
-    return 'requests a data source, but new local volumes are always empty';
+    return 'cannot be provisioned: it requests a data source, which local volumes do not support';
   return spec.volumeMode === 'Block'
     ? 'requests a block device, which local volumes do not support'
     : undefined;

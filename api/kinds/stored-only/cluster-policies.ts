@@ -74,12 +74,12 @@ export const priorityLevelKind = messageKind<PriorityLevel>(names.PriorityLevelC
     ],
     [
       'HandSize',
-      "The number of this priority level's request queues that one flow can use. A flow is a group of API requests, such as those of one user.",
+      'The number of request queues across which the API requests of one flow, such as those of one user, are spread.',
       (level) => cellOrNone(queuing(level)?.handSize),
     ],
     [
       'QueueLengthLimit',
-      'The maximum number of requests in each queue.',
+      'The maximum number of API requests that can wait in each queue of the priority level.',
       (level) => cellOrNone(queuing(level)?.queueLengthLimit),
     ],
   ],
@@ -87,7 +87,13 @@ export const priorityLevelKind = messageKind<PriorityLevel>(names.PriorityLevelC
 
 export const runtimeClassKind = messageKind<KubeObject & { handler: string }>(names.RuntimeClass, {
   description: 'A RuntimeClass names a container runtime that pods can request.',
-  columns: [['Handler', 'The name of the runtime handler on nodes.', ({ handler }) => handler]],
+  columns: [
+    [
+      'Handler',
+      'The name of the container runtime configuration, such as runc, that this RuntimeClass selects.',
+      ({ handler }) => handler,
+    ],
+  ],
   validate: ({ handler }, old) =>
     old && old.handler !== handler ? [{ field: 'handler', message: 'field is immutable' }] : [],
 });

@@ -13,7 +13,13 @@ interface ResourceClaim extends KubeObject {
 
 export const resourceClaimKind = messageKind<ResourceClaim>(names.ResourceClaim, {
   description: 'A ResourceClaim is a request for devices.',
-  columns: [['State', 'Whether the devices are allocated and reserved.', stateOf]],
+  columns: [
+    [
+      'State',
+      'Whether devices are allocated to this claim, and whether the claim is reserved for a pod or other consumer.',
+      stateOf,
+    ],
+  ],
 });
 
 function stateOf({ metadata, status: { allocation, reservedFor = [] } }: ResourceClaim): string {

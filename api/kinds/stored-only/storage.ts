@@ -12,7 +12,9 @@ interface CsiNode extends KubeObject {
 
 export const csiNodeKind = messageKind<CsiNode>(names.CSINode, {
   description: 'A CSINode lists the CSI drivers installed on a node.',
-  columns: [['Drivers', 'The number of CSI drivers on the node.', ({ spec }) => spec.drivers.length]],
+  columns: [
+    ['Drivers', 'The number of CSI drivers installed on the node.', ({ spec }) => spec.drivers.length],
+  ],
 });
 
 interface CsiDriver extends KubeObject {
@@ -47,7 +49,7 @@ export const csiDriverKind = messageKind<CsiDriver>(names.CSIDriver, {
     ],
     [
       'RequiresRepublish',
-      'Whether mounted volumes must be republished periodically.',
+      'Whether the driver needs periodic NodePublishVolume calls to refresh the contents of mounted volumes.',
       ({ spec }) => spec.requiresRepublish,
     ],
     [

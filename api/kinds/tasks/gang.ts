@@ -21,7 +21,7 @@ export const gangShape = closedObject(
     ),
     topologyKey: optional(
       text(
-        'The key of a node label. All tasks that are scheduled together are placed on nodes with the same value of this label. If unset, the scheduler tries to place them in one rack, then in one zone, then anywhere in the cluster.',
+        "The key of a node label, such as the zone label. The gang's tasks that are scheduled at the same time are placed on nodes with the same value of this label. If unset, the scheduler tries to place them in one rack, then in one zone, then anywhere in the cluster.",
       ),
     ),
   },

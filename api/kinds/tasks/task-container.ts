@@ -27,7 +27,7 @@ const portShape = closedObject(
   {
     name: optional(
       text(
-        'The name of the port. Must be a DNS label. The port number is passed to the container in the environment variable PORT_<NAME>.',
+        'The name of the port. Must be a DNS label. The port number is passed to the container in the environment variable PORT_<NAME>, such as PORT_ADMIN_HTTP for the name admin-http.',
       ),
     ),
     containerPort: count(
@@ -36,7 +36,7 @@ const portShape = closedObject(
     ),
     hostPort: optional(
       count(
-        "The port to allocate on the node. If unset, it is containerPort with host networking, and no host port is allocated with hostNetwork: false. In either mode, set it to 0 to allocate any free port. That port is passed to the container in the environment variables PORT and PORT_<NAME>, where <NAME> is the port's name.",
+        'The port to allocate on the node. Set it to 0 to allocate any free port. If unset, a task with host networking gets containerPort, and a task with hostNetwork: false gets no host port. The port that the container must listen on is passed in the environment variable PORT_<NAME> for a named port, and in PORT for the first port.',
         { maximum: 65535 },
       ),
     ),

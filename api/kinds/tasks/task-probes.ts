@@ -151,7 +151,7 @@ const hookShape = (description: string) =>
       sleep: optional(
         closedObject(
           { seconds: withDefault(count('The number of seconds to sleep.', { maximum: 86400 }), 0) },
-          { description: 'Pauses for a fixed duration.' },
+          { description: 'Makes the hook wait for a fixed duration.' },
         ),
       ),
     },
@@ -163,7 +163,7 @@ export const lifecycleField = optional(
     {
       postStart: optional(
         hookShape(
-          'A hook that runs immediately after the container starts, at least once. The container is not ready until the hook completes, and is terminated if the hook fails.',
+          'A hook that runs immediately after the container starts. It may run again if the node agent restarts before the hook completes. The container is not ready until the hook completes, and is terminated if the hook fails.',
         ),
       ),
       preStop: optional(

@@ -27,7 +27,7 @@ import { templateSpecFields } from './task-spec.ts';
 const executorShape = closedObject(
   {
     task: text(
-      'The name of the task that runs the Mesos executor. That task must be on the same node and in the same namespace as this one.',
+      'The name of another task, which acts as the Mesos executor for this task. Both tasks must be on the same node and in the same namespace.',
       { minLength: 1 },
     ),
     info: text('The Mesos TaskInfo, as JSON, that is passed to the executor.'),
@@ -38,7 +38,7 @@ const executorShape = closedObject(
             'The name of the Mesos task group, a set of tasks that are launched together. Must be unique among the groups of the Mesos executor that runs this task.',
             { minLength: 1 },
           ),
-          size: count('The number of tasks in the group.', { minimum: 1 }),
+          size: count('The number of tasks in the Mesos task group.', { minimum: 1 }),
         },
         { description: 'The Mesos task group that the task belongs to.' },
       ),
@@ -216,16 +216,14 @@ const pendingShape = closedObject(
   {
     reason: text('A machine-readable CamelCase reason, such as Unschedulable or NoNodes.'),
     message: text('A human-readable, one-line explanation of why the task is pending.'),
-    since: time('The time since which the task has been pending for the reason in the `reason` field.'),
+    since: time('The time at which the task became pending for its current reason.'),
     nodes: optional(
       closedObject(
         {
           total: count('The number of nodes that the scheduler evaluated.'),
           rejected: list(
             closedObject({
-              filter: text(
-                'The scheduler filter plugin that rejected this group of nodes for the pending task.',
-              ),
+              filter: text('The scheduler filter plugin that rejected the nodes counted in this entry.'),
               reason: text('Why the pending task cannot run on this group of nodes.'),
               count: count('The number of nodes rejected for this reason.'),
             }),
@@ -258,7 +256,7 @@ const pendingShape = closedObject(
 const usageShape = closedObject(
   {
     time: time(
-      'The time at which this usage summary was computed. It is not updated while the usage stays steady.',
+      'The time at which this usage summary was computed. The node agent updates the summary only when the usage changes by more than 10%, so this time can be old.',
     ),
     windowSeconds: count(
       'The length in seconds of the window over which the usage percentiles (p50, p95, p99) and the peak were measured. At most five minutes.',

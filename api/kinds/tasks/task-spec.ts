@@ -134,7 +134,7 @@ export const templateSpecFields = {
   ),
   automountServiceAccountToken: optional(
     choice(
-      'Whether a service account token is mounted into the containers. Defaults to true if serviceAccountName is set.',
+      'Whether a service account token is mounted into the containers. Defaults to true, unless the ServiceAccount disables it. If serviceAccountName is unset, no token is mounted.',
     ),
   ),
   volumes: optional(
@@ -146,7 +146,7 @@ export const templateSpecFields = {
   restartPolicy: optional(
     oneOf(
       ['Always', 'OnFailure', 'Never'],
-      'When the node agent restarts a container that has exited. Defaults to Always in a Service job and to Never in a Batch job.',
+      'The policy for restarting a container that has exited. Defaults to Never in a job of type Batch, and to Always in other jobs.',
     ),
   ),
   terminationGracePeriodSeconds: withDefault(

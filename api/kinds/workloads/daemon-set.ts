@@ -135,7 +135,7 @@ export const daemonSetKind = defineKind<DaemonSet>({
     {
       name: 'Node Selector',
       type: 'string',
-      description: 'The labels that a node must have to run a pod.',
+      description: 'The labels that a node must have to run a pod of this DaemonSet.',
       cell: ({ spec }) =>
         formatLabelSelector({ matchLabels: spec.template.spec.nodeSelector ?? {} }) || '<none>',
     },

@@ -130,7 +130,7 @@ export const deploymentKind = defineKind<Deployment>({
     {
       name: 'Ready',
       type: 'string',
-      description: 'The number of ready pods, out of the desired number.',
+      description: 'The number of ready pods and the desired number of pods, such as 2/3.',
       cell: ({ spec, status }) => `${status.readyReplicas ?? 0}/${spec.replicas}`,
     },
     {

@@ -63,7 +63,7 @@ export function nodeDenialReason(user: User, kind: AnyKind, change: Change): str
     case 'gantry.dev/jobs':
       return change.verb === 'create' && change.subresource === 'demand'
         ? undefined
-        : 'a node may access a job only to report that traffic has arrived for it, so that the job can scale up (verb "create" on jobs/demand)';
+        : 'a node may access a job only to report incoming traffic for the job, so that the job can scale up (verb "create" on the subresource jobs/demand)';
     case '/persistentvolumes':
       return volumeDenialReason(node, change);
     case '/nodes':
@@ -175,7 +175,8 @@ function nodeObjectDenialReason(
   const name = (object ?? old)?.metadata.name;
   if (name !== node || (old && old.metadata.name !== node))
     return 'a node may only access its own Node object';
-  if (verb === 'delete' || verb === 'deletecollection') return 'a node may not delete itself';
+  if (verb === 'delete' || verb === 'deletecollection')
+    return 'a node may not use its own credentials to delete its Node object';
   if (object === undefined || subresource === 'status') return undefined;
   // Forbid changes to ownerReferences. A node could otherwise use them to make the garbage collector delete
   // its Node object, and then register again with different labels.

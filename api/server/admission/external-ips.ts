@@ -37,7 +37,8 @@ export function admitExternalAddresses(call: Call, object: AnyObject, old?: AnyO
     type: externalAddressesCondition,
     status: 'True',
     reason: 'MayBeUsed',
-    message: 'spec.externalIPs was set by a user who is authorized to use these addresses',
+    message:
+      'traffic to spec.externalIPs is routed to this Service, because the user who set the addresses is authorized to use them',
   } as const;
   const conditions =
     wanted.length > 0 && lacking.length === 0

@@ -87,7 +87,8 @@ export function rulesOf(labels: Labels, mode: Mode): Rule[] {
   if (isEnforced && labels[imagelessLabel] === 'forbid')
     rules.push({
       name: `label ${imagelessLabel}=forbid`,
-      advice: 'Give every container an image, or ask an administrator to remove the label',
+      advice:
+        'Give every container an image, or ask an administrator to remove that label from the namespace',
       violations: ({ spec, path }) => imagelessViolations(spec, path),
     });
   return rules;

@@ -140,5 +140,7 @@ function existingTaskWarnings({ backend }: Call, namespace: AnyObject, old: AnyO
   if (violating.length === 0) return [];
   const more = violating.length > maxNamedTasks ? ` and ${violating.length - maxNamedTasks} more` : '';
   const list = `${violating.slice(0, maxNamedTasks).join(', ')}${more}`;
-  return [`existing tasks violate the new policy, and keep running until they are replaced: ${list}`];
+  return [
+    `existing tasks violate the namespace's new security policy; they keep running until they are replaced, and their replacements must comply: ${list}`,
+  ];
 }

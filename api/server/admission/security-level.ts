@@ -41,7 +41,7 @@ export function securityViolations(level: SecurityLevel, spec: Spec, path: strin
         ? [
             violation(
               `${path}.volumes[${index}].hostPath`,
-              "hostPath volumes are not allowed; host paths shared with 'gantry up --mount' are available to containers that specify no image",
+              "hostPath volumes are not allowed; use another volume type, such as persistentVolumeClaim. Directories shared with 'gantry up --mount' need no volume in containers that have no image and run programs from the host",
             ),
           ]
         : [],
@@ -66,7 +66,7 @@ export function hostNetworkViolations(spec: Spec, path: string): Cause[] {
         ? [
             violation(
               `${field}.ports[${index}].hostPort`,
-              `must not be ${hostPort}; use a Service, or set hostPort to 0 to get any free port`,
+              `must not be ${hostPort}, or any other fixed port; use a Service, or set hostPort to 0, which in Gantry allocates any free port`,
             ),
           ]
         : [],

@@ -207,7 +207,7 @@ export class ClaimPlan {
     const found = cache.kind(names.StorageClass).get(storageClassName);
     const storageClass = found?.parse<StorageClass>();
     if (storageClass?.provisioner !== localProvisioner)
-      return `has no volume, and StorageClass ${JSON.stringify(storageClassName)} does not provision one`;
+      return `has no volume, and StorageClass ${JSON.stringify(storageClassName)} does not provision volumes; create a PersistentVolume for the claim, or use a StorageClass with the provisioner ${localProvisioner}`;
     if (accessModes.some((mode) => mode === 'ReadWriteMany' || mode === 'ReadOnlyMany'))
       return 'requests a multi-node access mode, which local volumes do not support';
     if (space.volumeDirectory === undefined)

@@ -91,7 +91,7 @@ async function commitWithRetries(guard: Guard, backend: BindBackend, requests: R
   throw conflict(
     names.Task,
     requests.binds[0]?.name ?? '',
-    'the tasks to bind or evict were modified concurrently too many times; please try again',
+    'the preemption was not applied, because other requests kept modifying this task or the tasks to be evicted for it; please try again',
   );
 }
 

@@ -16,7 +16,8 @@ export function isHistoryRequest({ verb, path, query }: Call): boolean {
 
 export async function handleHistoryRequest(call: Call): Promise<ApiResponse> {
   const { backend, served, user } = call;
-  if (nodeNameOf(user) !== undefined) throw forbiddenToNode(call, 'a node may not read object history');
+  if (nodeNameOf(user) !== undefined)
+    throw forbiddenToNode(call, 'node credentials cannot be used to read earlier versions of objects');
   const { items, revision } = await backend.store.list(versionsKey(served.kind, keyOfCall(call)));
   const since = (await historyStartTime(backend, readOf(call))) ?? '';
   const readable = items

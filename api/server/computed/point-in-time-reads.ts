@@ -25,7 +25,8 @@ export function isPointInTimeRead({ verb, path, query }: Call): boolean {
 export async function handlePointInTimeRead(call: Call): Promise<ApiResponse> {
   const { backend, served, user, path, query } = call;
   const { kind } = served;
-  if (nodeNameOf(user) !== undefined) throw forbiddenToNode(call, 'a node may not read object history');
+  if (nodeNameOf(user) !== undefined)
+    throw forbiddenToNode(call, 'node credentials cannot be used to read earlier versions of objects');
   if (!hasHistory(kind))
     throw new ApiError(
       'Expired',

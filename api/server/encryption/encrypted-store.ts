@@ -227,7 +227,7 @@ export class EncryptedStore implements Store {
     const opened = this.tryOpen(kv);
     if (opened) return { ...kv, value: opened };
     const why = this.#keys.get(id)
-      ? 'its encrypted value was modified in the store, or copied from another Secret; delete the Secret'
+      ? 'its encrypted value was modified in the store, or copied from another Secret; delete the Secret and create it again'
       : `it is encrypted with the key ${id}, which no API server has; restore that key to ${this.#keys.place}, or delete the Secret`;
     if (isVersionKey(kv.key)) return { ...kv, value: unreadableVersion(why) };
     if (!this.closed.has(kv.key)) {

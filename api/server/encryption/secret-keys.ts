@@ -135,7 +135,7 @@ export class SecretKeys {
       throw new ApiError(
         'Conflict',
         this.problem ??
-          'cannot rotate the encryption key, because Secret encryption is not enabled yet; it starts once no API server runs, or could be rolled back to, a release without encryption support; try again in a few minutes',
+          'cannot rotate the encryption key, because Secret encryption is not enabled yet. Encryption starts when every API server runs a release that supports it and the upgrade can no longer be rolled back; try again in a few minutes',
       );
     const made = await this.#parts.keys.make();
     this.#loop.wake();

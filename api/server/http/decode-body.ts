@@ -125,7 +125,8 @@ class Inspection {
       return count;
     }
     for (const name of Object.keys(value)) {
-      if (name === '__proto__') throw malformed(`the field ${this.#place(name)} is not allowed`);
+      if (name === '__proto__')
+        throw malformed(`the field ${this.#place(name)} is not allowed, because its name is reserved`);
       if (this.#mayHaveSurrogates) this.#checkText(name);
       count += 1 + this.#enter(name, (value as Record<string, unknown>)[name]);
     }

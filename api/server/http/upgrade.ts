@@ -244,9 +244,13 @@ function passBytes(client: Duplex, server: Duplex): Promise<void> {
 }
 
 function tooMany(open: number): ApiError {
-  return new ApiError('TooManyRequests', `too many open streams (${open}), please try again later`, {
-    retryAfterSeconds,
-  });
+  return new ApiError(
+    'TooManyRequests',
+    `too many open streams (${open}): this API server is at its --max-streams limit for exec, attach, port-forward and WebSocket connections; please try again later`,
+    {
+      retryAfterSeconds,
+    },
+  );
 }
 
 /**

@@ -92,7 +92,7 @@ export class Journal implements WriteObserver {
       // not fail the request.
       logger.warn(
         { err: error, kind: write.kind.kind },
-        'a write succeeded, but could not be recorded in the cluster journal of changes and events',
+        'an API object was saved, but the change could not be recorded and will be missing from the cluster journal (the log of changes and events)',
       );
     }
   }

@@ -80,9 +80,13 @@ function parseMeasurementsQuery(query: URLSearchParams): MeasurementsQuery {
   if (!of) throw badParameter('of', text, `must be one of ${measurementScopes.join(', ')}`);
   const [namespace, name, job] = ['namespace', 'name', 'job'].map((each) => query.get(each) || undefined);
   if (namespace !== undefined && of !== 'job' && of !== 'task')
-    throw badParameter('namespace', namespace, 'can only be used together with of=job or of=task');
+    throw badParameter(
+      'namespace',
+      namespace,
+      'can only be used when the query parameter "of" is "job" or "task"',
+    );
   if (job !== undefined && of !== 'task')
-    throw badParameter('job', job, 'can only be used together with of=task');
+    throw badParameter('job', job, 'can only be used when the query parameter "of" is "task"');
   const one = name ?? job;
   if (one !== undefined && namespace === undefined && (of === 'job' || of === 'task'))
     throw badParameter(name === undefined ? 'job' : 'name', one, 'requires the namespace parameter');

@@ -205,7 +205,7 @@ class Patching {
     if (this.#shiftedItems > maxShiftedItems)
       throw new ApiError(
         'RequestEntityTooLarge',
-        'the JSON patch inserts or removes list items in a way that shifts too many other items; split it into smaller patches',
+        'the JSON patch is too expensive to apply, because it inserts or removes too many items in long lists; split it into smaller patches',
       );
   }
 

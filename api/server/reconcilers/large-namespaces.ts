@@ -38,7 +38,7 @@ export async function raiseLimitsOfLargeNamespaces(backend: Backend): Promise<vo
       .catch(undefinedIfNotFound);
     logger.warn(
       { namespace, limit },
-      "raised this namespace's size limit for API objects to twice their current size, so that the newly enforced default limit does not block writes",
+      'this namespace predates the default limit on the total size of API objects; raised its limit to twice its current usage, so that writes to it are not blocked',
     );
   }
   await store.transact({

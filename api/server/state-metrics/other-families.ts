@@ -76,8 +76,11 @@ export const probeFamilies: readonly Family<Probe>[] = [
     "Time of the Probe's last check, in seconds since the Unix epoch.",
     ({ status }) => seconds(status.lastProbeTime),
   ),
-  gauge('gantry_probe_latency_seconds', 'Latency of the last successful check, in seconds.', ({ status }) =>
-    status.latencyMilliseconds === undefined ? undefined : status.latencyMilliseconds / 1000,
+  gauge(
+    'gantry_probe_latency_seconds',
+    "Latency of the Probe's last successful check, in seconds.",
+    ({ status }) =>
+      status.latencyMilliseconds === undefined ? undefined : status.latencyMilliseconds / 1000,
   ),
   gauge(
     'gantry_probe_certificate_not_after_seconds',
@@ -86,7 +89,7 @@ export const probeFamilies: readonly Family<Probe>[] = [
   ),
   gauges(
     'gantry_probe_availability',
-    'Fraction of checks that succeeded in the time window, from 0 to 1.',
+    'Fraction of the Probe\'s checks that succeeded in the period given by the "window" label (1h, 1d or 30d), from 0 to 1.',
     ({ status }) =>
       Object.entries(windows).map(
         ([window, ms]): Sample => [

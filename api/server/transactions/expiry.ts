@@ -66,7 +66,7 @@ export class Expiry {
           this.#buckets.clear();
           throw new ApiError(
             'ServiceUnavailable',
-            'cannot write the object, because the storage backend no longer has the lease that makes the object expire; please try again',
+            'cannot write the object, because the storage lease that implements its time to live (TTL) no longer exists; try again, which creates a new lease',
             {},
             error,
           );

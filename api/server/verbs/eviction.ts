@@ -58,7 +58,7 @@ export async function evict(call: Call): Promise<ApiResponse> {
     return jsonResponse(201, {
       ...answer,
       reason: leavingCondition,
-      message: 'the task will terminate when its replacement is ready',
+      message: 'the eviction was accepted; the task will terminate when its replacement is ready',
     });
   const before = cache.kind(names.Task).get(key)?.parse() as Task | undefined;
   await disruptions.keep([{ key, overrides: false }], (guard) =>

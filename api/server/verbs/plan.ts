@@ -24,7 +24,10 @@ export async function bindTask(call: Call): Promise<ApiResponse> {
   const metadata = fieldsOf(isJsonObject(body) ? body['metadata'] : undefined);
   const target = fieldsOf(isJsonObject(body) ? body['target'] : undefined);
   if (metadata['name'] !== undefined && metadata['name'] !== path.name)
-    throw new ApiError('BadRequest', 'the name of the binding does not match the name on the URL');
+    throw new ApiError(
+      'BadRequest',
+      'metadata.name of the Binding does not match the pod or task name in the URL',
+    );
   const request = bindRequestOf({ ...path, uid: metadata['uid'], node: target['name'] }, 'target.name');
   const plan: Plan = { mode: 'Incremental', revision: undefined, binds: [request], evictions: [] };
   const [failure] = await commitPlan(backend, plan);
@@ -67,7 +70,7 @@ function planOf(body: Fields): Plan {
   if (evictions.length > 0 && mode !== 'AllOrNothing')
     throw new ApiError(
       'BadRequest',
-      'mode: must be AllOrNothing if the request has a top-level "evictions" list; otherwise, list each eviction under the bind that needs it',
+      'mode: must be AllOrNothing if the request has a top-level "evictions" list; to use Incremental mode, move each eviction to binds[].evictions',
     );
   return { mode, revision: revisionOf(revision), binds, evictions };
 }

@@ -75,7 +75,7 @@ function boundTask({ backend }: Call, { namespace, name }: Account, bound: Bound
   throw conflict(
     names.Task,
     bound.name,
-    `the task has terminated or does not run as service account ${name}`,
+    `cannot issue a token bound to this task, because the task has terminated or does not run as service account ${name}`,
   );
 }
 

@@ -239,7 +239,7 @@ export class WatchCache {
     } catch (error) {
       this.#logger.debug(
         { err: error },
-        'failed to write to the store to bring the watch cache up to date; reads that wait for the latest revision may be delayed',
+        "failed to write the marker key that advances the watch cache to the data store's latest revision; reads that wait for that revision may be delayed",
       );
     } finally {
       this.#nudging = false;
@@ -263,7 +263,10 @@ export class WatchCache {
     this.#probeQueued = undefined;
     const { revision } = await probe;
     if (revision < seenBefore) {
-      this.#logger.error({ revision, seenBefore }, 'the store revision decreased; relisting');
+      this.#logger.error(
+        { revision, seenBefore },
+        "the data store's revision decreased, as happens after a restore from backup; reloading all objects into the watch cache",
+      );
       this.#reportBreak();
       throw new ApiError('ServiceUnavailable', 'the store was restored to an older state; try again');
     }
@@ -431,7 +434,7 @@ export class WatchCache {
     this.driftTotal += drift;
     this.#logger.error(
       { drift, revision: at },
-      'the watch cache has objects that are missing, outdated or deleted compared with the data store; reloading all objects',
+      'the watch cache differs from the data store; reloading all objects into the cache',
     );
     this.#reportBreak();
   }

@@ -234,7 +234,7 @@ export class ObjectStore {
     throw conflict(
       kind,
       object.metadata.name,
-      'the Namespace kept changing while this object was being created in it; please try again',
+      "other requests kept modifying this object's Namespace while the object was being created; please try again",
     );
   }
 

@@ -75,7 +75,7 @@ export function outcomeOf(
   if (fatal !== undefined) return { type: 'Failed', reason: 'PodFailurePolicy', message: fatal };
   if (failures + failedRuns > backoffLimit) {
     const failed = failures + failedRuns;
-    const message = `${failed} ${failed === 1 ? 'attempt' : 'attempts'} failed; the limit is ${backoffLimit}.`;
+    const message = `${failed} task ${failed === 1 ? 'attempt' : 'attempts'} failed, which exceeds the job's backoffLimit of ${backoffLimit}.`;
     return { type: 'Failed', reason: 'BackoffLimitExceeded', message };
   }
   if (deadlineMs !== undefined && deadlineMs <= nowMs) {

@@ -69,7 +69,10 @@ async function tokenFor({ url, secret: name }: Webhook, client: Client): Promise
   if (read('host') !== host)
     throw new Error(`${where} is for a different host than the webhook URL: its "host" key must be ${host}`);
   const token = read('token');
-  if (!/^[\x21-\x7e]+$/.test(token)) throw new Error(`${where} has no valid "token" key`);
+  if (!/^[\x21-\x7e]+$/.test(token))
+    throw new Error(
+      `${where} must have a "token" key with a non-empty value of printable ASCII characters and no spaces`,
+    );
   return token;
 }
 

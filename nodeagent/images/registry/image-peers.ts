@@ -53,7 +53,10 @@ export class ImagePeers {
       const { items } = (await client.raw(path, { signal })) as { items: AgentEndpoint[] };
       return (blob, download) => this.#fetch(items, blob, download);
     } catch (error) {
-      logger.debug({ digest, err: error }, 'failed to look up the nodes that have the image');
+      logger.debug(
+        { digest, err: error },
+        'failed to look up other nodes from which to download the image; using the registry instead',
+      );
       return async () => false;
     }
   }

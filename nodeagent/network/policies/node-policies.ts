@@ -121,7 +121,7 @@ export class NodePolicies {
       if (!this.#data.isKnown)
         throw new ApiError(
           'ServiceUnavailable',
-          'the node has not yet received the network policies from the API server',
+          "cannot set up the task's network until the node has received the network policies from the API server",
         );
     }
     this.#pendingAddresses.set(record, addresses);

@@ -92,7 +92,7 @@ export class PrivateFileScan {
       await this.#save(this.#result).catch((error: unknown) =>
         this.#options.logger.warn(
           { err: error },
-          'failed to cache the list of host files that are hidden from containers because they are not world-readable; the files stay hidden',
+          'failed to save the list of private host files to hide from containers; containers still cannot read those files, but the agent must scan for them again after a restart',
         ),
       );
     }
@@ -119,7 +119,7 @@ export class PrivateFileScan {
     const isComplete = exitCode === 0 || (exitCode === 1 && problem === undefined);
     if (!isComplete)
       throw new Error(
-        `cannot search ${directory} for files that are not world-readable, which must be hidden from containers that have no image: ${problem ?? stderr}`,
+        `cannot search ${directory} for files that are not world-readable; containers without an image use the host's files, so the agent must find and hide the private ones: ${problem ?? stderr}`,
       );
     return { startedAtMs, paths: stdout.split('\0').filter((path) => path !== '') };
   }

@@ -47,7 +47,7 @@ export const domainSpreading = {
     levels
       .map(({ topology, holders: { counts, most } }) => {
         const count = counts.get(topology.domainOf[slot]!) ?? 0;
-        return `the job has ${count} of its tasks in the same ${topology.key} as this node (highest count in any topology domain: ${most})`;
+        return `the job has ${count} of its tasks in the same ${topology.key} as this node (fewer is better; the highest count in any topology domain is ${most})`;
       })
       .join('; '),
 

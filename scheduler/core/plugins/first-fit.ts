@@ -32,12 +32,13 @@ export const firstFit = {
 
   explainScore(_packed, snapshot, slot) {
     const joinedMs = snapshot.machines.joinedMs(slot);
-    if (joinedMs === undefined) return 'permanent node; preferred, because the autoscaler never removes it';
+    if (joinedMs === undefined)
+      return 'node that is not autoscaled; preferred, because the autoscaler never removes it';
     const starts = jobStarts(snapshot, slot, joinedMs);
     if (starts.length === 0)
-      return `empty autoscaled node, joined at ${timestamp(joinedMs)}; empty nodes rank last so that they can be removed, and the oldest is used first`;
+      return `empty autoscaled node, joined at ${timestamp(joinedMs)}; empty nodes rank last so that they can be removed; among them, the oldest gets tasks first`;
     const jobs = starts.length === 1 ? '1 job,' : `${starts.length} jobs, the oldest`;
-    return `autoscaled node that has ${jobs} running since ${timestamp(Math.min(...starts))}; nodes with more and older jobs are preferred`;
+    return `autoscaled node that has ${jobs} running since ${timestamp(Math.min(...starts))}; nodes with more and older jobs score higher, because they are likely to stay in use longer`;
   },
 
   scoreSlot: scoreAt,

@@ -56,8 +56,8 @@ export const reservedCapacity = {
 
   explainScore: (state, snapshot, slot) =>
     isInUnit(state, snapshot, slot)
-      ? "fits in the task's reservation on this node"
-      : 'no reserved capacity for the task on this node',
+      ? 'the task fits in the capacity that its Reservation holds on this node'
+      : "the task's Reservation does not have enough unused capacity for it on this node",
 } satisfies Plugin<Reserved, Reserved>;
 
 function reservedFor(task: SchedulingTask, snapshot: Snapshot): Reserved | undefined {

@@ -166,7 +166,7 @@ test('the proxies of a Gateway wait in the queue of its namespace', async () => 
   await plane.client.create(ConfigMap, { metadata: { ...poolRecord }, data: { addresses: '192.0.2.7' } });
   await plane.addNode('n1');
   await createGateway();
-  const message = expect.stringMatching(/waiting for admission in the namespace's queue\. .*team/);
+  const message = expect.stringMatching(/waiting for the namespace's Queue to admit them\. .*team/);
   await vi.waitFor(
     async () => expect(await programmed()).toMatchObject({ reason: 'NoResources', message }),
     patience,

@@ -119,7 +119,7 @@ describe('when two Ingresses conflict', () => {
     expect(decideRoutes(objects).routes.certificates.size).toBe(0);
     expect([...decideRoutes(objects).routes.prefixes.keys()]).toEqual(['shop.example/']);
     expect(problemsOf(objects)['other/theirs']).toEqual([
-      'host shop.example: Ingress default/mine claimed it first, so it can be used only in the namespace of that Ingress',
+      'host shop.example: Ingress default/mine used this host first, so only the namespace of that Ingress can use the host',
     ]);
   });
 });

@@ -209,7 +209,7 @@ test("the earliest start takes the deadline of a task's job into account", async
 });
 
 test.each([
-  [{ resources: { cpu: '1', memroy: '1Gi' } }, 'no node has any memroy'],
+  [{ resources: { cpu: '1', memroy: '1Gi' } }, 'no node has any allocatable memroy'],
   [
     { resources: { cpu: '5' } },
     'the amount in spec.resources must fit on one node, but the largest node has only 4 of cpu',

@@ -283,7 +283,7 @@ describe('an image on the node', () => {
     await ready(puller);
     expect(await outcome(puller, { logins: none, policy: 'Never' })).toMatchObject({
       reason: 'ErrImageNeverPull',
-      message: expect.stringContaining('has no credentials'),
+      message: expect.stringContaining('has none of the credentials'),
     });
     expect(await outcome(puller, { owner: 'other/main', logins: none })).toMatchObject({
       reason: 'ErrImagePull',

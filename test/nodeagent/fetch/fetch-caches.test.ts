@@ -81,7 +81,7 @@ test("a leftover task of a deleted namespace does not get its successor's cache"
   await fill(await recreate('team-a'));
   expect(await cacheOf(leftover)).toBeUndefined();
   expect(events).toEqual([
-    `FetchCacheUnavailable: the node's download cache is unavailable, so gantry-fetch runs without it: task "first" was deleted`,
+    `FetchCacheUnavailable: the node's download cache is unavailable, so gantry-fetch downloads the task's files without caching them: task "first" was deleted`,
   ]);
 });
 

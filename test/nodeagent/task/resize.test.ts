@@ -37,7 +37,8 @@ describe('a resize', () => {
     const spec = container({ resources: { ...has, limits: { ...has.limits, memory: '70Mi' } } });
     expect(decideResize(has, spec, 80 * mebibyte)).toEqual({
       do: 'wait',
-      message: 'container main uses 80Mi of memory, more than its new limit of 70Mi',
+      message:
+        'container main uses 80Mi of memory, more than its new limit of 70Mi; the resize waits until usage drops below that limit',
     });
     expect(decideResize(has, spec, 60 * mebibyte)).toEqual({ do: 'apply' });
   });

@@ -255,7 +255,7 @@ spec: {type: Service, ${spec}, template: {spec: {containers: ${containers}}}}
     code: 0,
     out: 'the manifest is valid; 2 tasks would be created, 0 left unchanged and 0 terminated\n',
     err: expect.stringMatching(
-      /^warning: the plan does not show where tasks would run.* requires permission to list nodes/,
+      /^warning: the plan is incomplete, because you lack permission to list nodes.* it omits task placement/,
     ),
   });
   const { out } = await line.gantry('plan -o json -f -', { user, stdin: job('replicas: 1') });

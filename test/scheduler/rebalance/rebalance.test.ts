@@ -116,7 +116,7 @@ describe('a rebalance', () => {
       serve('z', '1', ['a1']),
     );
     expect(told(plan(cell, 'even'))).toEqual([
-      'x-0-0 a1 > a2: a1 is 75 % full and a2 is 0 % full; after the move, they are 50 % and 25 % full',
+      'x-0-0 a1 > a2: a1 is 75 % full and a2 is 0 % full, by the higher of CPU and memory requests; after the move, they are 50 % and 25 % full',
     ]);
   });
 

@@ -256,12 +256,12 @@ it.each<[string, Record<string, string>, string | undefined]>([
   [
     'night',
     { cpu: '2' },
-    'the capacity of Reservation default/night is split into units, and no single unit has enough left for this task',
+    "Reservation default/night holds its capacity in spec.count separate units; the task's requests must fit in one unit, and none has enough unused capacity",
   ],
   [
     'night',
     { cpu: '1', memory: '1Gi' },
-    'the task requests more than Reservation default/night sets aside for a single task: the task requests 1Gi of memory, but each placeholder reserves only 0',
+    'the task requests more than Reservation default/night sets aside for a single task: the task requests 1Gi of memory, but the Reservation holds only 0 per task',
   ],
   [
     'nihgt',

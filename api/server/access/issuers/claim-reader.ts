@@ -82,7 +82,9 @@ export function claimReader(
     for (const { message, holds } of claimRules)
       if (resultOf(message, () => holds(claims)) !== true) throw tokenRejected(message);
     if (claimMappings.username.claim === 'email' && claims['email_verified'] === false)
-      throw tokenRejected('the email address is not verified');
+      throw tokenRejected(
+        'the email address is not verified by the identity provider (the email_verified claim is false)',
+      );
     const name = resultOf('cannot evaluate claimMappings.username of the authentication configuration', () =>
       username(claims),
     );

@@ -104,7 +104,7 @@ test('a new label does not affect existing tasks and jobs, but blocks image chan
   const service = await team.make(job, onHost);
   const { headers } = await label(team, { [hostNetwork]: 'forbid' });
   expect(String(headers['warning'])).toContain(
-    `keep running until they are replaced: ${running.body.metadata.name}`,
+    `keep running until they are replaced, and their replacements must comply: ${running.body.metadata.name}`,
   );
   const statusOf = async (url: string, body: object) =>
     (await server.mergePatch(url, body, { user: editor })).status;

@@ -59,7 +59,7 @@ describe('a task on reclaimed resources', () => {
   it('cannot be in the production band', async () => {
     await addTask(server, 'proud', 'production', '100m');
     expect((await bind(server, 'proud', 'n1', true)).body.binds[0].status.message).toContain(
-      'it may not use reclaimed resources',
+      'the task may not use reclaimed resources',
     );
   });
 

@@ -104,7 +104,7 @@ describe('a claim', () => {
       'of a class that makes none',
       'n1',
       { storageClassName: 'fast' },
-      'StorageClass "fast" does not provision one',
+      'StorageClass "fast" does not provision volumes',
     ],
     [
       'of a node without a volume directory in which to provision local volumes',

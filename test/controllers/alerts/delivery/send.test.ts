@@ -162,7 +162,7 @@ test('a Service can be addressed by the same DNS names that tasks use', async ()
   ]);
   const refused = (url: string, more: object) =>
     expect(sendTo({ webhook: { url } }, { objects, ...more })).rejects;
-  await refused('http://inbox:81', {}).toThrow('Service default/inbox with port 81 not found');
+  await refused('http://inbox:81', {}).toThrow('Service default/inbox does not exist or has no port 81');
   await refused('http://inbox', { objects: [service] }).toThrow('has no ready endpoints');
   await refused('http://inbox', { allowed: nothing }).toThrow('destination not allowed');
 });

@@ -62,7 +62,7 @@ describe('score explanations', () => {
     [
       'DomainSpreading',
       { job: 'web' },
-      `the job has 2 of its tasks in the same ${zone} as this node (highest count in any topology domain: 2)`,
+      `the job has 2 of its tasks in the same ${zone} as this node (fewer is better; the highest count in any topology domain is 2)`,
     ],
     [
       'BestFit',

@@ -193,7 +193,7 @@ export const patchRows: readonly Row[] = [
     'that shifts a long list by one, 10,000 times',
     [longList, ...times(9_999, { op: 'move', from: '/metadata/x/0', path: '/metadata/x/99999' })],
     tooLarge,
-    /shifts too many other items/,
+    /inserts or removes too many items in long lists/,
   ),
   merged('of the apiVersion', { apiVersion: 'gantry.dev/v9' }, badRequest, /apiVersion|v9/),
   merged('of the kind', { kind: 'Task' }, badRequest, /kind|Task/),
