@@ -59,7 +59,19 @@ export function patternPrefixes(pattern: string, { isPathPrefix }: { isPathPrefi
   // a quantifier, it may make the preceding character optional, so drop that one too: `/items?` gives
   // `/item`.
   const literal = end < 0 ? pattern : pattern.slice(0, '*+?{'.includes(pattern.charAt(end)) ? end - 1 : end);
-  const hasAlternatives = /^[^(]*\|/.test(pattern);
-  const prefix = (hasAlternatives ? undefined : canonicalPath(literal)) ?? '/';
+  const prefix = (hasTopLevelAlternative(pattern) ? undefined : canonicalPath(literal)) ?? '/';
   return [...new Set([prefix, asPrefix(prefix)])];
+}
+
+/** Returns whether the regular expression has a `|` outside all groups, as `/a(b)|/c` does. */
+function hasTopLevelAlternative(pattern: string): boolean {
+  // Parentheses are literal after a backslash and in a character class.
+  const structure = pattern.replace(/\\.|\[\^?\]?(?:\[:\w+:\]|\\.|[^\]\\])*\]?/g, '');
+  let depth = 0;
+  for (const character of structure) {
+    if (character === '|' && depth <= 0) return true;
+    if (character === '(') depth++;
+    if (character === ')') depth--;
+  }
+  return false;
 }
