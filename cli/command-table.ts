@@ -271,7 +271,7 @@ const writeRows: readonly CommandRow[] = [
       {
         flags: '--type <type>',
         description:
-          'patch type: merge (replaces whole lists), strategic or json; if omitted, the patch works like a merge patch, except that list items are merged by name',
+          'patch type: strategic (merges list items by name), merge (replaces whole lists) or json; defaults to strategic, or to merge for resources that do not support strategic patches',
         choices: ['merge', 'strategic', 'json'],
       },
       { flags: '--subresource <name>', description: 'subresource to patch: status, scale or resize' },

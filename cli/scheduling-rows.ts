@@ -1,4 +1,6 @@
-/** Command table rows for the scheduling commands: why, plan and sim. */
+/**
+ * Defines the arguments, flags and help text of the commands `gantry why`, `gantry plan` and `gantry sim`.
+ */
 import type { CommandRow } from './command.ts';
 import { filename, profile, recursive } from './command-flags.ts';
 import { moveFlags } from './nodes/node-rows.ts';
@@ -95,7 +97,7 @@ export const schedulingRows: readonly CommandRow[] = [
       {
         flags: '--hours <n>',
         description:
-          'hours of workload to simulate with --policies or --live: the length of a synthetic workload (default 6), or the last <n> hours of a --trace file',
+          'hours of workload to simulate with --policies or --live; a synthetic workload lasts <n> hours (default 6); a --trace file is cut to its last <n> hours',
       },
       {
         flags: '--cores <n>',

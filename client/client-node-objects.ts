@@ -8,9 +8,11 @@ import type { KubeObject } from '../api/meta/object-meta.ts';
 
 /**
  * Lets client methods such as `create` and `update` accept objects typed with @kubernetes/client-node, such
- * as V1Pod, besides Gantry's own types. This type equals its argument if that is a client-node type, and
- * `never` otherwise. Any other object must therefore still match Gantry's type. A client-node type is
- * recognized by its `metadata.creationTimestamp`, which is a Date instead of a string.
+ * as V1Pod. Those methods declare their parameter as a union: `GantryType | ClientNodeObject<Model>`.
+ *
+ * If `Model` is a client-node type, this type is `Model`. Otherwise it is `never`, which leaves only Gantry's
+ * type in the union, so a malformed object is still a compile error. A client-node type is recognized by its
+ * `metadata.creationTimestamp`, which is a Date instead of a string.
  */
 export type ClientNodeObject<Model> = Model extends { metadata?: infer Metadata }
   ? 'creationTimestamp' extends keyof NonNullable<Metadata>

@@ -291,8 +291,9 @@ export interface Client {
     },
   ): Promise<unknown>;
   /**
-   * Streams the response body of a GET to an arbitrary path, such as logs. Set `accept` to watch in another
-   * format, such as Table.
+   * Sends a GET request for any API server `path` and yields the response body as it arrives. Use it for long
+   * responses, such as logs and watches. `accept` sets the Accept header, for example to request the Table
+   * format.
    */
   stream(path: string, signal?: AbortSignal, accept?: string): AsyncIterable<Buffer>;
 }

@@ -73,7 +73,7 @@ export const reasons = {
   InsufficientStorage: {
     status: 507,
     retryable: true,
-    doc: 'The cluster datastore is out of disk space or has reached its size limit, or no cluster IP or node port is available. Nothing was written.',
+    doc: 'Nothing was written, because the cluster ran out of datastore space (disk or size limit), cluster IPs or node ports. The error message says which.',
   },
 } as const satisfies Record<string, ReasonRow>;
 

@@ -70,8 +70,8 @@ export async function startServer(options: ServerFlags, context: MachineContext)
   const { address } = machine;
   const { port = defaultServerPort } = machine.server ?? {};
   const url = ownUrl(machine);
-  // Connect only to this machine's API server. The other API servers may respond long before this one is
-  // ready.
+  // The next step waits until this machine's API server is ready, so drop the other API servers from the
+  // client's configuration. Otherwise a response from one of them could end the wait too early.
   const { servers: _others, ...config } = await loadClusterConfig([kubeconfigIn(home, 'admin')]);
   const client = connect(config);
   const waiting = { home: { ...home, name: machine.cluster }, clock, timeoutMs };

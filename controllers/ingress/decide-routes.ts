@@ -301,15 +301,16 @@ class IngressRoutesBuilder implements IngressDecision {
   }
 
   /**
-   * Returns the hosts for which an Ingress may supply a TLS certificate, given one `host` that the
-   * certificate is for. This keeps an Ingress from supplying the certificate for another namespace's hosts. A
-   * host belongs to the namespace that listed it first.
+   * Prevents an Ingress from supplying the TLS certificate for a host that another namespace owns. A host is
+   * owned by the namespace that listed it first.
    *
-   * - If no other namespace owns `host`, the result is `[host]`.
-   * - If another namespace owns `host`, the result is normally empty.
-   * - Wildcards are an exception, because teams often share a wildcard certificate. Suppose that `host` is
-   *   `*.example.com` and another namespace owns it. If this Ingress has a rule for `a.example.com` and is
-   *   allowed to use that name, the result is `['a.example.com']`.
+   * `host` is one name for which the Ingress offers a certificate. Returns the names for which the proxy may
+   * serve that certificate:
+   * - `[host]`, if no other namespace owns `host`.
+   * - An empty list, if another namespace owns `host` and it is not a wildcard.
+   * - The Ingress's own hosts that match `host`, if it is a wildcard that another namespace owns. This lets
+   *   teams share a wildcard certificate. For example, `*.example.com` gives `['a.example.com']` if the
+   *   Ingress has a rule for that name and is allowed to use it.
    */
   #certifiableHosts(ingress: Ingress, host: string): string[] {
     const first = this.#certificateHosts.get(host) ?? ingress;

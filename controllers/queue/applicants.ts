@@ -135,7 +135,11 @@ export function leftoversOf(tasks: readonly Task[], jobs: readonly Job[]): Lefto
   });
 }
 
-/** Returns the queue and requests of each active task that a Mesos framework launched in a queue. */
+/**
+ * Lists the resource requests of tasks that Mesos frameworks launched, so that they count toward their
+ * queues' usage. Each entry has one task's queue and its requests. Skips tasks that have finished or have no
+ * queue label.
+ */
 export function launchedOf(tasks: readonly Task[]): Leftover[] {
   return tasks.flatMap((task) => {
     const queue = task.metadata.labels?.[queueLabel];

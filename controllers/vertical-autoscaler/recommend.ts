@@ -74,11 +74,12 @@ const smallest: Record<SizedResource, number> = { cpu: 10, memory: 16 * 1024 ** 
  */
 const units: Record<SizedResource, number> = { cpu: 1, memory: 1024 ** 2 };
 /**
- * The minimum gap between a recommendation's target and its lowerBound, in millicores for CPU and bytes for
- * memory. A container's request is raised only if it is below lowerBound.
+ * How far a container's resource request may always be below the recommended target without being raised. The
+ * recommendation's lowerBound, below which a request is raised, is kept at least this far under the target.
  *
- * Being 10 millicores short is not worth a resize, because it only slows the container down. Memory has no
- * minimum gap, because a container that runs out of memory is killed.
+ * For CPU, the allowance is 10 millicores. Such a small shortage only slows the container down and is not
+ * worth a resize. For memory, the allowance is 0 bytes, because a container that runs out of memory is
+ * killed.
  */
 const tolerable: Record<SizedResource, number> = { cpu: 10, memory: 0 };
 /**

@@ -50,8 +50,12 @@ interface Choice {
 }
 
 /**
- * The criteria for choosing the framework that gets the next offer. `amounts` are the resources to offer. If
- * `isGuaranteed` is set, a framework is eligible only if its role uses less than the role's guaranteed quota.
+ * The input for choosing which Mesos framework (an external scheduler) is offered a node's free resources
+ * next. `amounts` holds those free resources.
+ *
+ * `isGuaranteed` is true during the first pass over the nodes, which serves quota guarantees. That pass
+ * considers a framework only if its role (the group that its usage is charged to) uses less than its
+ * guaranteed quota.
  */
 interface OfferQuery {
   amounts: ResourceAmounts;

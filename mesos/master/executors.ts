@@ -1,6 +1,9 @@
 /**
- * Builds the Task objects for Mesos tasks that run under a framework's custom executor. The executor has its
- * own Task object, which is created when the executor's first task is launched.
+ * Translates a Mesos launch request that uses a custom executor into Gantry Task objects. A custom executor
+ * is a program that a Mesos framework supplies to run its workloads, which Mesos also calls "tasks".
+ *
+ * Each workload becomes one Task object. The executor gets an additional Task object, which is created
+ * together with that of its first workload.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Task } from '../../api/kinds/resources.ts';

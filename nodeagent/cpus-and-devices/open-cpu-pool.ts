@@ -28,7 +28,7 @@ export async function openCpuPool(options: CpuPoolFlags): Promise<CpuPool | unde
   const reserved = Math.ceil(milli.reduce((sum, amount) => sum + amount) / 1000);
   if (reserved === 0)
     throw staticPolicyError(
-      'requires a cpu reservation in --system-reserved or --agent-reserved, so that at least one CPU stays shared',
+      'requires a cpu amount in --system-reserved or --agent-reserved, such as cpu=1, so that at least one CPU is never assigned exclusively to a container',
     );
   if (cgroups.cpus('/') === undefined)
     throw staticPolicyError('requires the cpuset cgroup controller, which is not mounted on this machine');

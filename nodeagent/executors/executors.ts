@@ -172,7 +172,7 @@ export class Executors {
   running(uid: string): RunningExecutor {
     const executor = this.#running.get(uid);
     if (executor) return executor;
-    throw new ApiError('NotFound', `no running Mesos executor on this node has the task UID ${uid}`);
+    throw new ApiError('NotFound', `task with UID ${uid} is not a running Mesos executor on this node`);
   }
 
   async #open(record: TaskRecord, endpoint: Endpoint): Promise<void> {

@@ -19,7 +19,7 @@ export const networkHook: StartHook = async ({ node, record, spec, tasks }) => {
   if (!node.networks)
     return {
       reason: 'NetworkNotReady',
-      message: `the task sets hostNetwork: false, but node ${node.name} cannot give tasks their own IP addresses; its agent must run with --task-cidr, with the oci or cri driver, and without --cri-endpoint`,
+      message: `the task sets hostNetwork: false, but node ${node.name} cannot give tasks their own IP addresses; run its agent with --task-cidr and the oci or cri driver; an external containerd (--cri-endpoint) does not support task IP addresses`,
     };
   const ports = [...containers, ...initContainers].flatMap((container) => container.ports ?? []);
   const hasUsers = !hostUsers && node.userNamespaces && node.userNamespaces.problem === undefined;

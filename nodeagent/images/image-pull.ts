@@ -95,10 +95,13 @@ export class ImagePulls {
     const digest =
       (await this.#usable(pinToDigest(name, namedDigest), print)) ??
       (await this.#ensureLocal(resolved, { signal, report, print }));
-    // Record who may use the node's copy of the image: all tasks, or the tasks that have this registry
-    // credential. Do this only after the download, which proves that the registry really has the layers.
-    // Otherwise an attacker could get access to another tenant's private image on this node by serving just
-    // its manifest.
+    // Record who may use the node's copy of the image: all tasks, or only tasks that have this registry
+    // credential. Access is granted by manifest digest, whichever registry served the manifest.
+    //
+    // This must come after the download, which proves that the registry has the layers too. Otherwise an
+    // attacker could put just the manifest of another tenant's private image in their own registry and pull
+    // it. The digest would match, and the attacker would gain access to the private layers already on this
+    // node.
     if (print === undefined) await makePublic(directory, digest);
     else await grantPrivateAccess(directory, digest, { fingerprint: print, isNew: false });
     for (const each of new Set([normal, pinToDigest(name, namedDigest), pinToDigest(name, digest)]))

@@ -73,8 +73,9 @@ export class ClaimDirectories {
         : { [dataMissingAnnotation]: isMissing ? 'true' : null }),
     };
     const change = { type: 'merge', body: { metadata: { annotations } } } as const;
-    // Ignore a failure to save the volume's spec locally, so that a full disk does not block the annotation
-    // update. A later call saves the spec.
+    // Keep a copy of the volume's spec on the node's disk. Ignore a failure, such as a full disk, because the
+    // patch below must still report on the PersistentVolume that its directory exists. The next call tries to
+    // save the copy again.
     if (exists) await recordVolume(rootDirectory, volume).catch(() => {});
     if (Object.keys(annotations).length > 0)
       await client.patch(PersistentVolume, { name: metadata.name }, change);

@@ -100,7 +100,7 @@ export class LocalVolumes {
       await client.patch(PersistentVolume, { name }, { type: 'merge', body });
       logger.info(
         { volume: name },
-        'finished deleting a PersistentVolume; the agent erases the data of dynamically provisioned volumes with reclaim policy Delete, and keeps the data of all other volumes',
+        'finished deleting a PersistentVolume; its data was kept unless the volume was dynamically provisioned and had reclaim policy Delete',
       );
     } catch (error) {
       // Ignore the error: the PersistentVolume was changed or deleted concurrently, and the resulting watch

@@ -148,8 +148,11 @@ class Drain {
    */
   readonly #leaving = new Map<string, number>();
   /**
-   * A drain with a deadline gives each priority band a share of the time. This set holds the UIDs of the
-   * tasks that were still on the node when their band's time ran out. The drain does not wait for them.
+   * The UIDs of tasks that missed their time to stop, and no longer hold up the eviction of other tasks.
+   *
+   * The drain evicts one priority band at a time, lowest first, and gives each band a share of the time until
+   * the deadline. When a band's time runs out, its remaining tasks are deleted and added here, so that the
+   * next band can start. The drain as a whole still finishes only when they are gone from the node.
    */
   readonly #late = new Set<string>();
   #refusals = new Map<string, string>();

@@ -1,9 +1,12 @@
 /**
- * Counts tasks per topology domain, as needed to evaluate topology spread and affinity rules for one class of
- * equivalent tasks. Each rule has its own DomainCounts. The counts are computed once from the scheduler's
- * table of nodes. After that, they are updated from the table's log of changes.
+ * Counts the tasks that match a topology spread or affinity rule in each topology domain, for example "3
+ * matching tasks in zone a, 1 in zone b". The scheduler needs these counts to apply the rule to a pending
+ * task. Pending tasks with identical scheduling requirements share the same counts.
  *
- * Invariant: the counts equal a full recount, provided that `follow` has been called for every change.
+ * To save time, the whole cluster is counted only once. After that, the caller passes each change, such as a
+ * task being placed or removed, to `DomainLedger.follow`, which adjusts the counts.
+ *
+ * Invariant: as long as the caller skips no change, the counts equal those of a full recount.
  */
 
 import { DomainCounts } from './domain-counts.ts';
@@ -30,12 +33,13 @@ export interface Dimension {
 }
 
 /**
- * The maximum number of nodes in a topology domain that counts as small.
+ * A performance threshold: a topology domain with at most this many nodes is treated as small.
  *
- * The scheduler runs a topology spread or affinity rule once for each group of nodes that must get the same
- * result. Normally a group is one domain, such as a zone. With tiny domains, such as one per hostname, that
- * would save nothing. Nodes in small domains are therefore grouped by how many tasks in their domain match
- * the rule.
+ * To save time, the scheduler groups nodes that must get the same result from a topology spread or affinity
+ * rule, and evaluates the rule once per group. Nodes in large domains are grouped by domain: all nodes in
+ * zone a go together. For small domains, such as single hosts, that would give nearly one group per node.
+ * Their nodes are grouped by the number of matching tasks in the domain instead: all hosts that run no
+ * matching task go together.
  */
 const smallDomain = 8;
 /**

@@ -1,20 +1,20 @@
 /**
- * Finds the best node for a task that has topology spread or affinity rules, without scoring every node
- * again.
+ * Speeds up finding the best node for a task that has topology spread or affinity rules.
  *
- * Most plugin scores, such as resource fit, change only when the node itself changes, so their total is
- * cached per node. Spread and affinity scores are not cached, because placing one task can change them for a
- * whole zone.
+ * A node's score has two parts:
+ * - Scores that depend only on the node, such as resource fit. These are cached.
+ * - Spread and affinity scores. These are not cached, because placing one task can change them for a whole
+ *   zone.
  *
- * Instead, nodes that the spread and affinity rules treat alike, such as nodes in one zone, are kept in small
- * groups. For each task, those rules run once per group. Individual nodes are then examined only in groups
- * that could beat the best node found so far.
+ * To make the second part cheap, nodes are kept in small groups, such as nodes of the same zone. The rules
+ * run once per group. The search then skips every group that cannot beat the best node found so far.
  *
- * Invariants: the rules treat all nodes of a group alike. Whenever a method of the ranking finishes, each
- * group knows which of its feasible nodes has the highest cached score.
+ * Invariants:
+ * - The rules give the same result for all nodes of a group.
+ * - Between method calls, each group knows which of its feasible nodes has the highest cached score.
  *
- * Ties go to the node with the lowest `rank`, a number that the caller passes in for each node. The caller
- * may renumber the nodes, as long as their order stays the same.
+ * Ties go to the node with the lowest `rank`, a number that the caller supplies for each node. The caller may
+ * change these numbers, but not their order.
  */
 import { infeasible, type Ranking, type ScorePenalty } from './score-tree.ts';
 

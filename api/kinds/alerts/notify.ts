@@ -105,7 +105,7 @@ const notificationShape = closedObject({
     text('If the alert is about a job that a CronJob created or was due to create, the name of that job.'),
   ),
   since: time('The start time of the problem or recovery that this notification reports.'),
-  time: time('The time at which the problem or recovery that this notification reports was detected.'),
+  time: time('The time at which the problem or recovery was detected.'),
   endTime: optional(time('The time at which the alert was resolved.')),
   state: oneOf(
     ['Pending', 'Sent', 'GivenUp'],

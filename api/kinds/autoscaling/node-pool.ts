@@ -85,7 +85,7 @@ export const nodePoolKind = defineKind<NodePool>({
       name: 'Reason',
       type: 'string',
       priority: 1,
-      description: 'An explanation of the desired number of nodes.',
+      description: 'Why the autoscaler chose the current desired number of nodes.',
       cell: ({ status }) => status.reason ?? '',
     },
   ],

@@ -51,7 +51,7 @@ export const scaleShape = closedObject(
     memory: share('memory'),
     perReplica: optional(
       quantities(
-        'Custom metrics that the tasks export, each with the target value per task. `requests_per_second` is computed as the rate of the counter `requests_total`.',
+        'Custom metrics that the tasks export, each with the target value per task. If the tasks export no metric with a given name that ends in `_per_second`, the rate of the matching `_total` counter is used, such as `requests_total` for `requests_per_second`.',
       ),
     ),
     metrics: optional(

@@ -137,7 +137,7 @@ export const reservationKind = defineKind<Reservation>({
       name: 'Each',
       type: 'string',
       description:
-        'The resources that each placeholder task reserves on one node. The Reservation has spec.count placeholder tasks.',
+        'The resources in one unit of the Reservation. The Reservation holds spec.count units, and each unit must fit on a single node.',
       cell: ({ spec }) =>
         Object.entries(spec.resources)
           .map(([name, amount]) => `${name} ${amount}`)

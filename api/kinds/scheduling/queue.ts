@@ -20,7 +20,7 @@ const queueSpecShape = closedObject(
   {
     guaranteed: withDefault(
       quantities(
-        'The resources that are guaranteed to the jobs in this queue, such as cpu: "8". The queue can exceed this amount by borrowing the unused guarantees of other queues. Queues share only the sum of their guarantees, not the whole cluster.',
+        'The resources that are guaranteed to the jobs in this queue, such as cpu: "8". The queue can exceed this amount by borrowing the unused guarantees of other queues. All queues together can use at most the sum of their guarantees, even if the cluster has more capacity.',
       ),
       {},
     ),

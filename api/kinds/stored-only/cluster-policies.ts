@@ -74,7 +74,7 @@ export const priorityLevelKind = messageKind<PriorityLevel>(names.PriorityLevelC
     ],
     [
       'HandSize',
-      'The number of request queues across which the API requests of one flow, such as those of one user, are spread.',
+      'The number of request queues assigned to each flow. A flow is a group of related API requests, such as those of one user.',
       (level) => cellOrNone(queuing(level)?.handSize),
     ],
     [

@@ -27,7 +27,7 @@ import { templateSpecFields } from './task-spec.ts';
 const executorShape = closedObject(
   {
     task: text(
-      'The name of another task, which acts as the Mesos executor for this task. Both tasks must be on the same node and in the same namespace.',
+      'The name of another task that is the Mesos executor for this task. An executor is a program from a Mesos framework that runs tasks for that framework. Both tasks must be on the same node and in the same namespace.',
       { minLength: 1 },
     ),
     info: text('The Mesos TaskInfo, as JSON, that is passed to the executor.'),

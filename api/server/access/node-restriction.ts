@@ -63,7 +63,7 @@ export function nodeDenialReason(user: User, kind: AnyKind, change: Change): str
     case 'gantry.dev/jobs':
       return change.verb === 'create' && change.subresource === 'demand'
         ? undefined
-        : 'a node may access a job only to report incoming traffic for the job, so that the job can scale up (verb "create" on the subresource jobs/demand)';
+        : 'a node may not read or modify jobs; it may only create the subresource jobs/demand, which asks for a job to be scaled up when traffic arrives';
     case '/persistentvolumes':
       return volumeDenialReason(node, change);
     case '/nodes':

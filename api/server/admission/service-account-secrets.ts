@@ -30,7 +30,7 @@ export function populateServiceAccountSecret(call: Call, object: AnyObject): voi
     ? 'does not exist; create it, then update the Secret'
     : authorize(attributes, backend.grants).allowed
       ? undefined
-      : 'exists, but you do not have permission to create serviceaccounts/token for it';
+      : 'exists, but adding its token to a Secret requires permission to create serviceaccounts/token, which you do not have';
   if (problem !== undefined || !account?.uid) {
     call.warnings.push(
       `no token was added to the Secret: service account ${JSON.stringify(name)} ${problem}`,

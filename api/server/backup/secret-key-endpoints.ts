@@ -42,7 +42,10 @@ export async function handleSecretKeys(
       const added = parseKeys(request.body.toString(), 'the uploaded key file');
       if (added.length === 0) throw new ApiError('BadRequest', 'the uploaded key file contains no keys');
       await secretKeys.add(added);
-      logger.warn({ user: user.name, keys: added.map(({ id }) => id) }, 'imported Secret encryption keys');
+      logger.warn(
+        { user: user.name, keys: added.map(({ id }) => id) },
+        'imported the Secret encryption keys that a user uploaded',
+      );
       return jsonResponse(200, { added: added.map(({ id }) => id) });
     }
     if (method !== 'GET') throw methodNotAllowed(method);

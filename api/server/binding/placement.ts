@@ -33,7 +33,11 @@ export function placementOf(
   const held = taskAllocation(task);
   const obstacle = whyBoundLater(task);
   if (obstacle !== undefined)
-    throw conflict(names.Task, name, `${obstacle}; create it without spec.nodeName, then bind it`);
+    throw conflict(
+      names.Task,
+      name,
+      `${obstacle}; create it without spec.nodeName, then bind it to a node through the tasks/binding subresource`,
+    );
   const scheduled = { type: 'Scheduled', status: 'True' } as const;
   task.status.conditions = withCondition(task.status.conditions, scheduled, backend.clock.now());
   const key = keyOf(task);

@@ -78,7 +78,7 @@ export const probeFamilies: readonly Family<Probe>[] = [
   ),
   gauge(
     'gantry_probe_latency_seconds',
-    "Latency of the Probe's last successful check, in seconds.",
+    'Latency of the last successful uptime check by this Probe object, in seconds.',
     ({ status }) =>
       status.latencyMilliseconds === undefined ? undefined : status.latencyMilliseconds / 1000,
   ),

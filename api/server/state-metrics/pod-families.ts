@@ -158,12 +158,10 @@ export const podFamilies: readonly Family<Task>[] = [
   },
   gauges(
     'kube_pod_container_resource_requests',
-    'The number of requested request resource by a container.',
+    'The amount of a resource that a container requests.',
     (task) => resourceSamples(task, 'requests'),
   ),
-  gauges(
-    'kube_pod_container_resource_limits',
-    'The number of requested limit resource by a container.',
-    (task) => resourceSamples(task, 'limits'),
+  gauges('kube_pod_container_resource_limits', 'The limit of a container for a resource.', (task) =>
+    resourceSamples(task, 'limits'),
   ),
 ];

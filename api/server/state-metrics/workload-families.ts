@@ -291,7 +291,7 @@ export const cronJobFamilies: readonly Family<BatchCronJob>[] = [
   ),
   gauge(
     'kube_cronjob_status_active',
-    'Active holds pointers to currently running jobs.',
+    'The number of currently running jobs of the CronJob.',
     ({ status }) => status.active?.length ?? 0,
   ),
   gauge(

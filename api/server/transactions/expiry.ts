@@ -51,9 +51,12 @@ export class Expiry {
   }
 
   /**
-   * An object with a TTL is attached to a store lease, and that lease can disappear, for example in a
-   * restore. Returns a wrapper around `store` that fails a write with ServiceUnavailable if its lease is
-   * gone. The wrapper also discards the cached leases, so that a retry gets a new one.
+   * Wraps `store` so that a write can be retried successfully after failing on a missing lease.
+   *
+   * The store expires an object with a TTL, such as an Event, by attaching it to a lease (as in etcd). This
+   * class caches lease IDs, but a cached lease may no longer exist, for example after the store is restored
+   * from a backup. When a write fails for that reason, the wrapper clears the cache and throws
+   * ServiceUnavailable. The client's retry then gets a new lease.
    */
   over(store: WriteStore): WriteStore {
     return {

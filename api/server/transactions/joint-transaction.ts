@@ -42,8 +42,12 @@ export class JointTransaction implements WriteStore {
   }
 
   /**
-   * Records that one of the requests that share this transaction has finished or failed. A request may finish
-   * without writing anything.
+   * Tells the transaction to stop waiting for one of its writers. Each writer is one API operation, such as a
+   * create, in a batch that must be stored atomically.
+   *
+   * The commit waits until every writer has submitted a write or has ended. Call this once for each writer,
+   * even one that wrote nothing, or the others may wait forever. An outcome of `failed` aborts the
+   * uncommitted writes of all other writers.
    */
   end(outcome: 'done' | 'failed'): void {
     this.#writers--;

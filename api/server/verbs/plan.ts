@@ -108,7 +108,7 @@ function bindRequestOf(item: Fields, nodeField: string): PlannedBind {
   if (typeof lent !== 'boolean')
     throw new ApiError(
       'BadRequest',
-      'lent: must be true or false (whether the task runs on resources that other tasks request but do not use)',
+      'lent: must be true or false; true means that the task borrows resources that other tasks have requested but are not using',
     );
   return {
     ...taskOf(item),

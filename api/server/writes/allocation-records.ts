@@ -109,9 +109,9 @@ export class JointAllocationRecords extends AllocationRecords {
   }
 
   /**
-   * Does nothing, on purpose. This method normally saves a node's newly committed resource allocations, so
-   * that later transactions need not wait for the watch cache. An instance of this class is discarded after
-   * one transaction, so nothing would read the saved copy.
+   * Intentionally empty. The base class caches a node's allocation record after a commit, so that later
+   * transactions need not wait for the watch cache. An instance of this subclass serves only one transaction,
+   * so nothing would read the cached record.
    */
   override wrote(): void {}
 }

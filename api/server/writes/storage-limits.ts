@@ -91,9 +91,12 @@ export class StorageLimits {
   readonly #grants: Pick<Grants, 'of'>;
   readonly #clock: Clock;
   /**
-   * The state of the write rate limiter. For each namespace, it holds the monotonic time until which past
-   * writes have used up the allowed rate. For example, a burst of ten seconds' worth of writes sets this time
-   * to ten seconds in the future.
+   * Tracks each namespace's recent writes, to enforce its write rate limit. The value is a time on the
+   * monotonic clock, and each write moves it forward. For example, at a limit of 1 MiB/s, a 10 MiB write to
+   * an idle namespace sets it to 10 seconds from now.
+   *
+   * Writes are rejected while this time is more than `burstSeconds` in the future. For updates that do not
+   * make an object larger, the threshold is `shrinkingBurstSeconds`.
    */
   readonly #busyUntilMs = new Map<string, number>();
   #sweptMs = 0;

@@ -36,7 +36,7 @@ export const firstFit = {
       return 'node that is not autoscaled; preferred, because the autoscaler never removes it';
     const starts = jobStarts(snapshot, slot, joinedMs);
     if (starts.length === 0)
-      return `empty autoscaled node, joined at ${timestamp(joinedMs)}; empty nodes rank last so that they can be removed; among them, the oldest gets tasks first`;
+      return `empty autoscaled node, ranked after nodes in use so that the autoscaler can remove it; it joined at ${timestamp(joinedMs)}, and older empty nodes are preferred`;
     const jobs = starts.length === 1 ? '1 job,' : `${starts.length} jobs, the oldest`;
     return `autoscaled node that has ${jobs} running since ${timestamp(Math.min(...starts))}; nodes with more and older jobs score higher, because they are likely to stay in use longer`;
   },

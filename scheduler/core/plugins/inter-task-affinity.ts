@@ -152,13 +152,14 @@ function dimension(topologyKey: string, amountOf: Dimension['amountOf']): Dimens
 }
 
 /**
- * Builds the counters that apply the affinity and anti-affinity rules of already placed tasks to the pending
- * task. For example, if a placed task has zone anti-affinity against the pending task, the counter is nonzero
- * for its zone, and the filter rejects that zone.
+ * Lets the affinity and anti-affinity rules of already placed tasks affect where the pending task goes.
+ * `terms` lists those of their rules that select the pending task.
  *
- * `terms` lists the placed tasks' rules that select the pending task. `amount` says how much one such rule
- * counts: 1 when filtering, and the rule's weight when scoring. Rules with the same topology key share a
- * counter.
+ * Returns one counter definition for each topology key in `terms`. The counter for the zone key, for example,
+ * counts in each zone how many such rules the tasks in that zone have. If a task in zone a has anti-affinity
+ * against the pending task, the count for zone a is nonzero, and the filter rejects that zone.
+ *
+ * `amount` gives what one rule adds to the count: 1 when filtering, and the rule's weight when scoring.
  */
 function heldDimensions(
   terms: readonly PlacedTaskTerm[],

@@ -99,7 +99,7 @@ export const topologySpread = {
     rules
       .map(
         ({ topologyKey }, at) =>
-          `${ledger.counts[at]?.sumAt(slot) ?? 'no'} matching tasks in the same ${topologyKey}`,
+          `the topology spread constraint selects ${ledger.counts[at]?.sumAt(slot) ?? 'no'} tasks in the same ${topologyKey} as this node (fewer is better)`,
       )
       .join(', '),
 

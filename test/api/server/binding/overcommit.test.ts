@@ -84,7 +84,7 @@ describe('a task on reclaimed resources', () => {
     expect({ status, message: body.message }).toEqual({
       status: 400,
       message:
-        'lent: must be true or false (whether the task runs on resources that other tasks request but do not use)',
+        'lent: must be true or false; true means that the task borrows resources that other tasks have requested but are not using',
     });
   });
 });

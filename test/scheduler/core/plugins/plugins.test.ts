@@ -84,7 +84,7 @@ describe('score explanations', () => {
           },
         ],
       },
-      `2 matching tasks in the same ${zone}`,
+      `the topology spread constraint selects 2 tasks in the same ${zone} as this node (fewer is better)`,
     ],
     [
       'InterTaskAffinity',
