@@ -50,6 +50,8 @@ export class NodeSummaries {
    */
   of(node: Node): Promise<NodeSummary | undefined> {
     const { name } = node.metadata;
+    // Cache nothing for a node whose agent has not reported its port yet. It may do so at any moment.
+    if (node.status.daemonEndpoints?.kubeletEndpoint?.Port === undefined) return Promise.resolve(undefined);
     const kept = this.#cached.get(name);
     if (kept) return kept;
     const asked = this.#fetch(node);

@@ -116,3 +116,10 @@ describe('metrics.k8s.io', () => {
     expect(document.paths['/apis/metrics.k8s.io/v1beta1/nodes'].post).toBeUndefined();
   });
 });
+
+it('reports the usage of a new node as soon as its agent has an address', async () => {
+  await server.post('/api/v1/nodes', { metadata: { name: 'new' } });
+  expect((await server.get(`${api}/nodes/new`)).status).toBe(404);
+  await addNode('new', '10.0.0.4', []);
+  expect((await server.get(`${api}/nodes/new`)).status).toBe(200);
+});
