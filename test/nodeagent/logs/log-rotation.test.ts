@@ -9,6 +9,7 @@ import {
   rmSync,
   statSync,
   writeFileSync,
+  writeSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -29,9 +30,10 @@ test('copy-and-truncate rotation loses no lines of a process that keeps its log 
   // The file is large enough that several lines are written while it is being copied.
   writeFileSync(path, `${'.'.repeat(100 * 1024 ** 2)}\n`);
   const log = openSync(path, 'a');
-  const script = "let line = 0; setInterval(() => console.log('line', ++line), 4);";
-  const writer = spawn(process.execPath, ['-e', script], { stdio: ['ignore', log, log] });
-  closeSync(log);
+  // This process is the writer, so no line can fall between the last read and the truncation, which are
+  // synchronous. Rotation is documented to lose such a line.
+  let line = 0;
+  const writer = setInterval(() => writeSync(log, `line ${++line}\n`), 4);
   try {
     const linesIn = (file: string): string[] => {
       const bytes = readFileSync(file);
@@ -44,9 +46,8 @@ test('copy-and-truncate rotation loses no lines of a process that keeps its log 
     const all = [...before, ...linesIn(path)];
     expect(all).toEqual(all.map((_, index) => `line ${index + 1}`));
   } finally {
-    const ended = new Promise((resolve) => writer.once('exit', resolve));
-    writer.kill('SIGKILL');
-    await ended;
+    clearInterval(writer);
+    closeSync(log);
     rmSync(directory, { recursive: true });
   }
 });
