@@ -45,7 +45,7 @@ async function report(updatedReplicas: number, reason: string): Promise<void> {
 
 test('apply --wait and rollout status report each step until all tasks are up to date', async () => {
   const onOut = (soFar: string): void => {
-    if (soFar.endsWith('controller\n')) void report(1, 'TasksUpdating');
+    if (soFar.endsWith('latest spec\n')) void report(1, 'TasksUpdating');
     if (soFar.endsWith('old\n')) void report(2, 'NewTasksAvailable');
   };
   const { code, out } = await line.gantry('apply -f - --wait', { stdin: manifest, onOut });
@@ -193,7 +193,7 @@ test('apply --wait fails when what it applied is rolled back', async () => {
     await reportReverted();
   };
   const onOut = (soFar: string): void => {
-    if (soFar.endsWith('controller\n')) void revert();
+    if (soFar.endsWith('latest spec\n')) void revert();
   };
   const stdin = manifest.replace('sleep', 'slep');
   const { code, err } = await line.gantry('apply -f - --wait', { stdin, onOut });

@@ -33,7 +33,7 @@ it.each<[object, string | undefined, string]>([
   ],
   [
     { retry: { attempts: 2 }, timeouts: { request: '2s', backendRequest: '1s' } },
-    'could exceed timeouts.request',
+    'could take longer than timeouts.request',
     ':retry-2',
   ],
   [{ sessionPersistence: { type: 'Cookie' } }, 'sessionPersistence, which is not supported', ''],

@@ -93,7 +93,7 @@ describe('a gang that must stay within one rack', () => {
     const gang = { minMember: 2, topologyKey: 'kubernetes.io/hostname' };
     const members = [1, 2].map((at) => taskOf(`g-${at}`, { job: 'g', gang, ports: [{ containerPort: 80 }] }));
     const [first] = planTasks({ nodes: [nodeOf('a1'), nodeOf('a2')], tasks: [] }, members);
-    expect(first).toMatchObject({ explanation: { message: expect.stringContaining('no single') } });
+    expect(first).toMatchObject({ explanation: { message: expect.stringContaining('no group of nodes') } });
   });
 
   it('does not consider racks whose tasks it cannot preempt', () => {

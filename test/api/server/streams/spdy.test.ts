@@ -83,7 +83,7 @@ describe('header compression', () => {
     ['a thousand headers', Buffer.concat([words(1000), Buffer.alloc(8000)])],
   ])('refuses %s', async (_case, bytes) => {
     const block = await new HeaderPacker().packBytes(bytes);
-    expect(() => new HeaderReader().read(block)).toThrow(/headers/);
+    expect(() => new HeaderReader().read(block)).toThrow(/headers|header block/);
   });
 });
 
