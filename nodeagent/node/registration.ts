@@ -9,6 +9,7 @@ import { hasReason } from '../../api/meta/api-error.ts';
 import type { Client } from '../../client/client.ts';
 import { Informer } from '../../client/informer.ts';
 import { type Clock, systemClock } from '../../lib/clock.ts';
+import { messageOf } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
 import {
@@ -40,6 +41,8 @@ export class Registration {
   readonly #node: Informer<Node>;
   readonly #status: Loop;
   #isDeleted = false;
+  /** The Forbidden errors that have been logged, so that each is logged only once. */
+  readonly #refusals = new Set<string>();
 
   constructor(options: RegistrationOptions) {
     this.#clock = options.clock ?? systemClock;
@@ -108,25 +111,25 @@ export class Registration {
   }
 
   /**
-   * Updates the Node object to match the agent's configuration: resets labels that differ, and adds missing
-   * taints and a missing task CIDR.
-   *
-   * After registration, the API server lets an agent change only a few well-known labels. Resetting a label
-   * that an administrator has edited therefore fails with Forbidden. That error is ignored, so that the
-   * administrator's value stays.
+   * Adds the labels, taints and task CIDR from the agent's configuration that the Node object lacks. As in
+   * Kubernetes, an agent may set most labels only when it creates its Node, so an administrator's later
+   * edits stay. Metadata and spec are patched separately, so that a forbidden label does not block a taint.
    */
   async #mark(node: Node): Promise<void> {
     const { client, identity, logger } = this.#options;
-    const marks = missingNodeFields(node, identity);
-    if (!marks) return;
-    try {
-      await client.patch(Node, { name: identity.name }, { type: 'merge', body: marks });
-    } catch (error) {
-      if (!hasReason(error, 'Forbidden')) throw error;
-      logger.debug(
-        { node: identity.name, err: error },
-        "the API server does not allow the agent to update its Node's labels, possibly because an administrator edited a label that the agent set at registration; keeping the current labels",
-      );
+    for (const [part, fields] of Object.entries(missingNodeFields(node, identity) ?? {})) {
+      try {
+        await client.patch(Node, { name: identity.name }, { type: 'merge', body: { [part]: fields } });
+      } catch (error) {
+        if (!hasReason(error, 'Forbidden')) throw error;
+        const problem = messageOf(error);
+        if (this.#refusals.has(problem)) continue;
+        this.#refusals.add(problem);
+        logger.warn(
+          { node: identity.name, err: error },
+          "cannot apply the agent's settings to its existing Node; an administrator can set labels with 'gantry label'",
+        );
+      }
     }
   }
 
