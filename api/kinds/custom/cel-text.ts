@@ -55,7 +55,9 @@ function shown(value: unknown): string {
 
 function whole(value: unknown): bigint {
   if (typeof value !== 'bigint')
-    throw new Error('format() requires an integer for %d, %b, %o, %x or %X, but got a value of another type');
+    throw new Error(
+      'format() got a value of the wrong type for %d, %b, %o, %x or %X; an integer always works',
+    );
   return value;
 }
 

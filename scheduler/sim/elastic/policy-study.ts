@@ -90,7 +90,7 @@ const policies: Readonly<Record<string, MakePolicy>> = {
   Fenzo: (fork, profile) => new FenzoPolicy(fork, profile),
   'Cluster Autoscaler': (fork, profile) => new ClusterAutoscalerPolicy(fork, profile),
   Karpenter: (fork, profile) => new KarpenterPolicy(fork, profile),
-  'Karpenter, batch marked do-not-disrupt': (fork, profile) => new KarpenterPolicy(fork, profile, isService),
+  'Karpenter, batch work marked': (fork, profile) => new KarpenterPolicy(fork, profile, isService),
 };
 
 /** Runs every policy on the trace. Throws ApiError BadRequest if no task fits on any machine. */

@@ -34,7 +34,7 @@ describe('a study of policies', () => {
       'Fenzo',
       'Cluster Autoscaler',
       'Karpenter',
-      'Karpenter, batch marked do-not-disrupt',
+      'Karpenter, batch work marked',
     ]);
     const of = (name: string) => rows.find(({ policy }) => policy === name)!;
     expect(of('Gantry, idleAfter 1m').ended).toBe(0);
