@@ -111,9 +111,10 @@ export class Registration {
   }
 
   /**
-   * Adds the labels, taints and task CIDR from the agent's configuration that the Node object lacks. As in
-   * Kubernetes, an agent may set most labels only when it creates its Node, so an administrator's later
-   * edits stay. Metadata and spec are patched separately, so that a forbidden label does not block a taint.
+   * Adds what the Node object lacks: the agent's labels, its task CIDR, and the taint of a node that runs
+   * tasks without containers. As in Kubernetes, an agent may set most labels only when it creates its Node,
+   * so an administrator's later edits stay. Metadata and spec are patched separately, so that a forbidden
+   * label does not block the taint.
    */
   async #mark(node: Node): Promise<void> {
     const { client, identity, logger } = this.#options;

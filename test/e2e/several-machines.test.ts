@@ -202,11 +202,10 @@ it('a revoked admin.kubeconfig is rejected by the API server and by agents, and 
 
 it('running join again applies a new address and new agent flags', async () => {
   await second.changeAddress(44);
-  // The agent may not add this label to its existing Node, which must not keep it from adding the taint.
-  const flags = ['--agent-flag', 'labels=rack=b', '--agent-flag', 'taints=slow=disk:PreferNoSchedule'];
-  await second.run('join', '--address', second.address, ...flags);
-  const { spec, status } = JSON.parse((await first.gantry('get', 'node', 'n2', '-o', 'json')).stdout);
-  expect(spec.taints).toContainEqual(expect.objectContaining({ key: 'slow', value: 'disk' }));
+  const zone = 'topology.kubernetes.io/zone';
+  await second.run('join', '--address', second.address, '--agent-flag', `labels=${zone}=b`);
+  const { metadata, status } = JSON.parse((await first.gantry('get', 'node', 'n2', '-o', 'json')).stdout);
+  expect(metadata.labels).toMatchObject({ [zone]: 'b' });
   expect(status.addresses).toContainEqual({ type: 'InternalIP', address: second.address });
 });
 

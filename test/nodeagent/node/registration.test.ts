@@ -21,7 +21,7 @@ afterEach(async () => {
   await cluster.stop();
 });
 
-async function start(client: Client = nodeClient()): Promise<void> {
+async function start(client: Client = nodeClient(), driver: 'oci' | 'unconfined' = 'oci'): Promise<void> {
   registration = new Registration({
     client,
     identity: {
@@ -32,7 +32,7 @@ async function start(client: Client = nodeClient()): Promise<void> {
       allocatable: { cpu: '1' },
       capacity: { cpu: '1' },
       nodeInfo: await nodeInfo('oci'),
-      driver: 'oci',
+      driver,
       driverReason: 'it works',
     },
     observe: async () => ({ conditions: [], images: [] }),
@@ -56,6 +56,16 @@ async function node(of = cluster): Promise<Node | undefined> {
 }
 
 const isReported = async (): Promise<boolean> => (await node())?.status?.capacity?.['cpu'] === '1';
+
+it('a label that the agent may not set does not keep it from tainting an unconfined node', async () => {
+  await cluster.client.create(Node, { metadata: { ...key, labels: { disk: 'hdd' } } });
+  await start(nodeClient(), 'unconfined');
+  await cluster.until(isReported);
+  expect(await node()).toMatchObject({
+    metadata: { labels: { disk: 'hdd' } },
+    spec: { taints: expect.arrayContaining([expect.objectContaining({ key: 'gantry.dev/unconfined' })]) },
+  });
+});
 
 it('the agent reports its status even if the API server rejects labels that an operator changed', async () => {
   await cluster.client.create(Node, {
