@@ -11,10 +11,10 @@ import { CertificateSigningRequest } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import {
   generateKeys,
-  literalName,
   loadX509,
   privateKeyPem,
   signingAlgorithm,
+  subjectOf,
 } from '../../api/meta/certificates/x509.ts';
 import { conditionOf, isConditionTrue } from '../../api/meta/conditions.ts';
 import { type Clock, sleep, systemClock } from '../../lib/clock.ts';
@@ -129,14 +129,13 @@ export async function requestCertificate(
 export async function createRequest(
   wanted: CertificateSpec,
 ): Promise<{ keyPem: string; requestPem: string }> {
-  const { commonName, organizations = [], hosts = [] } = wanted;
+  const { hosts = [] } = wanted;
   const x509 = await loadX509();
   const keys = await generateKeys();
   const names = hosts.map((host) => ({ type: isIP(host) ? ('ip' as const) : ('dns' as const), value: host }));
-  const subject = [...organizations.map((organization) => ({ O: [organization] })), { CN: [commonName] }];
   const request = await x509.Pkcs10CertificateRequestGenerator.create(
     {
-      name: literalName(x509, subject),
+      name: subjectOf(x509, wanted),
       keys,
       signingAlgorithm,
       extensions: names.length > 0 ? [new x509.SubjectAlternativeNameExtension(names)] : [],

@@ -38,6 +38,14 @@ export function literalName(x509: X509, name: JsonName): Name {
   return new x509.Name(name.map((part) => Object.assign({}, ...Object.entries(part).map(attribute))));
 }
 
+/** Builds the subject of a certificate for a user or host. The organizations are the user's groups. */
+export function subjectOf(
+  x509: X509,
+  { commonName, organizations = [] }: { commonName: string; organizations?: readonly string[] | undefined },
+): Name {
+  return literalName(x509, [...organizations.map((group) => ({ O: [group] })), { CN: [commonName] }]);
+}
+
 /** Returns a random 16-byte serial number that is positive and has no leading zero, as RFC 5280 requires. */
 export function serialNumber(): string {
   const bytes = randomBytes(16);

@@ -4,18 +4,18 @@
  */
 import { generateKeyPairSync, webcrypto } from 'node:crypto';
 import { isIP } from 'node:net';
-import type { Extension, JsonName } from '@peculiar/x509';
+import type { Extension } from '@peculiar/x509';
 import { systemClock } from '../../../lib/clock.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import { backdateMs, certificatesIn, chainOf } from '../../meta/certificates/certificate.ts';
 import {
   generateKeys,
   keyAlgorithm,
-  literalName,
   loadX509,
   privateKeyPem,
   serialNumber,
   signingAlgorithm,
+  subjectOf,
   type X509,
 } from '../../meta/certificates/x509.ts';
 
@@ -46,7 +46,7 @@ export async function createCertificateAuthority(commonName = 'gantry-ca'): Prom
     {
       ...validity(authorityYears * 365),
       serialNumber: serialNumber(),
-      name: literalName(x509, [{ CN: [commonName] }]),
+      name: subjectOf(x509, { commonName }),
       keys,
       signingAlgorithm,
       extensions: [
@@ -81,7 +81,7 @@ export async function issueCertificate(authority: KeyPair, request: CertificateR
     {
       ...validity(request.days),
       serialNumber: serialNumber(),
-      subject: literalName(x509, subjectOf(request)),
+      subject: subjectOf(x509, request),
       issuer: issuer.subjectName,
       publicKey: keys.publicKey,
       signingKey: await importSigningKey(x509, authority.keyPem),
@@ -96,10 +96,6 @@ export async function issueCertificate(authority: KeyPair, request: CertificateR
   );
   const certPem = `${certificate.toString('pem')}\n${chainOf(authority.certPem)}`;
   return { certPem, keyPem: await privateKeyPem(x509, keys) };
-}
-
-function subjectOf({ commonName, organizations = [] }: CertificateRequest): JsonName {
-  return [...organizations.map((organization) => ({ O: [organization] })), { CN: [commonName] }];
 }
 
 function leafExtensions(x509: X509, { usage, hosts = [] }: CertificateRequest): Extension[] {
