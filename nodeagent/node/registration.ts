@@ -4,6 +4,7 @@
  *
  * Invariant: a deleted Node is not registered again until its agent restarts or a user recreates the object.
  */
+import { isDeepStrictEqual } from 'node:util';
 import { Node } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import type { Client } from '../../client/client.ts';
@@ -119,6 +120,7 @@ export class Registration {
   async #mark(node: Node): Promise<void> {
     const { client, identity, logger } = this.#options;
     for (const [part, fields] of Object.entries(missingNodeFields(node, identity) ?? {})) {
+      if (isDeepStrictEqual(fields, {})) continue;
       try {
         await client.patch(Node, { name: identity.name }, { type: 'merge', body: { [part]: fields } });
       } catch (error) {
