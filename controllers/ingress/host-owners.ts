@@ -40,7 +40,7 @@ export class HostOwners {
    * wildcard host to the Ingresses that have it in `spec.rules`. Only Ingresses from the namespace that
    * listed the wildcard first are included.
    *
-   * A wildcard that appears only in `spec.tls` blocks nobody, because teams often share a wildcard
+   * A wildcard that appears only in `spec.tls` reserves no hosts, because teams often share a wildcard
    * certificate.
    */
   readonly #wildcardRules = new Map<string, HostClaim[]>();

@@ -9,7 +9,7 @@
  * - `endpoint_ID` selects one endpoint of a Service with session affinity. The set `clients_ID` holds that
  *   endpoint's clients until they time out.
  * - `use` counts packets to Services whose jobs can scale to zero (service-use.ts).
- * - `waker` guards the agent's stand-in ports for Services that are scaled to zero (waker.ts). Clients may
+ * - `waker` guards the agent's own ports for Services that are scaled to zero (waker.ts). Clients may
  *   reach those ports only through a Service address.
  * - `unreachable` immediately rejects connections to Services without endpoints.
  */

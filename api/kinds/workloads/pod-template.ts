@@ -110,8 +110,8 @@ function withoutGantryOnlyChecks(spec: Pod['spec']): Pod['spec'] {
     ...rest,
     ...(image === undefined ? {} : { image: image.trim() }),
     ...(securityContext ? { securityContext: { ...securityContext, capabilities: undefined } } : {}),
-    // Kubernetes accepts mount paths that Gantry's validator rejects, so validate a hex-encoded stand-in for
-    // each path. The stand-in is always a valid path. Equal paths get equal stand-ins, so duplicates are
+    // Kubernetes accepts mount paths that Gantry's validator rejects, so validate a hex-encoded substitute
+    // for each path. A substitute is always valid. Equal paths get equal substitutes, so duplicates are
     // still reported.
     volumeMounts: volumeMounts?.map((mount) => ({
       ...mount,

@@ -98,7 +98,7 @@ async function create(
   if (generated) call.audit.name = object.metadata.name;
   const more = review && object.metadata.annotations?.[podAnnotation];
   validateObject(served, object);
-  // Put back the gantry.dev/pod annotation. The validation step above strips it from a new Task, because
+  // Restore the gantry.dev/pod annotation. The validation step above strips it from a new Task, because
   // clients may not set it. Here it comes from admission instead: mutating webhooks see the Task as a Pod,
   // and any Pod-only fields that they set are stored in this annotation.
   if (more !== undefined)
