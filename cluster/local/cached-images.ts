@@ -2,17 +2,15 @@
  * Preloads the image cache that is shared by the nodes of a local cluster. `gantry up` builds a busybox image
  * from the host's busybox binary and adds it to the cache. The examples can then run without a registry.
  */
-import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { buildBusyboxImage } from '../../nodeagent/images/archives/busybox-image.ts';
 import { loadImage } from '../../nodeagent/images/archives/image-load.ts';
 import { findImage } from '../../nodeagent/images/image-store.ts';
+import { findProgram } from '../host/find-program.ts';
 import type { ClusterHome } from './cluster-home.ts';
 
-const busyboxBinaries = ['/bin/busybox', '/usr/bin/busybox'];
-
 export async function prepareImages(home: ClusterHome): Promise<void> {
-  const binary = busyboxBinaries.find((file) => existsSync(file));
+  const binary = findProgram('busybox');
   if (!binary || (await findImage(home.images, 'busybox'))) return;
   const archive = home.path('busybox.tar');
   await buildBusyboxImage({ binary, archive });

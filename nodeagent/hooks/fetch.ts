@@ -10,6 +10,7 @@ import { join } from 'node:path';
 import { messageOf } from '../../lib/errors.ts';
 import type { StartHook } from './hook.ts';
 import { isPlainProcess } from './hook.ts';
+import { nodeRuntime } from './node-runtime.ts';
 
 const fetchName = 'gantry-fetch';
 const ownPrograms = new Map([
@@ -36,12 +37,13 @@ export const fetchHook: StartHook = async (start) => {
     spec.args = [programs.node, join(programs.directory, program), ...words];
     return undefined;
   }
+  const runtime = await nodeRuntime(programs.node, place);
   spec.mounts = [
     ...(spec.mounts ?? []),
-    { source: programs.node, destination: `${place}/node`, readOnly: true },
+    ...runtime.mounts,
     { source: programs.directory, destination: `${place}/programs`, readOnly: true },
   ];
-  spec.args = [`${place}/node`, `${place}/programs/${program}`, ...words];
+  spec.args = [...runtime.command, `${place}/programs/${program}`, ...words];
   if (name !== fetchName || !words.includes('--cache')) return undefined;
   const cache = await node.fetchCaches?.open(record.task).catch((error: unknown) => {
     const message = `the node's download cache is unavailable, so ${fetchName} downloads the task's files without caching them: ${messageOf(error)}`;

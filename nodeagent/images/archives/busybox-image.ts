@@ -1,15 +1,13 @@
-/**
- * Builds an image from the host's busybox binary, so that examples and tests can run without a registry. The
- * binary must be statically linked.
- */
+/** Builds an image from the host's busybox binary, so that examples and tests can run without a registry. */
 import { chmod, copyFile, mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { runCommand } from '../../command.ts';
+import { copySharedLibraries } from '../../shared-libraries.ts';
 import { buildImage } from './image-build.ts';
 
 export interface BusyboxImageOptions {
-  /** Path of a static busybox. */
+  /** The path of busybox. If it is dynamically linked, the image gets its libraries too. */
   binary: string;
   /** The path of the OCI archive (a tar file) to write. */
   archive: string;
@@ -58,6 +56,7 @@ async function makeRootfs(root: string, binary: string): Promise<void> {
   await writeFile(join(root, 'etc/group'), 'root:x:0:\nnogroup:x:65534:\n');
   await copyFile(binary, join(root, 'bin/busybox'));
   await chmod(join(root, 'bin/busybox'), 0o755);
+  await copySharedLibraries(binary, root);
   const applets = (await runCommand(binary, ['--list'])).split('\n').filter(Boolean);
   // Skip the "busybox" applet: its symlink would replace the binary with a link to itself.
   for (const applet of applets) if (applet !== 'busybox') await symlink('busybox', join(root, 'bin', applet));

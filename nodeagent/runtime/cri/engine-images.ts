@@ -6,7 +6,7 @@
  * from the store, it is removed from the engine too.
  */
 import { createHash } from 'node:crypto';
-import { mkdtemp, rm, symlink } from 'node:fs/promises';
+import { copyFile, mkdir, mkdtemp, rm, symlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { ApiError } from '../../../api/meta/api-error.ts';
@@ -17,6 +17,7 @@ import { runCommand } from '../../command.ts';
 import { buildImage } from '../../images/archives/image-build.ts';
 import { withArchive } from '../../images/archives/image-export.ts';
 import { imageAt } from '../../images/image-store.ts';
+import { copySharedLibraries } from '../../shared-libraries.ts';
 import { makeSkeleton } from '../oci/root-filesystem.ts';
 import { pauseCommand } from '../shared-processes.ts';
 import { skeletonImage } from './containerd.ts';
@@ -81,7 +82,11 @@ export class EngineImages {
         // Pod sandboxes run their pause process from this image, which needs busybox. The image is also the
         // root file system of containers that specify no image, and those containers should not see busybox.
         // So put it in /usr, where the mount of the host's /usr hides it in those containers.
-        await runCommand('sh', ['-c', 'cp -L "$(command -v busybox)" "$0"', join(root, 'usr/busybox')]);
+        const busybox = (await runCommand('sh', ['-c', 'command -v busybox'])).trim();
+        await copyFile(busybox, join(root, 'usr/busybox'));
+        // The skeleton's /lib and /lib64 are links to these directories.
+        for (const name of ['usr/lib', 'usr/lib64']) await mkdir(join(root, name), { mode: 0o755 });
+        await copySharedLibraries(busybox, root);
         await symlink('busybox', join(root, 'usr/sh'));
         await symlink('busybox', join(root, 'usr/sleep'));
         const config = pauseCommand('/usr').flatMap((word) => ['--config.cmd', word]);
