@@ -1,7 +1,7 @@
 #!/bin/sh
-# Installs the system packages that Gantry's components need. Without root or apt-get, prints the install command.
+# Installs the system packages that Gantry's components need. Without root or apt-get, names what is missing.
 #
-#   system-packages.sh [node] [cri] [etcd] [test]      default: all of them
+#   system-packages.sh [--list] [node] [cri] [etcd] [test]      default: all of them
 #
 #   node  the container runtime: runc, conmon, and the tools for images, networking and cgroups
 #   cri   containerd, for `gantry up --driver cri`
@@ -9,16 +9,38 @@
 #   test  test dependencies: kubectl (any installed version is accepted), user-mode Linux (for cgroup v2
 #         and systemd), an image registry, curl, a browser, a Java runtime, an ACME server, Redis
 #
-# Used by `gantry up`, `npm test` and CI. Exits immediately and prints nothing if all packages are installed.
+#   --list  install nothing; print "PROGRAM PACKAGE" for each program of the sets
+#
+# Used by `gantry up`, `server`, `join`, `upgrade` and `doctor`, `npm test` and CI. Exits immediately and prints
+# nothing if all packages are installed.
 set -eu
+list=""
+if [ "${1:-}" = --list ]; then list=1; shift; fi
 [ $# -gt 0 ] || set -- node cri etcd test
 
-missing=""
-need() { # need COMMAND PACKAGE
-  command -v "$1" >/dev/null 2>&1 || missing="$missing $2"
+# Keep the CNI directories in step with nodeagent/network/cni-plugins.ts.
+installed() {
+  case "$1" in
+    cni/*)
+      for directory in /usr/lib/cni /usr/libexec/cni /opt/cni/bin; do
+        if [ -x "$directory/${1#cni/}" ]; then return 0; fi
+      done
+      return 1
+      ;;
+    *) command -v "$1" >/dev/null 2>&1 ;;
+  esac
 }
 
-PATH="$PATH:/usr/sbin:/sbin:/usr/lib/google-cloud-sdk/bin"
+programs="" packages="" services=""
+need() { # need PROGRAM PACKAGE [SERVICE that the package starts]
+  if [ -n "$list" ]; then
+    echo "$1 $2"
+  elif ! installed "$1"; then
+    programs="$programs $1" packages="$packages $2" services="$services${3:+ $3}"
+  fi
+}
+
+PATH="$PATH:/usr/local/sbin:/usr/sbin:/sbin:/usr/lib/google-cloud-sdk/bin"
 for set in "$@"; do
   case "$set" in
     node)
@@ -32,49 +54,90 @@ for set in "$@"; do
       need nft nftables
       need conntrack conntrack
       need iptables iptables
-      need /usr/lib/cni/bridge containernetworking-plugins
+      need cni/bridge containernetworking-plugins
       need socat socat
       need sysctl procps
       need zstd zstd
       need xz xz-utils
-      need haproxy haproxy
+      need haproxy haproxy haproxy
       ;;
+    # containerd.service stays as the package sets it up: it takes no port, and Docker depends on it.
     cri) need containerd containerd ;;
-    etcd) need etcd etcd-server ;;
+    etcd) need etcd etcd-server etcd ;;
     test)
       need kubectl kubernetes-client
       need linux.uml user-mode-linux
-      need docker-registry docker-registry
+      need docker-registry docker-registry docker-registry
       need curl curl
       need chromium chromium
       need java default-jre-headless
       need pebble pebble
-      need redis-server redis-server
+      need redis-server redis-server redis-server
       need modprobe kmod
       need systemctl systemd
       ;;
     *) echo "system-packages.sh: unknown set '$set' (known: node, cri, etcd, test)" >&2; exit 2 ;;
   esac
 done
-[ -n "$missing" ] || exit 0
+[ -n "$packages" ] || exit 0
 
-line="apt-get install -y --no-install-recommends$missing"
-if [ "$(id -u)" = 0 ] && command -v apt-get >/dev/null 2>&1; then
-  echo "gantry: installing Debian packages, which can take a minute:$missing" >&2
-  export DEBIAN_FRONTEND=noninteractive
-  log=$(mktemp)
-  # A fresh machine has no package lists yet, so if the first attempt fails, update them and retry.
-  # shellcheck disable=SC2086
-  if ! apt-get install -y -qq --no-install-recommends $missing >"$log" 2>&1; then
-    if ! { apt-get update -qq && apt-get install -y -qq --no-install-recommends $missing; } >"$log" 2>&1; then
-      tail -n 15 "$log" >&2
-      echo "gantry: could not install:$missing" >&2
-      exit 1
-    fi
-  fi
-  rm -f "$log"
-  exit 0
+if ! command -v apt-get >/dev/null 2>&1; then
+  echo "gantry: missing programs:$programs" >&2
+  echo "gantry: install them with this system's package manager" >&2
+  exit 3
 fi
-echo "gantry: missing system packages:$missing" >&2
-echo "gantry: install them as root:  $line" >&2
-exit 3
+
+has_systemd() { [ -d /run/systemd/system ]; }
+
+# Gantry runs these programs itself, and a package's own service would take their ports. A service that
+# exists before the package is installed belongs to the user, and is left alone.
+new_services=""
+for service in $services; do
+  if [ -x "/etc/init.d/$service" ] && ! command -v systemctl >/dev/null 2>&1; then continue; fi
+  [ -n "$(systemctl list-unit-files --no-legend "$service.service" 2>/dev/null)" ] ||
+    new_services="$new_services $service"
+done
+
+if [ "$(id -u)" != 0 ]; then
+  mask=""
+  if [ -n "$new_services" ] && has_systemd; then mask="systemctl mask$new_services && "; fi
+  echo "gantry: missing system packages:$packages" >&2
+  echo "gantry: install them as root:  ${mask}apt-get install -y --no-install-recommends$packages" >&2
+  exit 3
+fi
+
+echo "gantry: installing Debian packages, which can take a minute:$packages" >&2
+# A mask, unlike a disabled unit, keeps the service from starting during this installation and after every
+# upgrade of the package. It comes first, so that an interrupted installation leaves no service enabled.
+masked=""
+if [ -n "$new_services" ] && command -v systemctl >/dev/null 2>&1; then
+  # shellcheck disable=SC2086
+  if systemctl --quiet mask $new_services; then
+    masked=$new_services
+    echo "gantry: masked the packages' own services, because Gantry runs these programs itself:$masked" >&2
+  fi
+fi
+
+# Ubuntu's needrestart would restart the services of the machine after the installation.
+export DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1
+log=$(mktemp)
+trap 'rm -f "$log"' EXIT
+# On a machine that has just booted, automatic updates often hold the package lock.
+# shellcheck disable=SC2086
+install() { apt-get install -y -qq --no-install-recommends -o DPkg::Lock::Timeout=300 $packages; }
+# A fresh machine has no package lists yet, so if the first attempt fails, update them and retry.
+if ! install >"$log" 2>&1 && ! { apt-get update -qq && install; } >"$log" 2>&1; then
+  tail -n 15 "$log" >&2
+  echo "gantry: could not install:$packages" >&2
+  # Each service has the name of its program.
+  for service in $masked; do installed "$service" || systemctl --quiet unmask "$service"; done
+  exit 1
+fi
+
+# Other init systems have no masks.
+if [ -z "$masked" ]; then
+  for service in $new_services; do
+    [ -x "/etc/init.d/$service" ] || continue
+    { update-rc.d "$service" disable && invoke-rc.d "$service" stop; } >"$log" 2>&1 || tail -n 5 "$log" >&2
+  done
+fi

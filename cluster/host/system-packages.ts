@@ -1,20 +1,30 @@
 /** Installs the system packages that a node or an etcd member needs. */
+import { join } from 'node:path';
 import { execa } from 'execa';
 import { ApiError } from '../../api/meta/api-error.ts';
+import { packageRoot } from './package-root.ts';
+
+/** The install script of this Gantry installation. */
+export const packagesScript = join(packageRoot, 'cluster/system-packages.sh');
 
 /**
- * Installs the named package sets by running `script` (cluster/system-packages.sh). Throws ApiError
- * ServiceUnavailable if packages are still missing afterwards.
+ * Installs the named package sets by running `script` (cluster/system-packages.sh). Returns whether it had to
+ * install anything. Throws ApiError ServiceUnavailable if packages are still missing afterwards.
  */
-export async function installPackages(script: string, sets: readonly string[]): Promise<void> {
+export async function installPackages(script: string, sets: readonly string[]): Promise<boolean> {
   // Do not run the install script if no package sets are requested. Without arguments, the script would
   // install all of them.
-  if (sets.length === 0) return;
+  if (sets.length === 0) return false;
   // Pass stderr through, so that the user sees the installation progress.
-  const { exitCode } = await execa('sh', [script, ...sets], { reject: false, stderr: 'inherit' });
+  const { exitCode, stderr } = await execa('sh', [script, ...sets], {
+    reject: false,
+    stderr: ['pipe', 'inherit'],
+  });
   if (exitCode !== 0)
     throw new ApiError(
       'ServiceUnavailable',
-      `required system packages are missing; install the packages listed above and try again${sets.includes('node') ? ", or use 'gantry up --driver unconfined' to run tasks without containers" : ''}`,
+      `required system packages are missing; install the packages listed above and try again${sets.includes('node') ? ', or pass --driver unconfined to run tasks without containers' : ''}`,
     );
+  // The script prints nothing if all packages are installed.
+  return stderr !== '';
 }

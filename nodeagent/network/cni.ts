@@ -2,14 +2,10 @@
  * Runs CNI plugins (github.com/containernetworking/cni, spec 1.0.0). A plugin reads the command and container
  * from its environment and its configuration from stdin, and prints a result or an error.
  */
-import { join } from 'node:path';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { toolEnvironment } from '../command.ts';
 import { tryStartCommand } from '../start-command.ts';
-
-const cniVersion = '1.0.0';
-/** The directory in which Debian's containernetworking-plugins package installs the plugins. */
-const pluginDirectory = '/usr/lib/cni';
+import { cniDirectories, cniVersion, findCniPlugin } from './cni-plugins.ts';
 
 export interface CniCall {
   command: 'ADD' | 'DEL' | 'CHECK';
@@ -42,14 +38,20 @@ export async function runPlugin(
   prevResult?: CniResult,
 ): Promise<CniResult | undefined> {
   const { command, containerId, netns, interfaceName } = call;
-  const { exitCode, stdout, stderr } = await tryStartCommand(join(pluginDirectory, config.type), [], {
+  const plugin = findCniPlugin(config.type);
+  if (plugin === undefined)
+    throw new ApiError(
+      'ServiceUnavailable',
+      `CNI plugin ${config.type} is not installed; install the CNI plugins in one of ${cniDirectories.join(', ')}`,
+    );
+  const { exitCode, stdout, stderr } = await tryStartCommand(plugin, [], {
     env: {
       ...toolEnvironment,
       CNI_COMMAND: command,
       CNI_CONTAINERID: containerId,
       CNI_NETNS: netns,
       CNI_IFNAME: interfaceName,
-      CNI_PATH: pluginDirectory,
+      CNI_PATH: cniDirectories.join(':'),
     },
     input: JSON.stringify({ cniVersion, name: 'gantry', ...config, ...(prevResult ? { prevResult } : {}) }),
   });
