@@ -138,7 +138,10 @@ const machineFlags: readonly CommandFlag[] = [
     description:
       'IP address at which other machines reach this one (default: its outbound address); give an IPv4 and an IPv6 address, comma-separated, for dual-stack',
   },
-  { flags: '--node-name <name>', description: "name of this machine's node (default: the host name)" },
+  {
+    flags: '--node-name <name>',
+    description: "name of this machine's node (default: the host name without its domain)",
+  },
   driver,
   {
     flags: '--agent-flag <flag>',
@@ -151,6 +154,23 @@ const machineFlags: readonly CommandFlag[] = [
     default: '60s',
   },
   { flags: '--foreground', description: 'run in the foreground until Ctrl-C; tasks keep running afterwards' },
+  {
+    flags: '--ignore-preflight-errors <checks>',
+    description:
+      "continue although these checks of 'gantry doctor' fail: all, or a list such as ports,ranges",
+  },
+];
+const rangeFlags: readonly CommandFlag[] = [
+  {
+    flags: '--cluster-cidr <range[,range]>',
+    description:
+      'address range of the tasks in a new cluster, at most one per IP family; each node gets a /24 or /64 of it (default 10.64.0.0/12)',
+  },
+  {
+    flags: '--service-cidr <range[,range]>',
+    description:
+      'address range of the Services in a new cluster, at most one per IP family (default 10.96.0.0/16)',
+  },
 ];
 export const directoryFlags: readonly CommandFlag[] = [
   {
@@ -184,6 +204,7 @@ export const machineRows: readonly CommandRow[] = [
         description: "additional host name or IP address for the API server's certificate; may be repeated",
         repeatable: true,
       },
+      ...rangeFlags,
       {
         flags: '--load-balancer-addresses <list>',
         description:
@@ -244,6 +265,27 @@ export const machineRows: readonly CommandRow[] = [
     ],
     examples: '  gantry join 10.0.0.10 --token 4xk2pq.…\n  gantry join 10.0.0.10 --token 4xk2pq.… --server',
     load: async () => (await import('./commands/machine.ts')).join,
+  },
+  {
+    name: 'doctor',
+    summary: 'check this machine and the cluster for problems, and say how to fix them',
+    flags: [
+      { flags: '-o, --output <format>', description: 'output format: json' },
+      {
+        flags: '--only <subject>',
+        description: 'check only this machine (host), or only the cluster of the current context',
+        choices: ['host', 'cluster'],
+      },
+      {
+        flags: '--role <role>',
+        description: 'what this machine is to become, if it is not part of a cluster yet (default: server)',
+        choices: ['server', 'node'],
+      },
+      ...rangeFlags,
+      ...directoryFlags,
+    ],
+    examples: '  gantry doctor\n  gantry doctor --role node\n  gantry doctor --only cluster -o json',
+    load: async () => (await import('./commands/doctor.ts')).doctor,
   },
   {
     name: 'upgrade',

@@ -31,15 +31,23 @@ interface Row {
   message: string;
 }
 
-/** Prints a row for each component and each warning. Returns whether all components are healthy. */
-export async function showControlPlane(client: Client, clock: Clock, output: Output): Promise<boolean> {
+/** Returns a row for each component, and the API server's warnings. */
+export async function controlPlaneHealth(
+  client: Client,
+  nowMs: number,
+): Promise<{ rows: Row[]; warnings: string[] }> {
   // Run the requests in parallel, because without an etcd quorum each takes seconds to fail.
   const [general, servers, warnings] = await Promise.all([
-    generalRows(client, clock),
+    generalRows(client, nowMs),
     serverRows(client),
     warningsOf(client).catch(() => []),
   ]);
-  const rows = [...general.slice(0, 1), ...servers, ...general.slice(1)];
+  return { rows: [...general.slice(0, 1), ...servers, ...general.slice(1)], warnings };
+}
+
+/** Prints a row for each component and each warning. Returns whether all components are healthy. */
+export async function showControlPlane(client: Client, clock: Clock, output: Output): Promise<boolean> {
+  const { rows, warnings } = await controlPlaneHealth(client, clock.now());
   const marked = rows.map((row) => [row.part, stateOf(row), row.message]);
   output.out(
     formatTable([
@@ -56,9 +64,9 @@ function stateOf({ isHealthy, isAtRisk }: Row): string {
   return isAtRisk ? 'warning' : 'ok';
 }
 
-async function generalRows(client: Client, clock: Clock): Promise<Row[]> {
+async function generalRows(client: Client, nowMs: number): Promise<Row[]> {
   try {
-    return [await apiServer(client), ...(await leaders(client, clock.now())), await nodes(client)];
+    return [await apiServer(client), ...(await leaders(client, nowMs)), await nodes(client)];
   } catch (error) {
     return [{ part: 'API server', isHealthy: false, message: messageOf(error) }];
   }

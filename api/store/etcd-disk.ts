@@ -5,7 +5,7 @@
 import { statfsSync } from 'node:fs';
 
 /** The minimum free disk space that etcd needs. etcd allocates its write-ahead log in files of this size. */
-const reserveBytes = 64 << 20;
+export const etcdReserveBytes = 64 << 20;
 
 /**
  * Returns the free bytes on the disk that holds the directory. Returns Infinity if the check fails, for
@@ -24,6 +24,6 @@ export function freeBytesIn(directory: string): number {
 export function diskShortage(directory: string | undefined): string | undefined {
   if (directory === undefined) return undefined;
   const free = freeBytesIn(directory);
-  if (free >= reserveBytes) return undefined;
-  return `disk full: ${directory} has ${free >> 20} MiB free and etcd needs ${reserveBytes >> 20} MiB; free some space there`;
+  if (free >= etcdReserveBytes) return undefined;
+  return `disk full: ${directory} has ${free >> 20} MiB free and etcd needs ${etcdReserveBytes >> 20} MiB; free some space there`;
 }

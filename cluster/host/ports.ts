@@ -1,4 +1,4 @@
-/** Finds and reserves free TCP ports on 127.0.0.1, and checks which process listens on a port. */
+/** Finds and reserves free TCP ports on 127.0.0.1, and finds the process that listens on a port. */
 import { createSocket, type Socket } from 'node:dgram';
 import { once } from 'node:events';
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
@@ -52,15 +52,46 @@ export async function claimUdpPort(port: number): Promise<Socket | undefined> {
 
 /** Returns whether no process is listening on the TCP port. */
 export async function isPortFree(port: number): Promise<boolean> {
-  const server = createServer();
-  const isFree = once(server, 'listening').then(
-    () => true,
-    () => false,
+  return (await listenError(address, port)) === undefined;
+}
+
+/** Returns whether a process listens on the TCP port of `host`. A port that only root may bind is not taken. */
+export async function isPortTaken(host: string, port: number): Promise<boolean> {
+  return (await listenError(host, port))?.code === 'EADDRINUSE';
+}
+
+async function listenError(host: string, port: number): Promise<NodeJS.ErrnoException | undefined> {
+  const server = createServer((connection) => connection.destroy());
+  const outcome = once(server, 'listening').then(
+    () => undefined,
+    (error: NodeJS.ErrnoException) => error,
   );
-  server.listen({ host: address, port, exclusive: true });
-  if (!(await isFree)) return false;
-  await new Promise((resolve) => server.close(resolve));
-  return true;
+  server.listen({ host, port, exclusive: true });
+  const error = await outcome;
+  if (!error) await new Promise((resolve) => server.close(resolve));
+  return error;
+}
+
+export interface Listener {
+  pid: number;
+  /** The name of the process, such as `etcd`. */
+  command: string;
+  /** The systemd system service that the process belongs to, such as `etcd.service`. */
+  service?: string | undefined;
+}
+
+/** Returns a process that listens on the TCP port, or undefined if /proc shows none to this user. */
+export function listenerOn(port: number): Listener | undefined {
+  try {
+    const inodes = listeningInodes(process.pid, port);
+    const pid = readdirSync('/proc').find((name) => /^\d+$/.test(name) && holdsSocket(Number(name), inodes));
+    if (pid === undefined) return undefined;
+    const read = (file: string): string => readFileSync(`/proc/${pid}/${file}`, 'utf8');
+    const [, service] = /:\/system\.slice\/(?:.*\/)?([^/\n]+\.service)$/m.exec(read('cgroup')) ?? [];
+    return { pid: Number(pid), command: read('comm').trim(), service };
+  } catch {
+    return undefined;
+  }
 }
 
 /**
@@ -69,7 +100,14 @@ export async function isPortFree(port: number): Promise<boolean> {
  */
 export function listensOn(pid: number, port: number): boolean | undefined {
   try {
-    const inodes = listeningInodes(pid, port);
+    return holdsSocket(pid, listeningInodes(pid, port));
+  } catch {
+    return undefined;
+  }
+}
+
+function holdsSocket(pid: number, inodes: ReadonlySet<string>): boolean | undefined {
+  try {
     return readdirSync(`/proc/${pid}/fd`).some((fd) => inodes.has(socketInode(`/proc/${pid}/fd/${fd}`)));
   } catch {
     return undefined;

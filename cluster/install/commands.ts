@@ -7,7 +7,7 @@ import { join as joinPaths, resolve } from 'node:path';
 import { type Caller, homesOf } from '../caller.ts';
 import { clusterNames } from '../cluster-names.ts';
 import { packageRoot } from '../host/package-root.ts';
-import { installPackages } from '../host/system-packages.ts';
+import { installPackages, packagesScript } from '../host/system-packages.ts';
 import { ComponentFailure } from '../readiness.ts';
 import { inForeground } from './foreground.ts';
 import { joinCluster } from './join.ts';
@@ -42,15 +42,19 @@ async function onMachine(
   const { clock, io } = caller;
   const home = homeOfFlags(flags);
   const isRoot = process.getuid?.() === 0;
+  const warned = new Set<string>();
   const context = {
     home,
     clock,
     isRoot,
+    userPath: caller.env['PATH'] ?? '',
     output: io,
     kubeconfigFile: resolve(caller.kubeconfigFiles[0] ?? ''),
     contextOf: (cluster: string) => clusterNames(cluster, homesOf(caller)).contextName,
-    installPackages: async (sets: readonly string[]) => {
-      if (isRoot) await installPackages(joinPaths(packageRoot, 'cluster/system-packages.sh'), sets);
+    installPackages: async (sets: readonly string[]) => isRoot && installPackages(packagesScript, sets),
+    warnOnce: (text: string) => {
+      if (!warned.has(text)) io.err(`warning: ${text}\n`);
+      warned.add(text);
     },
   };
   const setting = { installation, isRoot, clock };

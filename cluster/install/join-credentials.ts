@@ -20,13 +20,16 @@ import { connect } from '../../client/http-client.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { defaultServerClusterName } from './cluster-name.ts';
-import { kubeconfigIn, type MachineHome, type MachineRecord } from './machine-home.ts';
+import { rangesInData } from './cluster-ranges.ts';
+import { type ClusterRanges, kubeconfigIn, type MachineHome, type MachineRecord } from './machine-home.ts';
 import { removedError } from './saved-members.ts';
 
 export interface JoinCredentials {
   config: ClusterConfig;
   /** The cluster's name. */
   cluster: string;
+  /** The cluster's address ranges, if it publishes them. */
+  ranges: ClusterRanges | undefined;
 }
 
 export interface JoinRequest {
@@ -67,7 +70,7 @@ export async function joinCredentialsFor(
   const config = await discoverCluster(server, token).catch((error: unknown) =>
     explainConnectionError(error, clock),
   );
-  return { config, cluster: await clusterNameAt(config) };
+  return { config, ...(await clusterInfoAt(config)) };
 }
 
 /**
@@ -102,14 +105,17 @@ function explainConnectionError(error: unknown, clock: Clock): never {
 }
 
 /**
- * Reads the cluster name from the cluster-info ConfigMap. The request is sent without credentials: anonymous
- * clients may read that ConfigMap, but the join token does not grant access to it.
+ * Reads the cluster's name and ranges from the cluster-info ConfigMap. The request is sent without
+ * credentials: anonymous clients may read that ConfigMap, but the join token does not grant access to it.
  */
-async function clusterNameAt({ token: _token, ...config }: ClusterConfig): Promise<string> {
+async function clusterInfoAt({
+  token: _token,
+  ...config
+}: ClusterConfig): Promise<Omit<JoinCredentials, 'config'>> {
   const client = connect(config);
   try {
     const { data } = await client.get(ConfigMap, { namespace: publicNamespace, name: clusterInfo });
-    return data?.['cluster'] ?? defaultServerClusterName;
+    return { cluster: data?.['cluster'] ?? defaultServerClusterName, ranges: rangesInData(data) };
   } finally {
     client.close();
   }

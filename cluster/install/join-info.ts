@@ -1,6 +1,6 @@
 /**
- * Prepares the two things that a new machine needs from a server in order to join the cluster: the cluster
- * name and a join token.
+ * Prepares what a new machine needs from a server in order to join the cluster: the cluster's name, its
+ * address ranges and a join token.
  */
 import {
   bootstrapSecretType,
@@ -15,6 +15,8 @@ import { joinTokenOf } from '../../api/meta/certificates/join-token.ts';
 import { createJoinToken } from '../../client/access/join-tokens.ts';
 import type { Client } from '../../client/client.ts';
 import type { Clock } from '../../lib/clock.ts';
+import { rangesData, rangesOf } from './cluster-ranges.ts';
+import type { MachineRecord } from './machine-home.ts';
 
 const description = "of 'gantry server'";
 const lifeMs = 24 * 3_600_000;
@@ -22,14 +24,19 @@ const lifeMs = 24 * 3_600_000;
 const minRemainingMs = lifeMs / 2;
 
 /**
- * Publishes the cluster name in the cluster-info ConfigMap. All machines use it as the suffix of in-cluster
- * DNS names.
+ * Publishes the cluster's name and address ranges in the cluster-info ConfigMap. All machines use the name as
+ * the suffix of in-cluster DNS names.
  */
-export async function publishClusterName(client: Client, cluster: string): Promise<void> {
+export async function publishClusterInfo(client: Client, machine: MachineRecord): Promise<void> {
   const metadata = { name: clusterInfo, namespace: publicNamespace };
-  const body = { apiVersion: 'v1', kind: 'ConfigMap', metadata, data: { cluster } };
-  const patch = { type: 'apply', body, fieldManager: 'gantry-server', force: true } as const;
-  await client.patch(ConfigMap, metadata, patch);
+  const publish = (fieldManager: string, data: Record<string, string>): Promise<unknown> => {
+    const body = { apiVersion: 'v1', kind: 'ConfigMap', metadata, data };
+    return client.patch(ConfigMap, metadata, { type: 'apply', body, fieldManager, force: true });
+  };
+  // The ranges come first, because a name without ranges stands for the defaults. They have their own field
+  // manager, so that they remain when a server of an earlier version applies only the name.
+  await publish('gantry-server-ranges', rangesData(rangesOf(machine)));
+  await publish('gantry-server', { cluster: machine.cluster });
 }
 
 /**

@@ -74,19 +74,21 @@ export async function joinAsServer(
 }
 
 async function plan(
-  { config, cluster }: JoinCredentials,
+  { config, cluster, ranges }: JoinCredentials,
   flags: JoinFlags,
-  { home, ...context }: MachineContext,
+  context: MachineContext,
 ): Promise<MachineRecord> {
+  const { home } = context;
   const facts = await machineFacts();
   const towards = await addressTowards(config.server);
   const addresses = [...new Set([...(towards ? [towards] : []), ...facts.addresses])];
-  const machine = planServer(
+  const planned = planServer(
     await readMachine(home),
     { ...flags, name: cluster },
     { home, facts: { ...facts, addresses, canHaveMember: true } },
   );
-  await prepareServer(machine, { home, ...context });
+  const machine = { ...planned, ...(ranges ? { ranges } : {}) };
+  await prepareServer({ machine, flags, apiServer: config }, context);
   await createMachineHome(home);
   return machine;
 }

@@ -21,7 +21,7 @@ import { expectedAgent, restartClients } from './changed-settings.ts';
 import { type JoinCredentials, joinCredentialsFor } from './join-credentials.ts';
 import { joinAsServer } from './join-server.ts';
 import { writeComponentKubeconfig } from './machine-certificates.ts';
-import { agentArgs, packagesOf } from './machine-components.ts';
+import { agentArgs } from './machine-components.ts';
 import type { MachineContext } from './machine-context.ts';
 import { addressTowards, machineFacts } from './machine-facts.ts';
 import type { JoinFlags } from './machine-flags.ts';
@@ -34,6 +34,7 @@ import {
 } from './machine-home.ts';
 import { ensureServingCertificate, fetchIdentity } from './node-identity.ts';
 import { planNode } from './plan-machine.ts';
+import { prepareHost } from './preflight.ts';
 import { reregisterNode } from './reregister-node.ts';
 import { checkMembership, removedError } from './saved-members.ts';
 import { startServer } from './server.ts';
@@ -153,8 +154,9 @@ interface Preparation {
 async function prepare(
   known: MachineRecord | undefined,
   { flags, joinCredentials, url }: Preparation,
-  { home, isRoot, installPackages }: MachineContext,
+  context: MachineContext,
 ): Promise<MachineRecord> {
+  const { home, isRoot } = context;
   const facts = await machineFacts();
   // Let a node that is already configured with a loopback address keep it. Such an address works if the
   // control plane runs on the same machine.
@@ -165,9 +167,10 @@ async function prepare(
   const address = isLoopback ? known.address : url && (await addressTowards(url));
   const addresses = [...new Set([...(address ? [address] : []), ...facts.addresses])];
   const cluster = joinCredentials?.cluster ?? known?.cluster ?? '';
-  const machine = planNode(known, flags, { cluster, facts: { ...facts, addresses } });
+  const ranges = joinCredentials?.ranges ?? known?.ranges;
+  const machine = planNode(known, flags, { cluster, ranges, facts: { ...facts, addresses } });
   parseFlags(agentArgs(home, machine, isRoot));
-  await installPackages(packagesOf(machine));
+  await prepareHost({ machine, flags, apiServer: joinCredentials?.config }, context);
   await createMachineHome(home);
   return machine;
 }

@@ -19,7 +19,8 @@ import {
   ensureServerCertificates,
   readKeyPair,
 } from '../certificates.ts';
-import { rangesOf, signingCaPath } from './machine-components.ts';
+import { rangesOf } from './cluster-ranges.ts';
+import { signingCaPath } from './machine-components.ts';
 import { kubeconfigIn, type MachineHome, type MachineRecord, type ServerRecord } from './machine-home.ts';
 
 const days = 5 * 365;
@@ -28,7 +29,13 @@ export async function ensureOwnCertificates(home: MachineHome, machine: MachineR
   const { cluster, name, address, server, agent } = machine;
   if (!server) return;
   const authority = await authorityOf(home.pki, server);
-  const hosts = ['127.0.0.1', ...allAddresses(machine), name, ...server.names];
+  const hosts = [
+    '127.0.0.1',
+    ...allAddresses(machine),
+    name,
+    ...(server.hostName ? [server.hostName] : []),
+    ...server.names,
+  ];
   const { services: serviceRange } = rangesOf(machine);
   await ensureServerCertificates(home.pki, authority, { cell: cluster, hosts, serviceRange });
   const ensure = (file: string, request: Omit<CertificateRequest, 'days'>) =>

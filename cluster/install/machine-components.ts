@@ -4,11 +4,12 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { defaultServiceCidr } from '../../api/server/reconcilers/kubernetes-service-names.ts';
 import { defaultClusterRange } from '../../controllers/node-ipam/cluster-range.ts';
-import { allAddresses, familySyntax } from '../../nodeagent/network/ip-family.ts';
+import { allAddresses } from '../../nodeagent/network/ip-family.ts';
 import { apiServerSettingsArgs } from '../api-server-settings.ts';
 import { type Component, type Installation, type Program, processOf } from '../component.ts';
 import { agentPort } from '../default-ports.ts';
 import { memberArgs } from '../etcd/store-member.ts';
+import { rangesOf } from './cluster-ranges.ts';
 import { kubeconfigIn, type MachineHome, type MachineRecord, type ServerRecord } from './machine-home.ts';
 
 export interface ComponentOptions {
@@ -66,26 +67,6 @@ function storeMember(home: MachineHome, { name, address, server }: MachineRecord
  */
 export function signingCaPath(directory: string, { hasJoined }: Pick<ServerRecord, 'hasJoined'>): string {
   return join(directory, hasJoined || existsSync(join(directory, 'authority.crt')) ? 'authority' : 'ca');
-}
-
-/**
- * The task and Service CIDRs for each IP family. The cluster uses the same families as the server's
- * addresses.
- */
-const ranges = {
-  4: { tasks: defaultClusterRange.clusterCidr, services: defaultServiceCidr },
-  6: { tasks: 'fd67:616e:7472::/49', services: 'fd67:616e:7472:ffff::/112' },
-} as const;
-
-export function rangesOf(machine: Pick<MachineRecord, 'address' | 'secondAddress'>): {
-  tasks: string;
-  services: string;
-} {
-  const own = allAddresses(machine).map((address) => ranges[familySyntax(address).family]);
-  return {
-    tasks: own.map(({ tasks }) => tasks).join(','),
-    services: own.map(({ services }) => services).join(','),
-  };
 }
 
 function serverPrograms(home: MachineHome, record: MachineRecord): Program[] {

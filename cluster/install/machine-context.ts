@@ -8,6 +8,8 @@ export interface MachineContext {
   clock: Clock;
   output: Output;
   isRoot: boolean;
+  /** The PATH of the user who runs the command. */
+  userPath: string;
   /**
    * The user's kubeconfig, into which the cluster's context is merged. The path is absolute because it is
    * saved in machine.json.
@@ -17,9 +19,11 @@ export interface MachineContext {
   contextOf: (cluster: string) => string;
   /**
    * Installs any missing system packages from the named package sets, which are defined in
-   * cluster/system-packages.sh. Does nothing unless the process runs as root.
+   * cluster/system-packages.sh. Returns whether it installed any. Does nothing unless the process runs as root.
    */
-  installPackages: (sets: readonly string[]) => Promise<void>;
+  installPackages: (sets: readonly string[]) => Promise<boolean>;
+  /** Prints a warning, unless the command has already printed it. */
+  warnOnce: (text: string) => void;
   /**
    * Starts the components configured in machine.json. Returns a message that tells the user how the
    * components are run.

@@ -12,9 +12,17 @@ export interface MachineFlags extends DirectoryFlags {
   /** How long to wait for the components to become ready, such as `60s` or `2m`. */
   wait: string;
   foreground?: boolean;
+  /** The comma-separated names of the host checks whose failures are only warnings, or `all`. */
+  ignorePreflightErrors?: string;
 }
 
-export interface ServerFlags extends MachineFlags, ApiServerOptions {
+/** The cluster's address ranges. Each is a comma-separated list with at most one CIDR per IP family. */
+export interface RangeFlags {
+  clusterCidr?: string | undefined;
+  serviceCidr?: string | undefined;
+}
+
+export interface ServerFlags extends MachineFlags, ApiServerOptions, RangeFlags {
   /** The cluster name. */
   name?: string;
   port?: string;

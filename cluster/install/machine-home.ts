@@ -24,6 +24,10 @@ export interface MachineRecord {
    * The machine's address in the other IP family. If set, the cluster's tasks and Services are dual-stack.
    */
   secondAddress?: string;
+  /**
+   * The cluster's address ranges. If unset, a server has the defaults, and a node does not know the ranges.
+   */
+  ranges?: ClusterRanges;
   /** The control plane configuration. Unset on a machine that is only a node. */
   server?: ServerRecord;
   /** The node agent configuration. Unset on a server that runs no tasks. */
@@ -37,6 +41,12 @@ export interface MachineRecord {
   kubeconfigs?: string[];
 }
 
+/** The CIDRs of tasks and of Services. Each is a comma-separated list with at most one CIDR per IP family. */
+export interface ClusterRanges {
+  tasks: string;
+  services: string;
+}
+
 export interface ServerRecord extends ApiServerSettings {
   /**
    * Where the API server keeps its data. This is the value of its `--store` flag, such as an `etcd://` URL,
@@ -46,6 +56,8 @@ export interface ServerRecord extends ApiServerSettings {
   port: number;
   /** Additional host names and IP addresses for the API server's certificate. */
   names: string[];
+  /** The machine's host name, if it has a domain. The API server's certificate is valid for it too. */
+  hostName?: string;
   /**
    * The etcd member that runs on this server. Unset if the server uses an external store or the embedded
    * store.

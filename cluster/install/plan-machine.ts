@@ -15,8 +15,9 @@ import { allAddresses, familySyntax } from '../../nodeagent/network/ip-family.ts
 import { planApiServer } from '../api-server-settings.ts';
 import { addressIn, endpointsInUrl, storeUrl } from '../etcd/store-member.ts';
 import { defaultServerClusterName } from './cluster-name.ts';
+import { planRanges } from './cluster-ranges.ts';
 import type { MachineFlags, ServerFlags } from './machine-flags.ts';
-import type { AgentRecord, MachineHome, MachineRecord, ServerRecord } from './machine-home.ts';
+import type { AgentRecord, ClusterRanges, MachineHome, MachineRecord, ServerRecord } from './machine-home.ts';
 
 export interface MachineFacts {
   hostName: string;
@@ -54,10 +55,19 @@ export function planServer(
   const moved = keeping.member ? { store: withOwnEndpoint(keeping.store, own.place, home) } : {};
   const kept = options.store === undefined ? { ...keeping, ...moved } : { store: options.store };
   const hasAgent = options.agent ?? (known ? known.agent !== undefined : true);
+  const ranges = planRanges(known, options, own.place);
+  const hostName = known ? known.server?.hostName : qualifiedName(facts.hostName);
   return {
     cluster,
     ...own.place,
-    server: { port, names, ...kept, ...planApiServer(options, known?.server) },
+    ...(ranges ? { ranges } : {}),
+    server: {
+      port,
+      names,
+      ...(hostName ? { hostName } : {}),
+      ...kept,
+      ...planApiServer(options, known?.server),
+    },
     ...(hasAgent ? { agent: own.agent } : {}),
     ...(known?.release ? { release: known.release } : {}),
     ...(known?.kubeconfigs ? { kubeconfigs: known.kubeconfigs } : {}),
@@ -118,10 +128,16 @@ function firstStore(
 export function planNode(
   known: MachineRecord | undefined,
   options: MachineFlags,
-  { cluster, facts }: { cluster: string; facts: MachineFacts },
+  { cluster, ranges, facts }: { cluster: string; ranges: ClusterRanges | undefined; facts: MachineFacts },
 ): MachineRecord {
   const { place, agent } = planMachine(known, options, facts);
-  return { cluster, ...place, agent, ...(known?.release ? { release: known.release } : {}) };
+  return {
+    cluster,
+    ...place,
+    ...(ranges ? { ranges } : {}),
+    agent,
+    ...(known?.release ? { release: known.release } : {}),
+  };
 }
 
 interface PlannedMachine {
@@ -138,7 +154,7 @@ function planMachine(
   options: MachineFlags,
   { hostName, addresses }: MachineFacts,
 ): PlannedMachine {
-  const name = options.nodeName ?? known?.name ?? hostName.toLowerCase();
+  const name = options.nodeName ?? known?.name ?? nodeNameOf(hostName);
   refuse(`--node-name ${JSON.stringify(name)}`, dnsLabelError(name));
   if (known && known.name !== name)
     throw new ApiError(
@@ -159,6 +175,23 @@ function planMachine(
     );
   const [address = '', secondAddress] = addressesOf(wanted, addresses);
   return { place: { name, address, ...(secondAddress === undefined ? {} : { secondAddress }) }, agent };
+}
+
+/** Returns the default node name, which is the first label of the host name in lower case. */
+function nodeNameOf(hostName: string): string {
+  const [label = ''] = hostName.toLowerCase().split('.');
+  const name = label.replaceAll('_', '-');
+  if (dnsLabelError(name) === undefined) return name;
+  throw new ApiError(
+    'BadRequest',
+    `the host name ${JSON.stringify(hostName)} does not give a valid node name; choose one with --node-name`,
+  );
+}
+
+/** Returns the host name in lower case if it is a valid name with a domain, and otherwise undefined. */
+function qualifiedName(hostName: string): string | undefined {
+  const isQualified = hostName.includes('.') && isIP(hostName) === 0 && hostNameError(hostName) === undefined;
+  return isQualified ? hostName.toLowerCase() : undefined;
 }
 
 /**

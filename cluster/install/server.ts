@@ -18,29 +18,22 @@ import { parseDuration } from '../../lib/terminal/age.ts';
 import { parseFlags } from '../../nodeagent/flags.ts';
 import { checkApiServerSettings } from '../api-server-settings.ts';
 import { writeJson } from '../host/json-file.ts';
-import { isPortFree } from '../host/ports.ts';
-import { isAlive } from '../host/process-identity.ts';
 import { waitForApiServer, waitForNodes } from '../readiness.ts';
 import { Steps } from '../steps.ts';
 import { readComponents } from '../supervisor.ts';
 import { acmeSettingsFromFlags, saveAcmeSettings } from './acme-settings.ts';
 import { expectedAgent, restartClients } from './changed-settings.ts';
-import { joinTokenFor, publishClusterName } from './join-info.ts';
+import { joinTokenFor, publishClusterInfo } from './join-info.ts';
 import { saveAddressPool, validateAddressPool } from './load-balancer-pool.ts';
 import { ensureOwnCertificates } from './machine-certificates.ts';
-import { agentArgs, packagesOf } from './machine-components.ts';
+import { agentArgs } from './machine-components.ts';
 import type { MachineContext } from './machine-context.ts';
 import { machineFacts } from './machine-facts.ts';
 import type { ServerFlags } from './machine-flags.ts';
-import {
-  createMachineHome,
-  kubeconfigIn,
-  type MachineHome,
-  type MachineRecord,
-  readMachine,
-} from './machine-home.ts';
+import { createMachineHome, kubeconfigIn, type MachineRecord, readMachine } from './machine-home.ts';
 import { announceMember, explainFailure, withCurrentPeers } from './own-member.ts';
 import { planServer } from './plan-machine.ts';
+import { type Preflight, prepareHost } from './preflight.ts';
 import { finishRecovery, isRecovering, type Recovery, recoverQuorum } from './recover-quorum.ts';
 import { reregisterNode } from './reregister-node.ts';
 import { checkMembership, removedError } from './saved-members.ts';
@@ -88,7 +81,7 @@ export async function startServer(options: ServerFlags, context: MachineContext)
     await waitForNodes(client, machine.agent ? [machine.name] : [], { ...waiting, agent });
     if (machine.agent) note(`${machine.name} is Ready`);
   });
-  await publishClusterName(client, machine.cluster);
+  await publishClusterInfo(client, machine);
   await saveAddressPool(client, options.loadBalancerAddresses);
   await saveAcmeSettings(client, authority);
   const token = await joinTokenFor(client, await readFile(join(home.pki, 'ca.crt'), 'utf8'), clock);
@@ -165,7 +158,7 @@ async function prepare(options: ServerFlags, context: MachineContext): Promise<M
   const known = await readMachine(home);
   const facts = { ...(await machineFacts()), canHaveMember: isRoot };
   const planned = await withCurrentPeers(planServer(known, options, { home, facts }), home);
-  await prepareServer(planned, context);
+  await prepareServer({ machine: planned, flags: options }, context);
   const kubeconfigs = [...new Set([...(planned.kubeconfigs ?? []), kubeconfigFile])];
   const machine = { ...planned, kubeconfigs };
   await createMachineHome(home);
@@ -174,24 +167,14 @@ async function prepare(options: ServerFlags, context: MachineContext): Promise<M
 }
 
 /**
- * Validates the server's flags and port, and installs the required system packages. Throws ApiError if the
- * server cannot run here.
+ * Validates the server's flags, checks the host, and installs the required system packages. Throws ApiError if
+ * the server cannot run here.
  */
-export async function prepareServer(
-  machine: MachineRecord,
-  { home, isRoot, installPackages }: Pick<MachineContext, 'home' | 'isRoot' | 'installPackages'>,
-): Promise<void> {
-  if (machine.agent) parseFlags(agentArgs(home, machine, isRoot));
+export async function prepareServer(preflight: Preflight, context: MachineContext): Promise<void> {
+  const { machine } = preflight;
+  if (machine.agent) parseFlags(agentArgs(context.home, machine, context.isRoot));
   await checkApiServerSettings(machine.server ?? {});
-  await refuseTakenPort(home, machine);
-  await installPackages(packagesOf(machine));
-}
-
-/** Throws ApiError Conflict if another program is using the API server's port. */
-async function refuseTakenPort(home: MachineHome, { server }: MachineRecord): Promise<void> {
-  const { apiserver } = (await readComponents(home)).parts;
-  if (!server || (apiserver && isAlive(apiserver)) || (await isPortFree(server.port))) return;
-  throw new ApiError('Conflict', `port ${server.port} is taken by another program: choose another --port`);
+  await prepareHost(preflight, context);
 }
 
 async function mergeIntoUserKubeconfig(

@@ -13,8 +13,9 @@ import { followCaRotation } from '../credentials/server-rotation.ts';
 import { identify } from '../host/process-identity.ts';
 import { stopComponents } from '../stop-components.ts';
 import { Supervisor } from '../supervisor.ts';
+import { rangesOf } from './cluster-ranges.ts';
 import { ensureOwnCertificates } from './machine-certificates.ts';
-import { type ComponentOptions, machineComponents, rangesOf } from './machine-components.ts';
+import { type ComponentOptions, machineComponents } from './machine-components.ts';
 import { type MachineHome, type MachineRecord, readMachine } from './machine-home.ts';
 import { checkMembership } from './saved-members.ts';
 

@@ -3,6 +3,7 @@ import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { apiAccessPath } from '../../api/kinds/names.ts';
 import { loadConfigFile } from '../../client/access/kubeconfig.ts';
+import type { Diagnosis } from '../../cluster/doctor/commands.ts';
 import { patience } from '../kit/eventually.ts';
 import { type SeparateMachine, separateMachines } from './separate-machines.ts';
 
@@ -75,6 +76,23 @@ it('running server or join again does not restart healthy components', async () 
   expect([first.parts, second.parts]).toEqual(before);
 });
 
+it('doctor finds no failure on a server, on a node, or in their cluster', async () => {
+  const [server, node] = await Promise.all([first.run('doctor', '-o', 'json'), second.run('doctor')]);
+  const { host, cluster }: Diagnosis = JSON.parse(server.stdout);
+  for (const check of ['programs', 'ports', 'ranges', 'clock', 'cgroups', 'components'])
+    expect(host).toContainEqual(expect.objectContaining({ check, status: 'ok' }));
+  expect(cluster?.filter(({ status }) => status !== 'ok')).toEqual([]);
+  expect(cluster).toContainEqual(expect.objectContaining({ check: 'ports' }));
+  expect(node.stdout).toMatch(/^components +ok +running: supervisor, node-n2$/m);
+});
+
+it('server refuses a range that contains the machine, before it writes anything', async () => {
+  await expect(visitor.run('server', '--service-cidr', '198.51.100.0/24')).rejects.toThrow(
+    `[ranges] the Service range 198.51.100.0/24 contains ${visitor.address}, the address of eth0`,
+  );
+  expect(visitor.traces()).toEqual([]);
+});
+
 it('a load balancer address fails over when the machine that announces it is lost', async () => {
   await first.run('server', '--load-balancer-addresses', '198.51.100.200');
   const excluded = 'node.kubernetes.io/exclude-from-external-load-balancers';
@@ -108,10 +126,9 @@ it('a load balancer address fails over when the machine that announces it is los
 });
 
 it('a machine cannot join with the name of a running node', async () => {
-  const { exitCode, stderr } = await first.tryGantry(
+  const { exitCode, stderr } = await visitor.tryGantry(
     'join',
-    '--config-dir',
-    `${first.directory}/other`,
+    ...['config', 'data', 'run'].flatMap((kind) => [`--${kind}-dir`, `${visitor.directory}/other/${kind}`]),
     first.address,
     '--token',
     token,

@@ -2,7 +2,8 @@
  * Tests a cluster of three servers: it survives the loss of one, recovers from the loss of two, follows a
  * change of address, lets the first leave, and is restored onto new machines.
  */
-import { existsSync, rmSync } from 'node:fs';
+import { X509Certificate } from 'node:crypto';
+import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { patience } from '../kit/eventually.ts';
 import { type SeparateMachine, separateMachines } from './separate-machines.ts';
@@ -12,11 +13,13 @@ let second: SeparateMachine;
 let third: SeparateMachine;
 let remove: (() => Promise<void>) | undefined;
 
+const ranges = ['--cluster-cidr', '172.20.0.0/16', '--service-cidr', '172.21.0.0/20'];
+
 beforeAll(async () => {
   const made = await separateMachines('s1', 's2', 's3');
   ({ s1: first, s2: second, s3: third } = made.machines);
   remove = made.remove;
-  await first.run('server', '--node-name', 's1', '--no-agent');
+  await first.run('server', '--node-name', 's1', '--no-agent', ...ranges);
   await join(second);
   await join(third);
 });
@@ -43,6 +46,15 @@ const read = async (machine: SeparateMachine, name: string): Promise<string> =>
   (await machine.gantry('get', 'configmap', name, '-o', 'name')).stdout;
 const status = async (machine: SeparateMachine): Promise<string> =>
   (await machine.tryGantry('status')).stdout;
+
+it("joining servers use the first server's address ranges", () => {
+  const commandOf = (name: string): string =>
+    readFileSync(`/proc/${third.parts[name]}/cmdline`, 'utf8').replaceAll('\0', ' ');
+  expect(commandOf('apiserver')).toContain('--service-cidr 172.21.0.0/20');
+  expect(commandOf('controllers')).toContain('--cluster-cidr 172.20.0.0/16');
+  const certificate = new X509Certificate(readFileSync(`${third.directory}/config/pki/apiserver.crt`));
+  expect(certificate.checkIP('172.21.0.1')).toBe('172.21.0.1');
+});
 
 it('a write through one server is readable through the others, even while one is down', async () => {
   await write(first, 'one');
@@ -118,7 +130,7 @@ it('a server can join a new cluster that was restored from a backup', async () =
   await second.gantry('key', 'save', keys);
   await Promise.all([second.kill(), third.lose()]);
 
-  await first.run('server', '--node-name', 's1', '--no-agent');
+  await first.run('server', '--node-name', 's1', '--no-agent', ...ranges);
   await first.gantry('key', 'add', keys);
   await first.gantry('restore', backup, '--yes');
   await join(third);

@@ -23,7 +23,7 @@ import { finishCaRotation, rotateCa } from '../../../cluster/credentials/rotate-
 import type { RotationContext } from '../../../cluster/credentials/rotation-progress.ts';
 import { followOnce } from '../../../cluster/credentials/server-rotation.ts';
 import { writeJson } from '../../../cluster/host/json-file.ts';
-import { publishClusterName } from '../../../cluster/install/join-info.ts';
+import { publishClusterInfo } from '../../../cluster/install/join-info.ts';
 import { ensureOwnCertificates } from '../../../cluster/install/machine-certificates.ts';
 import { signingCaPath } from '../../../cluster/install/machine-components.ts';
 import { createMachineHome, type MachineHome, machineHome } from '../../../cluster/install/machine-home.ts';
@@ -65,7 +65,7 @@ beforeEach(async () => {
   const api = await TestServer.start();
   api.server.advertise({ address: '10.0.0.1', port: 6443 });
   plane = ControlPlane.around(api);
-  await publishClusterName(plane.client, 'test');
+  await publishClusterInfo(plane.client, { cluster: 'test', name: 's1', address: '10.0.0.1' });
   const [first, second] = [await addServer(1), await addServer(2)];
   oldRoot = await read(first.pki, 'ca.crt');
   const signer = join(second.pki, 'authority');

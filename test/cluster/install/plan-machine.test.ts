@@ -35,6 +35,24 @@ describe('a server', () => {
     });
   });
 
+  it.each([
+    ['web1.example.com', 'web1', 'web1.example.com'],
+    ['Web1.Example.COM', 'web1', 'web1.example.com'],
+    ['build_box', 'build-box', undefined],
+  ])('on host %s is node %s', (hostName, name, inCertificate) => {
+    const options = { wait: '60s', configDir: '', dataDir: '', runDir: '' };
+    const machine = planServer(undefined, options, { home, facts: { ...facts, hostName } });
+    expect([machine.name, machine.server?.hostName]).toEqual([name, inCertificate]);
+    expect(plan({}, machine)).toEqual(machine);
+  });
+
+  it('blames the host name, not a flag, if that gives no node name', () => {
+    const options = { wait: '60s', configDir: '', dataDir: '', runDir: '' };
+    expect(() => planServer(undefined, options, { home, facts: { ...facts, hostName: '(none)' } })).toThrow(
+      'the host name "(none)" does not give a valid node name; choose one with --node-name',
+    );
+  });
+
   it('keeps saved settings for flags that are not repeated', () => {
     const flags = { port: '7443', agent: false, tlsSan: ['api.example.com'], address: '192.168.1.5' };
     const known = plan(flags);

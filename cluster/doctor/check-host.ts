@@ -1,0 +1,36 @@
+/** Runs the checks of a host. They only read, so they are safe before an installation and during operation. */
+import { messageOf } from '../../lib/errors.ts';
+import { checkCgroups } from './cgroups.ts';
+import { checkClock } from './clock.ts';
+import { checkDisk } from './disk.ts';
+import { type CheckName, type Finding, findingsOf } from './finding.ts';
+import { checkFirewall } from './firewall.ts';
+import type { Host } from './host.ts';
+import { checkPorts } from './ports.ts';
+import { checkPrograms } from './programs.ts';
+import { checkRanges } from './ranges.ts';
+
+const checks = new Map<CheckName, (host: Host) => Promise<Finding[]>>([
+  ['programs', checkPrograms],
+  ['ports', checkPorts],
+  ['firewall', checkFirewall],
+  ['ranges', checkRanges],
+  ['clock', checkClock],
+  ['disk', checkDisk],
+  ['cgroups', checkCgroups],
+]);
+
+export const hostCheckNames: readonly string[] = [...checks.keys()];
+
+/** Never rejects: a check that cannot run gives a warning. */
+export async function checkHost(host: Host): Promise<Finding[]> {
+  const results = [...checks].map(([name, check]) =>
+    check(host).catch((error: unknown) =>
+      findingsOf(name).warning(
+        `this check could not run: ${messageOf(error)}`,
+        'check this requirement by hand',
+      ),
+    ),
+  );
+  return (await Promise.all(results)).flat();
+}

@@ -1,0 +1,97 @@
+/** Entry point of `gantry doctor`, which checks this machine and the cluster of the current context. */
+import { ApiError, hasReason } from '../../api/meta/api-error.ts';
+import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
+import type { Client } from '../../client/client.ts';
+import type { Clock } from '../../lib/clock.ts';
+import { messageOf } from '../../lib/errors.ts';
+import { rangesOf } from '../install/cluster-ranges.ts';
+import { machineFacts } from '../install/machine-facts.ts';
+import type { RangeFlags } from '../install/machine-flags.ts';
+import {
+  type DirectoryFlags,
+  homeOfFlags,
+  kubeconfigIn,
+  type MachineHome,
+  type MachineRecord,
+  readMachine,
+} from '../install/machine-home.ts';
+import { planServer } from '../install/plan-machine.ts';
+import { checkCluster } from './check-cluster.ts';
+import { checkHost } from './check-host.ts';
+import { checkComponents } from './components.ts';
+import { type Finding, findingsOf } from './finding.ts';
+
+export interface DoctorFlags extends DirectoryFlags, RangeFlags {
+  only?: 'host' | 'cluster';
+  /** What a machine that is not part of a cluster is to become. Defaults to a server. */
+  role?: 'server' | 'node';
+}
+
+export interface DoctorContext {
+  clock: Clock;
+  userPath: string;
+  clientVersion: string;
+  /** Connects to the cluster of the current context. Rejects with ApiError NotFound if there is none. */
+  connect: () => Promise<{ client: Client }>;
+  /** Whether the user named a cluster, which then has to exist. */
+  isClusterNamed: boolean;
+}
+
+/** The findings for the host and for the cluster. A key is unset if its subject was not checked. */
+export interface Diagnosis {
+  host?: Finding[];
+  cluster?: Finding[];
+}
+
+export async function diagnose(flags: DoctorFlags, context: DoctorContext): Promise<Diagnosis> {
+  const host = flags.only === 'cluster' ? undefined : await diagnoseHost(flags, context);
+  const cluster = flags.only === 'host' ? undefined : await diagnoseCluster(flags, context);
+  return { ...(host ? { host } : {}), ...(cluster ? { cluster } : {}) };
+}
+
+async function diagnoseHost(flags: DoctorFlags, { clock, userPath }: DoctorContext): Promise<Finding[]> {
+  const home = homeOfFlags(flags);
+  let known: MachineRecord | undefined;
+  try {
+    known = await readMachine(home);
+  } catch (error) {
+    return [
+      findingsOf('access').failure(messageOf(error), 'run this command as root, or pass --only cluster'),
+    ];
+  }
+  if (known && (flags.role ?? flags.clusterCidr ?? flags.serviceCidr) !== undefined)
+    throw new ApiError(
+      'BadRequest',
+      `this machine is already part of cluster ${known.cluster}, so omit --role, --cluster-cidr and --service-cidr`,
+    );
+  const host = {
+    home,
+    clock,
+    userPath,
+    known,
+    machine: known ?? (await plannedMachine(flags, home)),
+    // An installation is for root, even if another user checks the machine first.
+    runsAsRoot: !known || process.getuid?.() === 0,
+    apiServer: known && (await loadClusterConfig([kubeconfigIn(home, 'node')]).catch(() => undefined)),
+  };
+  return [...(await checkHost(host)), ...(await checkComponents(host))];
+}
+
+/** Returns the configuration that `gantry server` or `gantry join` would give this machine. */
+async function plannedMachine(flags: DoctorFlags, home: MachineHome): Promise<MachineRecord> {
+  const facts = { ...(await machineFacts()), canHaveMember: true };
+  const planned = planServer(undefined, { ...flags, wait: '' }, { home, facts });
+  const { server: _server, ...node } = planned;
+  return flags.role === 'node' ? { ...node, ranges: rangesOf(planned) } : planned;
+}
+
+async function diagnoseCluster(
+  { only }: DoctorFlags,
+  { connect, isClusterNamed, clock, clientVersion }: DoctorContext,
+): Promise<Finding[] | undefined> {
+  const session = await connect().catch((error: unknown) => {
+    if (hasReason(error, 'NotFound') && only === undefined && !isClusterNamed) return undefined;
+    throw error;
+  });
+  return session && checkCluster({ client: session.client, clock, clientVersion });
+}

@@ -1,0 +1,176 @@
+/**
+ * Looks for firewalls that block the cluster's traffic. Every problem is a warning, because a rule that this
+ * check does not understand may allow the traffic.
+ */
+
+import { familyOf } from '../../lib/ip-address.ts';
+import { tunnelPort } from '../../nodeagent/network/routes/inter-node-table.ts';
+import { taskBridge } from '../../nodeagent/network/service-table.ts';
+import { etcdClientPort, etcdPeerPort } from '../default-ports.ts';
+import { type Finding, findingsOf, problemsOr } from './finding.ts';
+import { agentOf, type Host, query } from './host.ts';
+
+const { ok, warning } = findingsOf('firewall');
+
+export interface FirewallFacts {
+  /** The output of `iptables -S`. */
+  iptables: string;
+  /** The text of each nftables table that drops packets by default, by names such as `inet filter`. */
+  nftTables: Readonly<Record<string, string>>;
+  /** The open ports of firewalld's default zone, and whether a zone has the tasks' bridge. Unset unless it runs. */
+  firewalld?: { ports: string; hasBridge: boolean } | undefined;
+}
+
+export interface Traffic {
+  /** The TCP ports that other machines connect to. */
+  ports: readonly number[];
+  hasTasks: boolean;
+}
+
+const manual = 'see "Firewalls" in the manual';
+
+export async function checkFirewall(host: Host): Promise<Finding[]> {
+  if (process.platform !== 'linux' || !host.runsAsRoot) return [];
+  if (process.getuid?.() !== 0)
+    return [warning('only root can read the firewall rules', 'run this command as root')];
+  const [iptables, nftTables, firewalld] = await Promise.all([
+    query(familyOf(host.machine.address) === 6 ? 'ip6tables' : 'iptables', '-w', '-S'),
+    nftFacts(),
+    firewalldFacts(),
+  ]);
+  const { server } = host.machine;
+  const agent = agentOf(host);
+  const ports = [server?.port, ...(server?.member ? [etcdClientPort, etcdPeerPort] : []), agent?.port];
+  return judgeFirewall(
+    { iptables: iptables.stdout, nftTables, firewalld },
+    { ports: ports.filter((port) => port !== undefined), hasTasks: agent !== undefined },
+  );
+}
+
+async function nftFacts(): Promise<FirewallFacts['nftTables']> {
+  const { stdout } = await query('nft', 'list', 'chains');
+  // The chains INPUT and FORWARD belong to iptables.
+  const drops = /chain (?!INPUT |FORWARD )\S+ \{\s+type filter hook (input|forward) [^;]*; policy drop/;
+  const names = stdout
+    .split(/^table /m)
+    .filter((table) => drops.test(table))
+    .flatMap((table) => /^(ip6?|inet) \S+/.exec(table)?.[0] ?? []);
+  const textOf = async (name: string) => [
+    name,
+    (await query('nft', 'list', 'table', ...name.split(' '))).stdout,
+  ];
+  return Object.fromEntries(await Promise.all(names.map(textOf)));
+}
+
+async function firewalldFacts(): Promise<FirewallFacts['firewalld']> {
+  const ports = await query('firewall-cmd', '--list-ports');
+  if (ports.exitCode !== 0) return undefined;
+  const zone = await query('firewall-cmd', `--get-zone-of-interface=${taskBridge}`);
+  return { ports: ports.stdout, hasBridge: zone.exitCode === 0 };
+}
+
+export function judgeFirewall(facts: FirewallFacts, traffic: Traffic): Finding[] {
+  return problemsOr(
+    [
+      ...judgeIptables(facts.iptables, traffic),
+      ...judgeFirewalld(facts.firewalld, traffic),
+      ...Object.entries(facts.nftTables).flatMap(([name, text]) => judgeNftTable(name, text, traffic)),
+    ],
+    ok("no firewall on this machine blocks the cluster's ports"),
+  );
+}
+
+function judgeIptables(text: string, { ports, hasTasks }: Traffic): Finding[] {
+  const drops = (chain: string): boolean =>
+    new RegExp(`^-P ${chain} DROP|^-A ${chain} -j (DROP|REJECT)`, 'm').test(text);
+  const isUfw = /^-N ufw6?-user-input$/m.test(text);
+  const owner = isUfw ? 'ufw' : 'iptables';
+  const findings: Finding[] = [];
+  const closed = drops('INPUT') ? ports.filter((port) => !isAccepted(port, text)) : [];
+  const command = isUfw
+    ? `ufw allow from NETWORK to any port ${closed.join()} proto tcp`
+    : `iptables -I INPUT -s NETWORK -p tcp -m multiport --dports ${closed.join()} -j ACCEPT`;
+  if (closed.length > 0)
+    findings.push(
+      warning(`${owner} ${blocks(closed)}`, `run '${command}' with the machines' network; ${manual}`),
+    );
+  if (drops('FORWARD') && hasTasks)
+    findings.push(
+      ok(
+        `${/^-N DOCKER/m.test(text) ? 'Docker' : owner} drops forwarded packets; the node agent adds rules that accept those of tasks and Services`,
+      ),
+    );
+  return findings;
+}
+
+const blocks = (ports: readonly number[]): string =>
+  `blocks TCP ${ports.join(', ')}, which the cluster's other machines connect to`;
+
+/** Returns whether a rule for incoming packets accepts the TCP port, or all traffic from some network. */
+function isAccepted(port: number, text: string): boolean {
+  return text
+    .split('\n')
+    .filter(
+      (rule) => /^-A \S+ .*-j ACCEPT$/.test(rule) && !/^-A \S*(forward|output|docker|gantry|cni)/i.test(rule),
+    )
+    .some((rule) => {
+      if (/^-A \S+ -s \S+ (-m comment --comment (".*"|\S+) )?-j ACCEPT$/.test(rule)) return true;
+      const [, list = ''] = /-p tcp .*--dports? (\S+)/.exec(rule) ?? [];
+      return list.split(',').some((span) => covers(span, port));
+    });
+}
+
+/** Returns whether a port or a span of ports, such as `2379:2380` or `2379-2380/tcp`, includes the port. */
+function covers(span: string, port: number): boolean {
+  const [first = Number.NaN, last = first] = span.split(/[:-]/).map((end) => Number.parseInt(end, 10));
+  return first <= port && port <= last;
+}
+
+function judgeFirewalld(facts: FirewallFacts['firewalld'], { ports, hasTasks }: Traffic): Finding[] {
+  if (!facts) return [];
+  const open = facts.ports.split(/\s+/).filter((span) => span.endsWith('/tcp'));
+  const closed = ports.filter((port) => !open.some((span) => covers(span, port)));
+  const run = (...flags: string[]): string =>
+    `run 'firewall-cmd --permanent ${flags.join(' ')} && firewall-cmd --reload'`;
+  const findings: Finding[] = [];
+  if (closed.length > 0)
+    findings.push(
+      warning(
+        `firewalld's default zone ${blocks(closed)}`,
+        run(...closed.map((port) => `--add-port=${port}/tcp`)),
+      ),
+    );
+  if (hasTasks && !facts.hasBridge)
+    findings.push(
+      warning(
+        'firewalld blocks the traffic of tasks, including their DNS queries',
+        `${run('--zone=trusted', `--add-interface=${taskBridge}`)}, and open UDP ${tunnelPort} between nodes`,
+      ),
+    );
+  return findings;
+}
+
+/** The agent cannot open such a table, because a packet must pass every table. */
+function judgeNftTable(name: string, text: string, { ports, hasTasks }: Traffic): Finding[] {
+  const spans = [...text.matchAll(/dport (\{[^}]*\}|\S+).* accept/g)].flatMap(
+    ([, list = '']) => list.match(/[\d-]+/g) ?? [],
+  );
+  const dropsInput = /hook input [^;]*; policy drop/.test(text) && !/^\s*ip6? saddr \S+ accept/m.test(text);
+  const closed = dropsInput ? ports.filter((port) => !spans.some((span) => covers(span, port))) : [];
+  const findings: Finding[] = [];
+  if (closed.length > 0)
+    findings.push(
+      warning(
+        `the nftables table ${name} ${blocks(closed)}`,
+        `add 'tcp dport { ${closed.join(', ')} } accept' for the machines' network`,
+      ),
+    );
+  if (hasTasks && !text.includes(taskBridge))
+    findings.push(
+      warning(
+        `the nftables table ${name} drops packets by default, and has no rule for the traffic of tasks`,
+        `accept the interface ${taskBridge} in it; ${manual}`,
+      ),
+    );
+  return findings;
+}
