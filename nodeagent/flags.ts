@@ -2,7 +2,7 @@
  * The node agent's command line. Each row defines one flag: `field: flag(syntax, parser, default,
  * description)`. All flags are validated before anything starts, and an error names the invalid flag.
  */
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { Command, Option } from 'commander';
 import { ApiError } from '../api/meta/api-error.ts';
 import { defaultHard, parseThresholds } from './eviction/thresholds.ts';
@@ -179,7 +179,17 @@ const rows = {
     '--allow-host-path </path,…>',
     read.allowedPaths,
     '',
-    'host paths that tasks may mount as hostPath volumes; read-only unless written as /path:rw',
+    'host paths that PersistentVolumes may use and, unless --host-path-policy is any, the only ones that hostPath volumes may use; read-only unless written as /path:rw',
+  ),
+  hostPathPolicy: optional(
+    '--host-path-policy <name>',
+    read.oneOf('any', 'allowlist'),
+    'which paths the hostPath volumes of privileged namespaces may use: any, or allowlist for only those in --allow-host-path and --mount (default: allowlist if --allow-host-path is set, otherwise any)',
+  ),
+  hostRoot: optional(
+    '--host-root <dir>',
+    read.text,
+    "directory that holds the node's var/log and var/lib/kubelet, which tasks mount as /var/log and /var/lib/kubelet (default: / if --run-dir is /run/gantry or /run/gantry/node and --shared-machine is not set, otherwise <root-dir>/host)",
   ),
   sharedDirectories: flag(
     '--mount </path,…>',
@@ -368,6 +378,8 @@ function flagsOf(texts: Record<string, FlagValue>) {
     imageDirectory: given.imageDirectory ?? join(rootDirectory, 'images'),
     preloadDirectory: given.preloadDirectory ?? join(rootDirectory, 'preload'),
     cgroupParent: given.cgroupParent ?? `/gantry/${name}`,
+    hostPathPolicy: given.hostPathPolicy ?? (given.allowedHostPaths.length > 0 ? 'allowlist' : 'any'),
+    hostRoot: resolve(given.hostRoot ?? (ownsMachine(given) ? '/' : join(rootDirectory, 'host'))),
     reserves: { system: given.systemReserved, agent: given.agentReserved },
     thresholds: parseThresholds({
       hard: given.evictionHard,
@@ -376,6 +388,11 @@ function flagsOf(texts: Record<string, FlagValue>) {
       minimumReclaim: given.evictionMinimumReclaim,
     }),
   };
+}
+
+/** Reports whether this is the machine's own agent. Only one agent can have a standard runtime directory. */
+function ownsMachine(flags: { runDirectory: string; sharedMachine: boolean }): boolean {
+  return !flags.sharedMachine && ['/run/gantry', '/run/gantry/node'].includes(resolve(flags.runDirectory));
 }
 
 /**

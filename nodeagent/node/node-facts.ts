@@ -48,6 +48,10 @@ export interface NodeFacts {
   claims?: ClaimDirectories;
   /** The host paths that tasks may mount. Defaults to none. */
   allowedHostPaths?: readonly AllowedPath[];
+  /** Whether hostPath volumes may also use paths outside `allowedHostPaths`. */
+  allowsAnyHostPath?: boolean;
+  /** The directory that holds the node's /var/log and /var/lib/kubelet. Defaults to `/`. */
+  hostRoot?: string;
   /**
    * The host directories given with `gantry up --mount`. They are mounted only into containers without an
    * image. (In Gantry, a container may omit its image and run the programs installed on the node.)

@@ -30,6 +30,7 @@ import type { TaskRecord } from '../task/task-record.ts';
 import { ApiAccess } from '../volumes/api-access.ts';
 import { ClaimDirectories } from '../volumes/claim-directories.ts';
 import { FetchCaches } from '../volumes/fetch-caches.ts';
+import { createKubeletDirectories } from '../volumes/host-root.ts';
 import { TaskCertificates } from '../volumes/task-certificates.ts';
 import { volumeDirectoryIn } from '../volumes/task-directory.ts';
 import { bootId, diskCapacity, machineCapacity } from './machine.ts';
@@ -83,6 +84,7 @@ export async function setUpNode(context: AgentContext): Promise<NodeSetup> {
   const { driver, cgroups } = checked;
   const isConfined = driver !== 'unconfined';
   logger[isConfined ? 'info' : 'warn']({ driver }, checked.reason);
+  if (isConfined) await createKubeletDirectories(flags.hostRoot, logger);
   const runtime = await openRuntime(driver, { ...flags, ...(cgroups ? { cgroups } : {}), logger });
   const described = isConfined ? await readDevices(flags.cdiDirectories, logger) : [];
   const devices = new DevicePool(described, records, flags.sharedGpus);
@@ -160,6 +162,8 @@ async function factsOf(setup: Omit<NodeSetup, 'facts'>, context: AgentContext): 
     cgroupParent,
     ownDirectories: [runDirectory, logDirectory, imageDirectory, rootDirectory],
     allowedHostPaths: [...allowedHostPaths, ...sharedDirectories],
+    allowsAnyHostPath: flags.hostPathPolicy === 'any',
+    hostRoot: flags.hostRoot,
     sharedDirectories,
     bootId: bootId(),
     programs,

@@ -1,4 +1,4 @@
-/** Enforces the agent's allowlist of hostPath volumes. Paths are compared after resolving symlinks. */
+/** Opens host paths, and enforces the agent's allowlist. Paths are compared after resolving symlinks. */
 import { constants, type Stats } from 'node:fs';
 import { type FileHandle, open, realpath } from 'node:fs/promises';
 import { basename, dirname, join, resolve, sep } from 'node:path';
@@ -7,8 +7,8 @@ import { handlePath, openBelow } from './safe-path.ts';
 import { hasCode } from './system-errors.ts';
 
 /**
- * A host path that hostPath volumes are allowed to use. By default, no path is allowed. An entry grants read
- * access, and also write access if it has the suffix `:rw`.
+ * A host path that volumes are allowed to use. An entry grants read access, and also write access if it has
+ * the suffix `:rw`.
  */
 export interface AllowedPath {
   path: string;
@@ -39,7 +39,8 @@ const isDirectory = (stats: Stats): boolean => stats.isDirectory();
 const isFile = (stats: Stats): boolean => stats.isFile();
 
 const expectations: Record<HostPathType, Expected> = {
-  '': { is: () => true },
+  // The kubelet checks nothing for an empty type, and containerd creates a missing mount source.
+  '': { is: () => true, creates: 'directory' },
   Directory: { is: isDirectory },
   DirectoryOrCreate: { is: isDirectory, creates: 'directory' },
   File: { is: isFile },
@@ -112,6 +113,8 @@ export async function allowedRealPath(
   allowed: readonly AllowedPath[],
 ): Promise<string> {
   const { real, exists } = await resolveRealPath(path);
+  if (!exists && allowed.some((each) => each.path === '/'))
+    throw new Error(`hostPath ${path} does not exist on this node`);
   // Use one error for missing and forbidden paths, so that users cannot probe for files on the node.
   const entry = exists ? await findEntry(real, allowed) : undefined;
   if (!entry)
@@ -126,7 +129,10 @@ export async function allowedRealPath(
 }
 
 /** Returns the most specific allowlist entry that contains the path. */
-async function findEntry(real: string, allowed: readonly AllowedPath[]): Promise<AllowedPath | undefined> {
+export async function findEntry(
+  real: string,
+  allowed: readonly AllowedPath[],
+): Promise<AllowedPath | undefined> {
   const roots = await Promise.all(
     allowed.map(async (entry) => ({ entry, root: (await resolveRealPath(entry.path)).real })),
   );
@@ -135,13 +141,13 @@ async function findEntry(real: string, allowed: readonly AllowedPath[]): Promise
 }
 
 /** Resolves the symlinks in a path, even if its last components do not exist. */
-async function resolveRealPath(path: string): Promise<{ real: string; exists: boolean }> {
+export async function resolveRealPath(path: string): Promise<{ real: string; exists: boolean }> {
   const real = await realpath(path).catch(() => undefined);
   if (real !== undefined || path === '/') return { real: real ?? path, exists: true };
   const parent = await resolveRealPath(dirname(path));
   return { real: join(parent.real, basename(path)), exists: false };
 }
 
-function isWithin(path: string, root: string): boolean {
+export function isWithin(path: string, root: string): boolean {
   return path === root || path.startsWith(root.endsWith(sep) ? root : root + sep);
 }

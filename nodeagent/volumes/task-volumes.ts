@@ -20,7 +20,8 @@ import { runStartCommand } from '../start-command.ts';
 import type { TaskRecord } from '../task/task-record.ts';
 import { apiAccessVolume, hasApiAccess } from './api-access.ts';
 import { type ConfigData, type ConfigKind, type ConfigSource, formatConfigRef } from './config-source.ts';
-import { type HostPathRequest, openHostPath } from './host-path.ts';
+import type { HostPathRequest } from './host-path.ts';
+import { openNodePath } from './host-root.ts';
 import { currentVersion, type ProjectedFile, writeProjected } from './projected-files.ts';
 import { bindHandle, openBelow } from './safe-path.ts';
 import { hasCode } from './system-errors.ts';
@@ -95,8 +96,10 @@ export class TaskVolumes {
     const volume = this.#volume(name);
     if (volume.foreign) throw new Error(`volume ${name}: volume type ${volume.foreign} is not supported`);
     const fromNode = (hostPathRequest: Pick<HostPathRequest, 'path' | 'type'>): Promise<string> => {
-      const allowed = this.#node.allowedHostPaths ?? [];
-      return bindOpened(() => openHostPath({ ...hostPathRequest, subPath, readOnly }, allowed), place);
+      // The API server admits a hostPath volume only in a privileged namespace, but a claim in any namespace.
+      const allowsAny = volume.hostPath !== undefined && this.#node.allowsAnyHostPath === true;
+      const request = { ...hostPathRequest, subPath, readOnly };
+      return bindOpened(() => openNodePath(request, this.#node, { allowsAny }), place);
     };
     if (volume.hostPath) return fromNode(volume.hostPath);
     const { persistentVolumeClaim: claim } = volume;

@@ -21,6 +21,26 @@ describe("the agent's flags", () => {
     });
   });
 
+  it.each([
+    [[], 'any'],
+    [['--mount', '/src'], 'any'],
+    [['--allow-host-path', '/data'], 'allowlist'],
+    [['--allow-host-path', '/data', '--host-path-policy', 'any'], 'any'],
+    [['--host-path-policy', 'allowlist'], 'allowlist'],
+  ])('%j give the host path policy %s', (args, hostPathPolicy) => {
+    expect(parseFlags([...required, ...args])).toMatchObject({ hostPathPolicy });
+  });
+
+  it.each([
+    [[], '/r/host'],
+    [['--run-dir', '/run/gantry/node'], '/'],
+    [['--run-dir', '/run/gantry/'], '/'],
+    [['--run-dir', '/run/gantry/node', '--shared-machine'], '/r/host'],
+    [['--host-root', '/'], '/'],
+  ])('%j give the host root %s', (args, hostRoot) => {
+    expect(parseFlags([...required, ...args])).toMatchObject({ hostRoot });
+  });
+
   it('read capacity and labels', () => {
     const flags = parseFlags([...required, '--capacity', 'cpu=1500m,memory=1024Mi', '--labels', 'zone=a']);
     expect(flags).toMatchObject({ capacity: { cpu: '1500m', memory: '1Gi' }, labels: { zone: 'a' } });

@@ -103,12 +103,12 @@ export const volumeShape = closedObject({
     closedObject(
       {
         path: text(
-          "The absolute path on the node. It must be under a path that the node agent's --allow-host-path flag allows.",
+          "The absolute path on the node. The namespace must have the Pod Security level privileged. The node agent's --allow-host-path flag can restrict the path.",
         ),
         type: optional(
           oneOf(
             hostPathTypes,
-            'The type of file that must exist at the path. DirectoryOrCreate and FileOrCreate create an empty one if it is missing, provided that the node allows tasks to write there.',
+            'The type of file that must exist at the path. DirectoryOrCreate and FileOrCreate create an empty one if it is missing, provided that the node allows tasks to write there. Without a type, a missing path is created as a directory.',
           ),
         ),
       },
