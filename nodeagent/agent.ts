@@ -119,8 +119,9 @@ export class NodeAgent {
    * Works even if the control plane is unreachable.
    */
   async start(): Promise<void> {
-    const { runtime, executors, logger } = this.#options;
+    const { node, runtime, executors, logger } = this.#options;
     await this.#adopt();
+    await node.podLogs?.adopt(this.records);
     // If this cleanup fails, only log the error. An orphaned container or file that cannot be removed must
     // not prevent the agent from managing its tasks.
     await this.#removeOrphans().catch((error: unknown) =>

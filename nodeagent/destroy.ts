@@ -3,12 +3,13 @@
  * have exited first. The teardown is idempotent. The agent's on-disk task records are retained and marked as
  * stopped, so that a later agent can resume from them.
  */
-import { dirname } from 'node:path';
+import { dirname, join } from 'node:path';
 import { sleep, systemClock } from '../lib/clock.ts';
 import { silentLogger } from '../lib/logger.ts';
 import { detectCgroups } from './cgroup/cgroups.ts';
 import { fenceDirectory } from './fence/fence.ts';
 import { endGuard } from './fence/guard.ts';
+import { withdrawLogs } from './logs/pod-logs.ts';
 import { removeNodeNetwork } from './network/remove-network.ts';
 import { unmountTaskNetworks } from './network/task-networks.ts';
 import { knownContainerd } from './runtime/cri/containerd-files.ts';
@@ -41,6 +42,7 @@ export async function destroyNode({
   for (const runtime of [new OciRuntime(options), new UnconfinedRuntime(options)])
     await deleteAll(runtime, graceMs);
   await recordStop(rootDirectory);
+  await withdrawLogs(join(rootDirectory, 'logs'));
   await endGuard(fenceDirectory(runDirectory));
   await removeNodeNetwork(runDirectory);
   await unmountTaskNetworks(runDirectory);

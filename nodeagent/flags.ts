@@ -64,7 +64,7 @@ const rows = {
   logDirectory: optional(
     '--log-dir <dir>',
     read.text,
-    'directory for task logs (default: logs under --root-dir)',
+    'directory for task logs; while a task exists, its logs are in /var/log/pods and linked here, unless you name a directory on another file system (default: logs under --root-dir)',
   ),
   keepLogsMs: flag(
     '--keep-logs <duration>',

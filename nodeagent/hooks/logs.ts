@@ -5,6 +5,7 @@ import type { StartHook } from './hook.ts';
 
 export const logHook: StartHook = async ({ node, record, containerRecord, spec }) => {
   const paths = logPaths(node.logDirectory, record.uid, containerRecord.name);
+  node.podLogs?.prepare(record, containerRecord.name);
   spec.logPath = paths.current(containerRecord.starts);
   if (containerRecord.starts < 2) return undefined;
   // Retain the logs of the container's current run and of its previous run. Delete the logs of older runs.

@@ -1,7 +1,7 @@
 /**
  * Builds the paths of container log files. The current log is `<log dir>/<task uid>/<container>/<start>.log`,
  * where `<start>` numbers the container's runs. Rotated files end in `.log.1` (newest) to `.log.4` (oldest).
- * Paths are built only from UIDs and validated names.
+ * Paths are built only from UIDs and validated names. `<task uid>` can be a link (pod-logs.ts).
  */
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -8,6 +8,7 @@ import type { CpuPool } from '../cpus-and-devices/cpu-pool.ts';
 import type { DevicePool } from '../cpus-and-devices/device-pool.ts';
 import type { TaskResolution } from '../dns/resolv-conf.ts';
 import type { Fence } from '../fence/fence.ts';
+import type { PodLogs } from '../logs/pod-logs.ts';
 import type { RetainedLogs } from '../logs/retained-logs.ts';
 import type { NodePolicies } from '../network/policies/node-policies.ts';
 import type { TaskNetworks } from '../network/task-networks.ts';
@@ -41,6 +42,8 @@ export interface NodeFacts {
   logDirectory: string;
   /** The component that retains the logs of deleted tasks. If unset, logs are deleted with their task. */
   keptLogs?: RetainedLogs;
+  /** Shows logs in /var/log/pods. Unset if tasks run as plain processes, whose logs have another format. */
+  podLogs?: PodLogs;
   imageDirectory: string;
   /** The directory for task files, with one subdirectory per task. */
   volumeDirectory: string;

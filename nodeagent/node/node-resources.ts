@@ -2,7 +2,7 @@
  * Sets up the agent's resource management: usage sampling and, on nodes with cgroups, the overall task
  * limits, eviction and overcommit.
  */
-import { readdir, rm } from 'node:fs/promises';
+import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Task } from '../../api/kinds/resources.ts';
 import { type ResourceList, resourceAmounts } from '../../api/meta/quantity.ts';
@@ -12,6 +12,7 @@ import { Evictor } from '../eviction/evictor.ts';
 import { observe } from '../eviction/observations.ts';
 import type { AgentFlags } from '../flags.ts';
 import { terminationMessageDirectory } from '../hooks/termination.ts';
+import { removeLogs } from '../logs/pod-logs.ts';
 import { OvercommitManager } from '../overcommit/overcommit-manager.ts';
 import type { Runtime } from '../runtime/runtime.ts';
 import { availableMemoryBytes, maxProcesses } from '../stats/machine-usage.ts';
@@ -222,5 +223,5 @@ async function removeOldLogs(
 ): Promise<void> {
   const needed = new Set(records.filter(({ cleaned }) => !cleaned).map(({ uid }) => uid));
   const over = (await readdir(logDirectory)).filter((uid) => !needed.has(uid));
-  await Promise.all(over.map((uid) => rm(join(logDirectory, uid), { recursive: true, force: true })));
+  await Promise.all(over.map((uid) => removeLogs(logDirectory, uid)));
 }

@@ -4,6 +4,7 @@
  * runPolicy AtMostOnce if the node's lease expires.
  */
 import { mkdir } from 'node:fs/promises';
+import { resolve } from 'node:path';
 import { type ResourceList, resourceAmounts } from '../../api/meta/quantity.ts';
 import type { ClusterConfig } from '../../client/access/cluster-config.ts';
 import type { HttpClient } from '../../client/http-client.ts';
@@ -17,6 +18,7 @@ import { openCpuPool } from '../cpus-and-devices/open-cpu-pool.ts';
 import { Fence, fenceDirectory } from '../fence/fence.ts';
 import { automatic } from '../flag-values.ts';
 import type { AgentFlags } from '../flags.ts';
+import { PodLogs } from '../logs/pod-logs.ts';
 import { RetainedLogs } from '../logs/retained-logs.ts';
 import { allAddresses } from '../network/ip-family.ts';
 import { bandwidthCapacity } from '../network/link-speed.ts';
@@ -144,7 +146,8 @@ async function factsOf(setup: Omit<NodeSetup, 'facts'>, context: AgentContext): 
   const clock = systemClock;
   const directory = fenceDirectory(runDirectory);
   const disk = cgroups && (await diskDeviceOf(rootDirectory));
-  const { leaseDurationSeconds, allowedHostPaths, sharedDirectories } = flags;
+  const { leaseDurationSeconds, allowedHostPaths, sharedDirectories, hostRoot } = flags;
+  const staysOnLogDisk = resolve(logDirectory) !== resolve(rootDirectory, 'logs');
   return {
     name,
     address,
@@ -163,7 +166,7 @@ async function factsOf(setup: Omit<NodeSetup, 'facts'>, context: AgentContext): 
     ownDirectories: [runDirectory, logDirectory, imageDirectory, rootDirectory],
     allowedHostPaths: [...allowedHostPaths, ...sharedDirectories],
     allowsAnyHostPath: flags.hostPathPolicy === 'any',
-    hostRoot: flags.hostRoot,
+    hostRoot,
     sharedDirectories,
     bootId: bootId(),
     programs,
@@ -173,7 +176,10 @@ async function factsOf(setup: Omit<NodeSetup, 'facts'>, context: AgentContext): 
     volumeDirectory: volumeDirectoryIn(rootDirectory),
     ...(driver === 'unconfined'
       ? {}
-      : { claims: new ClaimDirectories({ rootDirectory, node: name, client, clock }) }),
+      : {
+          claims: new ClaimDirectories({ rootDirectory, node: name, client, clock }),
+          podLogs: new PodLogs({ hostRoot, logDirectory, staysOnLogDisk, logger }),
+        }),
     ...(imageProblem === undefined ? {} : { imageProblem }),
     userNamespaces: userNamespaceProblem === undefined ? {} : { problem: userNamespaceProblem },
     apiAccess: new ApiAccess({ client, server: config.server, clock, certificateAuthority: config.ca ?? '' }),

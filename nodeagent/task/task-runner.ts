@@ -185,7 +185,8 @@ export class TaskRunner {
    */
   async forget(): Promise<void> {
     await this.halt();
-    const { keptLogs, logDirectory } = this.#context.node;
+    const { keptLogs, podLogs, logDirectory } = this.#context.node;
+    await podLogs?.withdraw(this.record);
     if (keptLogs) await keptLogs.keep(this.record);
     else await rm(join(logDirectory, this.record.uid), { recursive: true, force: true });
     await this.#context.records.remove(this.record.uid);
@@ -208,6 +209,7 @@ export class TaskRunner {
     // nor restarts the task.
     if (this.#file.isBehind) await this.#file.save();
     await allDone(steps.map((step) => this.#act(step)));
+    this.#context.node.podLogs?.link(this.record);
     if (this.record.cleaned) this.#cleaned();
     // Sync the task again immediately if a container has just started, or if the agent has given up on
     // starting one. Either change can unblock more work, such as starting the next container or cleaning up

@@ -16,7 +16,9 @@ export function nodeTraces(cluster: LocalCluster, node: string): string[] {
     ...mountsBelow(directory, run),
     ...groupsBelow(group),
     ...processesOf(group, run),
-    ...['tasks', 'volumes', 'c'].flatMap((name) => filesIn(join(directory, name))),
+    ...['tasks', 'volumes', 'c', 'host/var/log/pods', 'host/var/log/containers'].flatMap((name) =>
+      filesIn(join(directory, name)),
+    ),
     // The logs of deleted tasks are retained on purpose, with a copy of the task record, so they are not
     // leaks.
     ...subdirectories(join(directory, 'logs'))

@@ -95,6 +95,11 @@ export class LocalAgent {
     await this.#agent.start();
   }
 
+  get runtime(): Runtime {
+    if (!this.#runtime) throw new Error('no agent runs');
+    return this.#runtime;
+  }
+
   get records(): TaskRecord[] {
     return this.#agent?.records ?? [];
   }
