@@ -201,7 +201,7 @@ const rows = {
     '--cdi-spec-dirs <dir,…>',
     read.list,
     '/etc/cdi,/var/run/cdi',
-    'directories with Container Device Interface (CDI) spec files',
+    'directories with Container Device Interface (CDI) spec files; the agent checks them for changes every 5 seconds',
   ),
   sharedGpus: flag(
     '--shared-gpus <kind,…>',

@@ -122,6 +122,7 @@ async function startComponents({
   for (const loop of loops) loop.start();
   if (setup.imageProblem === undefined) await images.start();
   setup.network.onChange(() => registration.wake());
+  setup.devices?.onChange(() => registration.wake());
   // If this node was deleted and is now rejoining, it gets a new task CIDR. Wait for the CIDR, so that no
   // task starts with an address from the old CIDR.
   await setup.network.whenSettled();
@@ -208,6 +209,7 @@ async function createComponents(base: Omit<AgentContext, 'records'>) {
   const loops = [
     volumes,
     cpus,
+    setup.devices,
     logFiles,
     keptLogs?.loop(),
     ...logCopies,
@@ -298,10 +300,10 @@ async function createRegistration(
       nodeInfo: await nodeInfo(runtimeVersion),
       ...(setup.taskRange === undefined ? {} : { taskRange: setup.taskRange }),
       ...(claims ? { volumeDirectory: claims.directory } : {}),
-      ...(flags.sharedGpus.length > 0 ? { devices: devices.shared() } : {}),
     },
     observe: async () => {
       const notReady = shutdown.notReady ?? network.notReady;
+      const { capacity = {}, healthy = {}, shared = [] } = devices?.status() ?? {};
       return {
         conditions: [
           ...(resources.evictor?.conditions() ?? pressureConditions(await pressure(rootDirectory))),
@@ -310,6 +312,8 @@ async function createRegistration(
           certificateCondition(serving.files, { address, nowMs: systemClock.now() }),
         ],
         images: await listImages(imageDirectory),
+        devices: { capacity, allocatable: allocatable(healthy, flags.reserves, []) },
+        ...(flags.sharedGpus.length > 0 ? { sharedGpus: shared } : {}),
         ...(resources.overcommit ? { reclaimable: resources.overcommit.reclaimable } : {}),
         ...(notReady ? { notReady } : {}),
       };

@@ -3,7 +3,7 @@
  * container needs to use one (https://github.com/cncf-tags/container-device-interface). Names are
  * `vendor.com/class=device`.
  */
-import { readdir, readFile } from 'node:fs/promises';
+import { readdir, readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { qualifiedNameError } from '../../api/meta/names.ts';
 import type { Logger } from '../../lib/logger.ts';
@@ -35,6 +35,8 @@ export interface Device {
   /** The extended resource that this device counts towards, as `vendor.com/class`. */
   resource: string;
   name: string;
+  /** Other names of the same device. */
+  aliases?: string[];
   /**
    * The changes to make to a container that uses this device. The changes shared by all devices of this kind
    * come first, followed by the changes specific to this device.
@@ -48,27 +50,70 @@ interface Spec {
   containerEdits?: ContainerEdits;
 }
 
-/**
- * Reads the devices from the CDI spec files. Later directories override earlier ones. A device named `all` is
- * skipped, because it is an alias for all devices of its kind.
- */
+/** Reads every device that the CDI spec files name. Later directories override earlier ones. */
 export async function readDevices(directories: readonly string[], logger: Logger): Promise<Device[]> {
   const devices = new Map<string, Device>();
-  for (const directory of directories) {
-    const files = (await readdir(directory).catch(() => [])).filter((name) => /\.(json|ya?ml)$/.test(name));
-    for (const file of files.sort()) {
-      try {
-        const spec = parseSpec(await readFile(join(directory, file), 'utf8'), await yamlParser(file));
-        for (const device of devicesOf(spec)) devices.set(qualifiedName(device), device);
-      } catch (error) {
-        logger.warn(
-          { file: join(directory, file), err: error },
-          'ignoring a CDI spec file that is invalid or unreadable',
-        );
-      }
+  for (const file of await specFiles(directories)) {
+    try {
+      const spec = parseSpec(await readFile(file, 'utf8'), await yamlParser(file));
+      for (const device of devicesOf(spec)) devices.set(qualifiedName(device), device);
+    } catch (error) {
+      logger.warn({ file, err: error }, 'ignoring a CDI spec file that is invalid or unreadable');
     }
   }
   return [...devices.values()];
+}
+
+/** Returns a text that changes when a spec file is added, changed or removed. Empty if there is none. */
+export async function specFilesVersion(directories: readonly string[]): Promise<string> {
+  const versionOf = async (file: string): Promise<string> => {
+    const stats = await stat(file).catch(() => undefined);
+    return `${file} ${stats?.ino} ${stats?.size} ${stats?.ctimeMs}`;
+  };
+  return (await Promise.all((await specFiles(directories)).map(versionOf))).join('\n');
+}
+
+async function specFiles(directories: readonly string[]): Promise<string[]> {
+  const files: string[] = [];
+  for (const directory of directories) {
+    const names = (await readdir(directory).catch(() => [])).filter((name) => /\.(json|ya?ml)$/.test(name));
+    files.push(...names.sort().map((name) => join(directory, name)));
+  }
+  return files;
+}
+
+/** The kinds under which device plugins describe the devices that they offer as another resource. */
+const pluginKind = /(^|\.)(device-plugin\.|cdi\.k8s\.io\/)/;
+
+/**
+ * Returns the devices that tasks can request, each one once. `all` stands for all devices of a kind, and
+ * vendors list a GPU under several names, such as its index and its UUID. The first name is kept.
+ */
+export function allocatableDevices(named: readonly Device[]): Device[] {
+  const devices = new Map<string, Device>();
+  for (const device of named) {
+    if (device.name === 'all' || pluginKind.test(device.resource)) continue;
+    const identity = identityOf(device);
+    const first = devices.get(identity);
+    devices.set(identity, first ? { ...first, aliases: [...(first.aliases ?? []), device.name] } : device);
+  }
+  return [...devices.values()];
+}
+
+/**
+ * Identifies a GPU by its device files and variables. Other devices are identified by name, because a spec
+ * may list a file such as /dev/fuse many times so that many tasks can use it.
+ */
+function identityOf(device: Device): string {
+  const { deviceNodes = [], env = [] } = device.edits.at(-1) ?? {};
+  if (!device.resource.endsWith('/gpu') || deviceNodes.length === 0) return qualifiedName(device);
+  const files = deviceNodes.map(({ path, hostPath = path }) => `${hostPath}:${path}`);
+  return JSON.stringify([device.resource, files.sort(), env]);
+}
+
+/** Returns a device's qualified name, followed by those of its aliases. */
+export function allNames({ resource, name, aliases = [] }: Device): string[] {
+  return [name, ...aliases].map((each) => `${resource}=${each}`);
 }
 
 export function qualifiedName({ resource, name }: Device): string {
@@ -76,9 +121,11 @@ export function qualifiedName({ resource, name }: Device): string {
 }
 
 function devicesOf({ kind, devices, containerEdits = {} }: Spec): Device[] {
-  return devices
-    .filter(({ name }) => name !== 'all')
-    .map(({ name, containerEdits: own = {} }) => ({ resource: kind, name, edits: [containerEdits, own] }));
+  return devices.map(({ name, containerEdits: own = {} }) => ({
+    resource: kind,
+    name,
+    edits: [containerEdits, own],
+  }));
 }
 
 type Parse = (text: string) => unknown;
@@ -94,8 +141,12 @@ function parseSpec(text: string, parse: Parse): Spec {
   if (problem || !spec?.kind?.includes('/'))
     throw new Error(`kind ${problem ?? 'must have a vendor prefix, as in vendor.com/class'}`);
   if (!Array.isArray(spec.devices)) throw new Error('devices must be a list');
-  for (const { name } of spec.devices)
+  for (const { name, containerEdits } of spec.devices) {
     if (typeof name !== 'string' || !/^[A-Za-z0-9][A-Za-z0-9_.:-]*$/.test(name))
       throw new Error(`${JSON.stringify(name)} is not a valid device name`);
+    const { deviceNodes = [] } = containerEdits ?? {};
+    if (!Array.isArray(deviceNodes) || deviceNodes.some((node) => typeof node?.path !== 'string'))
+      throw new Error(`the deviceNodes of device ${name} must be a list of entries with a path`);
+  }
   return spec as Spec;
 }

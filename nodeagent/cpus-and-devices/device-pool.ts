@@ -1,5 +1,5 @@
 /**
- * Assigns devices to containers. There are two cases:
+ * Assigns the devices of CDI specs to containers. There are two cases:
  * - Whole devices: the scheduler only counts them, and the agent picks the specific devices. The agent saves
  *   its choice on disk, so a container gets the same devices after a restart.
  * - Shared GPUs, which tasks request in thousandths: the node's status lists them by name. The GPU is chosen
@@ -12,11 +12,12 @@ import type { TaskSpec } from '../../api/kinds/tasks/task.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import { resourceAmounts } from '../../api/meta/quantity.ts';
 import type { ContainerRecord, TaskRecord } from '../task/task-record.ts';
-import { type ContainerEdits, type Device, qualifiedName } from './cdi-spec.ts';
+import { allNames, type ContainerEdits, type Device, qualifiedName } from './cdi-spec.ts';
 
 export class DevicePool {
-  readonly #whole: readonly Device[];
-  readonly #shared: readonly Device[];
+  #whole: readonly Device[] = [];
+  #shared: readonly Device[] = [];
+  readonly #sharedKinds: readonly string[];
   readonly #records: () => readonly TaskRecord[];
 
   /**
@@ -28,10 +29,16 @@ export class DevicePool {
     records: () => readonly TaskRecord[],
     sharedKinds: readonly string[] = [],
   ) {
-    const isShared = ({ resource }: Device): boolean => sharedKinds.includes(resource);
+    this.#records = records;
+    this.#sharedKinds = sharedKinds;
+    this.update(devices);
+  }
+
+  /** Replaces the pool's devices. Containers keep those that they have. */
+  update(devices: readonly Device[]): void {
+    const isShared = ({ resource }: Device): boolean => this.#sharedKinds.includes(resource);
     this.#whole = devices.filter((device) => !isShared(device));
     this.#shared = devices.filter(isShared);
-    this.#records = records;
   }
 
   /**
@@ -61,8 +68,10 @@ export class DevicePool {
     task: Pick<TaskSpec, 'devices'> = {},
   ): ContainerEdits[] | undefined {
     const parts = this.#sharedDevicesOf(container, task);
-    const kept = named(this.#whole, record.devices ?? []);
     const wanted = Object.entries(this.#requested(container));
+    // An init container gave up its devices when it finished, and runs again if its task restarts.
+    const lost = record.role === 'init' ? this.taken(record) : undefined;
+    const kept = named(this.#whole, record.devices ?? []).filter((one) => !lost?.has(qualifiedName(one)));
     const lacks = wanted.some(
       ([resource, count]) => count !== kept.filter((one) => one.resource === resource).length,
     );
@@ -83,8 +92,8 @@ export class DevicePool {
   ): Device[] | undefined {
     if (!amountsOf(resources)[gpuMilli]) return [];
     const names = Object.keys(devices);
-    const found = named(this.#shared, names);
-    return found.length === names.length ? found : undefined;
+    const exists = (name: string): boolean => named(this.#shared, [name]).length > 0;
+    return names.every(exists) ? named(this.#shared, names) : undefined;
   }
 
   /**
@@ -97,11 +106,22 @@ export class DevicePool {
     return Object.fromEntries(amounts.filter(([name]) => known.has(name)));
   }
 
+  /**
+   * Returns every name of the devices that containers other than `own` hold, whether from this pool or from
+   * a device plugin. An init container may use the devices of the main containers that wait for it.
+   */
+  taken(own: ContainerRecord): Set<string> {
+    const others = this.#records().flatMap(({ containers }) =>
+      own.role === 'init' && containers.includes(own)
+        ? containers.filter(({ role }) => role === 'sidecar')
+        : containers.filter((each) => each !== own),
+    );
+    const names = others.filter(({ life }) => life.state !== 'ended').flatMap(heldBy);
+    return new Set([...names, ...named(this.#whole, names).flatMap(allNames)]);
+  }
+
   #choose(wanted: readonly [string, number][], own: ContainerRecord): Device[] | undefined {
-    const others = this.#records()
-      .flatMap(({ containers }) => containers)
-      .filter((each) => each !== own && each.life.state !== 'ended');
-    const taken = new Set(others.flatMap(({ devices = [] }) => devices));
+    const taken = this.taken(own);
     const chosen = wanted.map(([resource, count]) =>
       this.#whole
         .filter((one) => one.resource === resource && !taken.has(qualifiedName(one)))
@@ -112,10 +132,15 @@ export class DevicePool {
 }
 
 /** Returns the container's limit for each resource, or its request if it has no limit for that resource. */
-function amountsOf({ requests, limits }: Container['resources']): Record<string, number> {
+export function amountsOf({ requests, limits }: Container['resources']): Record<string, number> {
   return resourceAmounts({ ...requests, ...limits });
 }
 
 function named(devices: readonly Device[], names: readonly string[]): Device[] {
-  return devices.filter((device) => names.includes(qualifiedName(device)));
+  return devices.filter((device) => allNames(device).some((name) => names.includes(name)));
+}
+
+function heldBy({ devices = [], pluginDevices = {} }: ContainerRecord): string[] {
+  const allocations = Object.entries(pluginDevices);
+  return [...devices, ...allocations.flatMap(([resource, { ids }]) => ids.map((id) => `${resource}=${id}`))];
 }

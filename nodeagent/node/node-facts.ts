@@ -5,7 +5,7 @@
 import type { Service } from '../../api/kinds/resources.ts';
 import type { Cgroups } from '../cgroup/cgroups.ts';
 import type { CpuPool } from '../cpus-and-devices/cpu-pool.ts';
-import type { DevicePool } from '../cpus-and-devices/device-pool.ts';
+import type { NodeDevices } from '../cpus-and-devices/node-devices.ts';
 import type { TaskResolution } from '../dns/resolv-conf.ts';
 import type { Fence } from '../fence/fence.ts';
 import type { PodLogs } from '../logs/pod-logs.ts';
@@ -70,8 +70,8 @@ export interface NodeFacts {
   policies?: NodePolicies;
   /** Returns the Services that are exposed through environment variables to the tasks of a namespace. */
   linkedServices?: (namespace: string) => readonly Service[];
-  /** Assigns devices to containers. Unset if the node has no devices. */
-  devices?: Pick<DevicePool, 'assign'>;
+  /** Assigns devices to containers. Unset if tasks run as plain processes. */
+  devices?: Pick<NodeDevices, 'prepare'>;
   /** Provides tasks with service account credentials for the API server. If unset, tasks get none. */
   apiAccess?: ApiAccess;
   /** Issues the certificates with which tasks authenticate each other. If unset, tasks get none. */

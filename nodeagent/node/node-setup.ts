@@ -11,9 +11,8 @@ import type { HttpClient } from '../../client/http-client.ts';
 import { systemClock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { diskDeviceOf } from '../cgroup/disk-device.ts';
-import { readDevices } from '../cpus-and-devices/cdi-spec.ts';
 import type { CpuPool } from '../cpus-and-devices/cpu-pool.ts';
-import { DevicePool } from '../cpus-and-devices/device-pool.ts';
+import { NodeDevices } from '../cpus-and-devices/node-devices.ts';
 import { openCpuPool } from '../cpus-and-devices/open-cpu-pool.ts';
 import { Fence, fenceDirectory } from '../fence/fence.ts';
 import { automatic } from '../flag-values.ts';
@@ -57,8 +56,9 @@ export interface AgentContext {
 
 export interface NodeSetup extends Preflight {
   runtime: Runtime;
+  /** The node's capacity without its devices, which can change while the agent runs. */
   capacity: ResourceList;
-  devices: DevicePool;
+  devices?: NodeDevices;
   /** The node's network, already started. */
   network: NodeNetwork;
   cpus?: CpuPool;
@@ -88,13 +88,11 @@ export async function setUpNode(context: AgentContext): Promise<NodeSetup> {
   logger[isConfined ? 'info' : 'warn']({ driver }, checked.reason);
   if (isConfined) await createKubeletDirectories(flags.hostRoot, logger);
   const runtime = await openRuntime(driver, { ...flags, ...(cgroups ? { cgroups } : {}), logger });
-  const described = isConfined ? await readDevices(flags.cdiDirectories, logger) : [];
-  const devices = new DevicePool(described, records, flags.sharedGpus);
+  const devices = isConfined ? await openDevices(context) : undefined;
   const disk = await diskCapacity(rootDirectory);
   const capacity = machineCapacity({
     ...disk,
     ...(await bandwidthCapacity(flags)),
-    ...devices.capacity(),
     ...flags.capacity,
   });
   const taskCidr = taskCidrOf(flags, driver);
@@ -119,13 +117,28 @@ export async function setUpNode(context: AgentContext): Promise<NodeSetup> {
     ...checked,
     runtime,
     capacity,
-    devices,
+    ...(devices ? { devices } : {}),
     network,
     ...(cpus ? { cpus } : {}),
     hasTaskNetworks: taskCidr !== undefined,
     ...(taskCidr === undefined || taskCidr === automatic ? {} : { taskRange: taskCidr }),
   };
   return { ...setup, facts: await factsOf(setup, context) };
+}
+
+function openDevices({ flags, records, logger }: AgentContext): Promise<NodeDevices> {
+  const { rootDirectory, hostRoot, cdiDirectories, sharedGpus: sharedKinds, capacity } = flags;
+  return NodeDevices.open({
+    rootDirectory,
+    hostRoot,
+    cdiDirectories,
+    sharedKinds,
+    counted: Object.keys(capacity),
+    bootId: bootId(),
+    records,
+    clock: systemClock,
+    logger,
+  });
 }
 
 async function factsOf(setup: Omit<NodeSetup, 'facts'>, context: AgentContext): Promise<NodeFacts> {
@@ -171,7 +184,7 @@ async function factsOf(setup: Omit<NodeSetup, 'facts'>, context: AgentContext): 
     bootId: bootId(),
     programs,
     fetchCaches: new FetchCaches({ rootDirectory, client, clock }),
-    devices,
+    ...(devices ? { devices } : {}),
     memoryBytes: resourceAmounts(capacity)['memory'] ?? 0,
     volumeDirectory: volumeDirectoryIn(rootDirectory),
     ...(driver === 'unconfined'

@@ -32,8 +32,6 @@ export interface NodeIdentity {
    * controllers allocate it or there is no task network.
    */
   taskRange?: string;
-  /** The name and model of each GPU that several tasks can share. Unset without `--shared-gpus`. */
-  devices?: NonNullable<NodeStatus['devices']>;
   driver: DriverName;
   /**
    * Applies only to a node with the `unconfined` driver, which runs tasks without isolation. If true, the
@@ -57,6 +55,10 @@ export interface NodeState {
    */
   conditions: NewCondition[];
   images: Image[];
+  /** The amounts of the node's devices. The amounts in the node's identity override them. */
+  devices?: { capacity: ResourceList; allocatable: ResourceList };
+  /** The name and model of each GPU that several tasks can share. Unset without `--shared-gpus`. */
+  sharedGpus?: NonNullable<NodeStatus['devices']>;
   /**
    * The resources that tasks request but do not use, available for overcommit. Unset if overcommit is off.
    */
@@ -116,7 +118,7 @@ export function nodeStatus(
   ];
   const lastHeartbeatTime = heartbeat(known, nowMs, identity.startedMs);
   return {
-    ...capacityOf(identity, known),
+    ...capacityOf(identity, state, known),
     ...reclaimableOf(state, known),
     conditions: own.reduce(
       (all, condition) => withCondition(all, { ...condition, lastHeartbeatTime }, nowMs),
@@ -129,7 +131,7 @@ export function nodeStatus(
     daemonEndpoints: { kubeletEndpoint: { Port: identity.port } },
     nodeInfo: identity.nodeInfo,
     ...(identity.volumeDirectory === undefined ? {} : { volumeDirectory: identity.volumeDirectory }),
-    ...(identity.devices ? { devices: identity.devices } : {}),
+    ...(state.sharedGpus ? { devices: state.sharedGpus } : {}),
     images: state.images.map(({ names, sizeBytes }) => ({ names, sizeBytes })),
   };
 }
@@ -140,11 +142,15 @@ export function nodeStatus(
  */
 function capacityOf(
   { capacity, allocatable }: NodeIdentity,
+  { devices }: NodeState,
   known: NodeStatus,
 ): Pick<NodeStatus, 'capacity' | 'allocatable'> {
   const isAdded = (name: string): boolean => name.includes('/') && !Object.hasOwn(capacity, name);
   const added = Object.fromEntries(Object.entries(known.capacity ?? {}).filter(([name]) => isAdded(name)));
-  return { capacity: { ...added, ...capacity }, allocatable: { ...added, ...allocatable } };
+  return {
+    capacity: { ...added, ...devices?.capacity, ...capacity },
+    allocatable: { ...added, ...devices?.allocatable, ...allocatable },
+  };
 }
 
 const nothing: ResourceList = { cpu: '0', memory: '0' };

@@ -8,6 +8,7 @@
 import type { Task } from '../../api/kinds/resources.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
+import type { PluginAllocation } from '../cpus-and-devices/device-plugins/plugin-allocation.ts';
 import type { Endpoint } from '../executors/endpoint.ts';
 import type { FatalProbe, Health } from '../probes/decide-probe.ts';
 import type { ContainerStartFailure, UserRange } from '../runtime/runtime.ts';
@@ -104,6 +105,8 @@ export interface ContainerRecord {
   stopSignal?: string;
   /** The allocated devices, as CDI names (`vendor.com/class=name`). */
   devices?: string[];
+  /** The devices allocated from device plugins, by resource name. */
+  pluginDevices?: Record<string, PluginAllocation>;
   /** The CPUs allocated exclusively to this container, such as `2-3`. */
   cpus?: string;
 }

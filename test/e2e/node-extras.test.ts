@@ -1,12 +1,14 @@
 /**
- * Tests optional node features: shared GPUs from CDI files, exclusive cores, host directories and API access.
+ * Tests optional node features: shared GPUs from CDI files, device plugins, exclusive cores, host directories
+ * and API access.
  */
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import type { Node, Task } from '../../api/kinds/resources.ts';
-import { eventually } from '../kit/eventually.ts';
+import { DevicePlugin } from '../kit/device-plugin.ts';
+import { eventually, patience } from '../kit/eventually.ts';
 import { LocalCluster } from './local-cluster.ts';
 
 const gpus = {
@@ -38,6 +40,7 @@ function task(name: string, amounts: Record<string, string>, more: object = {}):
 describe('a node', () => {
   const cluster = new LocalCluster('extras');
   const cdi = mkdtempSync(join(tmpdir(), 'gantry-cdi-'));
+  const hostRoot = join(cluster.directory, 'nodes/n1/host');
   const project = mkdtempSync(join(tmpdir(), 'gantry-project-'));
   beforeAll(async () => {
     // JSON is YAML too: the built agent reads both files with its bundled parser.
@@ -117,6 +120,61 @@ describe('a node', () => {
     const input = JSON.stringify(job);
     expect(await cluster.gantry(['apply', '--wait', '-f', '-'], { input })).toMatchObject({ exitCode: 0 });
     expect(readFileSync(join(project, 'result'), 'utf8')).toBe('words');
+  });
+
+  it('mounts any host path for a privileged namespace, and none for another', async () => {
+    const missing = `/var/lib/${cluster.machineName}/containers`;
+    const paths = ['/var/log', '/var/lib/kubelet/pods', missing];
+    const script = 'grep -qs -e " stdout F hello" /0/containers/hello_addons_main-*.log';
+    const main = {
+      name: 'main',
+      image: 'busybox',
+      command: ['sh', '-c', `echo hello; until ${script}; do sleep 0.1; done; touch /1/a /2/a`],
+      volumeMounts: paths.map((_path, index) => ({ name: `v${index}`, mountPath: `/${index}` })),
+    };
+    const volumes = paths.map((path, index) => ({ name: `v${index}`, hostPath: { path } }));
+    const spec = { restartPolicy: 'Never', containers: [main], volumes };
+    const input = JSON.stringify({ apiVersion: 'v1', kind: 'Pod', metadata: { name: 'hello' }, spec });
+    expect((await cluster.gantry(['apply', '-f', '-'], { input })).stderr).toContain(
+      'hostPath volumes are not allowed',
+    );
+    const metadata = { name: 'addons', labels: { 'pod-security.kubernetes.io/enforce': 'privileged' } };
+    const namespace = JSON.stringify({ apiVersion: 'v1', kind: 'Namespace', metadata });
+    await cluster.gantry(['apply', '-n', 'addons', '-f', '-'], { input: `${namespace}\n---\n${input}` });
+    const status = async () => (await cluster.json<Task>('get', 'task/hello', '-n', 'addons')).status;
+    await expect.poll(status, patience).toMatchObject({ phase: 'Succeeded' });
+    expect([existsSync(missing), existsSync(join(hostRoot, missing, 'a'))]).toEqual([false, true]);
+  });
+
+  it("schedules a plugin's healthy devices, and keeps them apart when the agent is killed in Allocate", async () => {
+    const resource = 'example.com/widget';
+    const plugin = new DevicePlugin(join(hostRoot, 'var/lib/kubelet/device-plugins'), resource, ['a', 'b']);
+    onTestFinished(() => plugin.stop());
+    const respond = (ids: string[]) => ({
+      envs: { WIDGET: ids.join() },
+      devices: [{ containerPath: '/dev/widget', hostPath: '/dev/zero', permissions: 'r' }],
+      mounts: [{ containerPath: '/widget', hostPath: cdi, readOnly: true }],
+    });
+    plugin.respond = respond;
+    plugin.setHealth('b', 'Unhealthy');
+    await plugin.start();
+    await run('early', { [resource]: '1' });
+    const { status } = await cluster.json<Node>('get', 'node/n1');
+    expect([status.capacity?.[resource], status.allocatable?.[resource]]).toEqual(['2', '1']);
+
+    plugin.respond = () => {
+      process.kill(cluster.parts.parts['node-n1']!.pid, 'SIGKILL');
+      return new Promise(() => {});
+    };
+    plugin.setHealth('b', 'Healthy');
+    const late = run('late', { [resource]: '1' });
+    await eventually('the restarted agent deletes the socket of the plugin', () => !plugin.hasSocket);
+    plugin.respond = respond;
+    await plugin.start();
+    await late;
+    const use = 'test -c /dev/widget && test -f /widget/gpu.yaml && echo $WIDGET';
+    expect([await exec('early', use), await exec('late', use)]).toEqual(['a', 'b']);
+    expect(plugin.calls).toEqual(['Allocate a', 'Allocate b', 'Allocate b']);
   });
 
   it('gives an exclusive core to a task that requests a whole one, and reports it', async () => {

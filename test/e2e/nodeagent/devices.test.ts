@@ -1,13 +1,31 @@
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { DevicePool } from '../../../nodeagent/cpus-and-devices/device-pool.ts';
+import { systemClock } from '../../../lib/clock.ts';
+import { silentLogger } from '../../../lib/logger.ts';
+import { NodeDevices } from '../../../nodeagent/cpus-and-devices/node-devices.ts';
 import { LocalAgent } from './local-agent.ts';
 
 describe('a task that requests a device', () => {
   const agent = new LocalAgent();
   const deviceNodes = [{ path: '/dev/gpu0', hostPath: '/dev/null' }];
-  const edits = [{ env: ['GPU=gpu0'], deviceNodes }];
-  const gpu = { resource: 'example.com/gpu', name: 'gpu0', edits };
-  beforeAll(() => agent.up({ devices: new DevicePool([gpu], () => []) }));
+  const gpu = { name: 'gpu0', containerEdits: { env: ['GPU=gpu0'], deviceNodes } };
+  beforeAll(async () => {
+    const { rootDirectory } = agent;
+    const cdi = join(rootDirectory, 'cdi');
+    mkdirSync(cdi);
+    writeFileSync(join(cdi, 'gpu.json'), JSON.stringify({ kind: 'example.com/gpu', devices: [gpu] }));
+    const devices = await NodeDevices.open({
+      rootDirectory,
+      hostRoot: rootDirectory,
+      cdiDirectories: [cdi],
+      bootId: '',
+      records: () => agent.records,
+      clock: systemClock,
+      logger: silentLogger,
+    });
+    await agent.up({ devices });
+  });
   afterAll(() => agent.remove());
 
   it('can use it, while other tasks cannot', async () => {

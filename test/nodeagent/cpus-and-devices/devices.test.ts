@@ -3,7 +3,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { silentLogger } from '../../../lib/logger.ts';
-import { type Device, qualifiedName, readDevices } from '../../../nodeagent/cpus-and-devices/cdi-spec.ts';
+import {
+  allocatableDevices,
+  type Device,
+  qualifiedName,
+  readDevices,
+} from '../../../nodeagent/cpus-and-devices/cdi-spec.ts';
 import { DevicePool } from '../../../nodeagent/cpus-and-devices/device-pool.ts';
 import { deviceParts } from '../../../nodeagent/runtime/oci/device-edits.ts';
 import type { TaskRecord } from '../../../nodeagent/task/task-record.ts';
@@ -36,7 +41,7 @@ describe('CDI spec files', () => {
     writeFileSync(join(directory, 'broken.json'), '{"kind":');
     writeFileSync(join(directory, 'nameless.json'), '{"kind":"example.com/x","devices":[{"name":"../x"}]}');
     writeFileSync(join(directory, 'notes.txt'), 'kind: example.com/none');
-    devices = await readDevices([directory, '/nowhere'], silentLogger);
+    devices = allocatableDevices(await readDevices([directory, '/nowhere'], silentLogger));
   });
 
   it("declare the node's devices in JSON or YAML, and are skipped if invalid", () => {
@@ -93,6 +98,15 @@ describe('devices', () => {
     const termination = { cid: 'c', exitCode: 0, reason: 'Completed', finishedAtMs: 0 };
     init!.life = { state: 'ended', termination };
     expect(pool.assign(wants('1'), main!)).toEqual([{ env: ['GPU=a'] }]);
+  });
+
+  it("of an init container that runs again are never another task's", () => {
+    const own = record(task({ spec: { initContainers: [container({ name: 'init' })] } }));
+    const other = record(task(), {}, { devices: ['example.com/gpu=a'] });
+    const [init, main] = own.containers;
+    [init!.devices, main!.devices] = [['example.com/gpu=a'], ['example.com/gpu=b']];
+    const pool = new DevicePool([gpu('a'), gpu('b')], () => [own, other]);
+    expect(pool.assign(wants('1'), init!)).toEqual([{ env: ['GPU=b'] }]);
   });
 
   it('without a CDI spec are only counted, and do not change the container', () => {

@@ -67,6 +67,12 @@ describe('the Node an agent reports', () => {
     });
   });
 
+  it('has only its healthy devices allocatable, whatever it reported before', () => {
+    const gpus = (count: string) => ({ 'example.com/gpu': count });
+    const devices = { capacity: gpus('2'), allocatable: gpus('0') };
+    expect(nodeStatus(identity, { ...state, devices }, { capacity: gpus('4') }, 0)).toMatchObject(devices);
+  });
+
   it('is written again only when it changed', () => {
     const status = nodeStatus(identity, state, {}, 0);
     expect(changedStatus(status, nodeStatus(identity, state, status, 60_000))).toBeUndefined();
