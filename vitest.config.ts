@@ -39,14 +39,16 @@ const waiting = {
  */
 const sharedProcess = { isolate: false, execArgv: ['--max-semi-space-size=64'] };
 
+const seeded = { setupFiles: ['test/kit/property-seed.ts'] };
+
 export default defineConfig({
   test: {
     reporters: ['default', new SummaryReporter()],
     sequence: { sequencer: LongestFirst },
     projects: [
-      { test: { name: 'unit', include: filesOf('unit'), ...quick, ...sharedProcess } },
+      { test: { name: 'unit', include: filesOf('unit'), ...quick, ...sharedProcess, ...seeded } },
       { test: { name: 'smoke', include: filesOf('smoke'), ...quick } },
-      { test: { name: 'integration', include: filesOf('integration'), ...waiting, ...sharedProcess } },
+      { test: { name: 'integration', include: filesOf('integration'), ...waiting, ...sharedProcess, ...seeded } },
       { test: { name: 'e2e', include: filesOf('e2e'), ...waiting } },
     ],
   },
