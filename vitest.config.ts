@@ -1,12 +1,12 @@
 import { availableParallelism } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { defineConfig } from 'vitest/config';
-import { hideExtraCaCerts } from './test/kit/extra-authorities.ts';
 import { LongestFirst } from './test/kit/longest-first.ts';
+import { hideOutboundVariables } from './test/kit/outbound-variables.ts';
 import { SummaryReporter } from './test/kit/summary-reporter.ts';
 import { filesOf } from './test/suites.ts';
 
-hideExtraCaCerts();
+hideOutboundVariables();
 // Add the tools that test/install-tools.sh installs to the PATH.
 process.env['PATH'] += delimiter + join(import.meta.dirname, 'node_modules/.cache/test-tools/bin');
 

@@ -1,6 +1,6 @@
 /**
  * Runs a program from a directory that the cluster operator has designated with a flag. The program gets an
- * argument array and a clean environment. No shell is involved, and API objects cannot select a program
+ * argument array and a clean environment with the proxy and CA variables. No shell is involved, and API objects cannot select a program
  * outside that directory.
  */
 import { constants } from 'node:fs';
@@ -10,6 +10,7 @@ import { join } from 'node:path';
 import { execa } from 'execa';
 import { systemClock } from '../lib/clock.ts';
 import { messageOf } from '../lib/errors.ts';
+import { inBothCases, outboundVariables } from '../lib/outbound/environment.ts';
 import { maxResponseBytes, sanitizeOutput } from './node-pool/provider/request.ts';
 
 export interface ProgramCall {
@@ -75,7 +76,13 @@ export function runProgram({
 }: ProgramCall): Promise<ProgramResult> {
   const [program = '', ...args] = command;
   return new Promise((resolve) => {
-    const env = { PATH: path, HOME: homedir(), LANG: 'C.UTF-8', ...environment };
+    const env = {
+      PATH: path,
+      HOME: homedir(),
+      LANG: 'C.UTF-8',
+      ...inBothCases(outboundVariables()),
+      ...environment,
+    };
     const child = execa(join(directory, program), args, {
       cwd: '/',
       env,

@@ -2,7 +2,9 @@
  * A `fetch` implementation for OpenID Connect providers. It uses only HTTPS, supports a custom CA, does not
  * follow redirects, and limits the time and size of each response.
  */
-import { request } from 'node:https';
+import type { IncomingMessage } from 'node:http';
+import { messageOf } from './errors.ts';
+import { sendOutbound } from './outbound/request.ts';
 
 const maxResponseBytes = 1024 * 1024;
 const defaultTimeoutMs = 10_000;
@@ -24,7 +26,7 @@ export type ProviderFetch = (url: string, options?: FetchOptions) => Promise<Res
 
 /**
  * Returns a fetch function that trusts the PEM-encoded CA certificate `ca`. If `ca` is unset, the function
- * trusts the default CAs of Node.js.
+ * trusts the machine's CAs.
  */
 export function providerFetch({
   ca,
@@ -33,40 +35,40 @@ export function providerFetch({
   ca?: string | undefined;
   timeoutMs?: number;
 }): ProviderFetch {
-  return (url, { method = 'GET', headers, body, signal } = {}) =>
-    new Promise((resolve, reject) => {
-      const refuse = (why: string): void =>
-        reject(new ProviderUnavailableError(`${new URL(url).origin} ${why}`));
-      const timeout = AbortSignal.timeout(timeoutMs);
-      const outgoing = request(url, {
-        method,
-        headers: Object.fromEntries(new Headers(headers)),
-        signal: signal ? AbortSignal.any([signal, timeout]) : timeout,
-        ...(ca === undefined ? {} : { ca }),
-      });
-      outgoing.once('error', (error) =>
-        refuse(
-          timeout.aborted ? `did not respond within ${timeoutMs} ms` : `cannot be reached: ${error.message}`,
+  return async (address, { method = 'GET', headers, body, signal } = {}) => {
+    const url = new URL(address);
+    const unavailable = (why: string): Error => new ProviderUnavailableError(`${url.origin} ${why}`);
+    if (url.protocol !== 'https:') throw unavailable('is not an https URL');
+    const timeout = AbortSignal.timeout(timeoutMs);
+    const failure = (what: string) => (error: unknown) =>
+      Promise.reject(
+        unavailable(
+          timeout.aborted ? `did not respond within ${timeoutMs} ms` : `${what}: ${messageOf(error)}`,
         ),
       );
-      outgoing.once('response', (incoming) => {
-        const chunks: Buffer[] = [];
-        let bytes = 0;
-        incoming.on('data', (chunk: Buffer) => {
-          bytes += chunk.length;
-          if (bytes <= maxResponseBytes) chunks.push(chunk);
-          else incoming.destroy(new Error(`the response exceeds the limit of ${maxResponseBytes} bytes`));
-        });
-        incoming.once('error', (error) => refuse(`sent an unreadable response: ${error.message}`));
-        incoming.once('end', () => {
-          const { statusCode: status = 500 } = incoming;
-          const answered = new Headers();
-          for (const [name, value] of Object.entries(incoming.headersDistinct))
-            for (const each of value ?? []) answered.append(name, each);
-          const hasBody = status !== 204 && status !== 304;
-          resolve(new Response(hasBody ? Buffer.concat(chunks) : null, { status, headers: answered }));
-        });
-      });
-      outgoing.end(body === undefined || body === null ? undefined : String(body));
-    });
+    const incoming = await sendOutbound(url, {
+      method,
+      headers: Object.fromEntries(new Headers(headers)),
+      body: body === undefined || body === null ? undefined : String(body),
+      signal: signal ? AbortSignal.any([signal, timeout]) : timeout,
+      ca,
+    }).catch(failure('cannot be reached'));
+    return responseOf(incoming).catch(failure('sent an unreadable response'));
+  };
+}
+
+async function responseOf(incoming: IncomingMessage): Promise<Response> {
+  const chunks: Buffer[] = [];
+  let bytes = 0;
+  for await (const chunk of incoming as AsyncIterable<Buffer>) {
+    bytes += chunk.length;
+    if (bytes > maxResponseBytes)
+      throw new Error(`the response exceeds the limit of ${maxResponseBytes} bytes`);
+    chunks.push(chunk);
+  }
+  const { statusCode: status = 500 } = incoming;
+  const headers = new Headers();
+  for (const [name, values = []] of Object.entries(incoming.headersDistinct))
+    for (const value of values) headers.append(name, value);
+  return new Response(status === 204 || status === 304 ? null : Buffer.concat(chunks), { status, headers });
 }

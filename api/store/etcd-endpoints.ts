@@ -65,6 +65,8 @@ const quietMs = 1000;
 const maxInFlight = 128;
 
 const channelOptions = {
+  // By default, grpc-js connects through the proxy in https_proxy or http_proxy.
+  'grpc.enable_http_proxy': 0,
   'grpc.keepalive_time_ms': 10_000,
   'grpc.keepalive_timeout_ms': 3_000,
   // Do not send keepalive pings while no call is active, because etcd closes connections that send pings

@@ -10,6 +10,8 @@ import { ApiError } from '../../api/meta/api-error.ts';
 import { certificatesIn, rereadMs } from '../../api/meta/certificates/certificate.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
+import { connectOptions } from '../../lib/outbound/connect-options.ts';
+import { systemCaCertificates } from '../../lib/outbound/system-cas.ts';
 import type { ClusterConfig } from './cluster-config.ts';
 import { type Credential, type Credentials, credentialsOf, type Headers } from './credentials.ts';
 
@@ -96,7 +98,7 @@ export class Connector {
 
   /** Switches to a new client certificate or CA. Requests in flight keep their existing connections. */
   #change(credential: Credential, ca: string | undefined): void {
-    this.#secureContext = secureContextOf({ ca }, credential);
+    this.#secureContext = secureContextOf({ ...this.#config, ca }, credential);
     this.#ca = ca;
     this.#certificate = credential.clientCertificate;
     const old = this.#agent;
@@ -108,12 +110,12 @@ export class Connector {
 }
 
 function secureContextOf(
-  { ca }: { ca?: string | undefined },
+  { ca, insecureSkipTlsVerify }: { ca?: string | undefined; insecureSkipTlsVerify?: boolean | undefined },
   { clientCertificate, clientKey }: Partial<Credential>,
 ): SecureContext {
   try {
     return createSecureContext({
-      ...(ca ? { ca } : {}),
+      ...(insecureSkipTlsVerify ? {} : { ca: ca || systemCaCertificates() }),
       ...(clientCertificate ? { cert: clientCertificate } : {}),
       ...(clientKey ? { key: clientKey } : {}),
     });
@@ -127,7 +129,7 @@ function secureContextOf(
 }
 
 function agentOf({ proxyUrl }: ClusterConfig, pooling: AgentOptions): Promise<HttpAgent> {
-  if (proxyUrl === undefined) return Promise.resolve(new Agent(pooling));
+  if (proxyUrl === undefined) return Promise.resolve(new Agent({ ...connectOptions, ...pooling }));
   // Let the SOCKS proxy resolve the server's host name (socks5h), as Go programs do.
   const proxy = proxyUrl.replace(/^socks5:/i, 'socks5h:');
   const protocol = URL.canParse(proxy) ? new URL(proxy).protocol : '';

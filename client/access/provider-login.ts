@@ -14,7 +14,7 @@ type Discovered = [typeof import('openid-client'), Configuration];
 export interface Provider {
   url: string;
   clientId: string;
-  /** The provider's PEM-encoded CA certificate. If unset, public CAs are trusted. */
+  /** The provider's PEM-encoded CA certificate. If unset, the machine's CAs are trusted. */
   certificateAuthority?: string;
 }
 

@@ -33,6 +33,8 @@ export async function checkGrpcHealth(
     // Use a fresh connection for each probe.
     'grpc.use_local_subchannel_pool': 1,
     'grpc.enable_retries': 0,
+    // By default, grpc-js connects through the proxy in https_proxy or http_proxy.
+    'grpc.enable_http_proxy': 0,
   });
   try {
     return await new Promise<ServingStatus>((resolve, reject) => {

@@ -6,6 +6,7 @@
 import { join as joinPaths, resolve } from 'node:path';
 import { type Caller, homesOf } from '../caller.ts';
 import { clusterNames } from '../cluster-names.ts';
+import { saveOutboundSettings } from '../host/outbound-settings.ts';
 import { packageRoot } from '../host/package-root.ts';
 import { installPackages, packagesScript } from '../host/system-packages.ts';
 import { ComponentFailure } from '../readiness.ts';
@@ -58,12 +59,11 @@ async function onMachine(
     },
   };
   const setting = { installation, isRoot, clock };
+  const run = (start: () => Promise<string>): Promise<number> =>
+    body({ ...context, start: () => saveOutboundSettings(home, caller.env).then(start) });
   try {
-    if (flags.foreground)
-      return await inForeground(home, { ...setting, signal: caller.signal }, (start) =>
-        body({ ...context, start }),
-      );
-    return await body({ ...context, start: () => startMachine(home, setting) });
+    if (flags.foreground) return await inForeground(home, { ...setting, signal: caller.signal }, run);
+    return await run(() => startMachine(home, setting));
   } catch (error) {
     if (error instanceof ComponentFailure && error.logTail) io.err(`\n${error.logTail}\n\n`);
     throw error;

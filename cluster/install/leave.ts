@@ -25,6 +25,7 @@ import {
   volumeLines,
 } from '../../nodeagent/volumes/stored-volumes.ts';
 import { removeFiles } from '../../nodeagent/volumes/task-directory.ts';
+import { outboundFile } from '../host/outbound-settings.ts';
 import { signal } from '../host/process-identity.ts';
 import { Steps } from '../steps.ts';
 import { stopComponents } from '../stop-components.ts';
@@ -193,7 +194,7 @@ async function removeMachineFiles(
   // Find the kubeconfigs that Gantry wrote, in order to delete them. This deliberately includes temporary
   // files left by an interrupted write.
   const kubeconfigs = (await readdir(home.config)).filter((name) => ownKubeconfig.test(name));
-  const own = [home.store, ...ofNode, home.logs, home.nodeRun, home.partsFile, home.pki];
+  const own = [home.store, ...ofNode, home.logs, home.nodeRun, home.partsFile, home.pki, outboundFile(home)];
   await Promise.all([...own, ...kubeconfigs.map((name) => join(home.config, name))].map(removeFiles));
   await removeFiles(home.recordFile);
   // Remove the directories only if they are empty, because the user may store other files there.

@@ -7,9 +7,11 @@ import { chmod } from 'node:fs/promises';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
+import { allAddresses } from '../../nodeagent/network/ip-family.ts';
 import { refuseServiceAddresses, removeServiceRoute } from '../../nodeagent/network/service-route.ts';
 import type { Component } from '../component.ts';
 import { followCaRotation } from '../credentials/server-rotation.ts';
+import { withOutboundSettings } from '../host/outbound-settings.ts';
 import { identify } from '../host/process-identity.ts';
 import { stopComponents } from '../stop-components.ts';
 import { Supervisor } from '../supervisor.ts';
@@ -58,7 +60,10 @@ export function superviseMachine(home: MachineHome, supervision: Supervision): S
     );
   const parts = async (): Promise<Component[]> => {
     const machine = await readMachine(home);
-    return machine ? machineComponents(home, machine, supervision) : [];
+    if (!machine) return [];
+    const { tasks, services } = rangesOf(machine);
+    const inCluster = [...allAddresses(machine), tasks, services];
+    return withOutboundSettings(machineComponents(home, machine, supervision), home, inCluster);
   };
   /**
    * Returns whether the supervisor must manage an `unreachable` route for the Service CIDR on this machine.

@@ -28,7 +28,7 @@ export async function up(flags: Omit<UpOptions, 'name'> & ClusterChoice, caller:
   try {
     return await upCluster(
       { ...flags, name },
-      { home, clock, output, root: packageRoot, kubeconfigFile, ports },
+      { home, clock, output, root: packageRoot, kubeconfigFile, ports, env: caller.env },
     );
   } catch (error) {
     if (error instanceof ComponentFailure && error.logTail) output.err(`\n${error.logTail}\n\n`);

@@ -7,12 +7,13 @@ import { systemClock } from '../../lib/clock.ts';
 import { Loop } from '../../lib/loop.ts';
 import { processLogger } from '../../lib/process-logger.ts';
 import type { Component } from '../component.ts';
+import { withOutboundSettings } from '../host/outbound-settings.ts';
 import { identify } from '../host/process-identity.ts';
 import { Supervisor } from '../supervisor.ts';
 import { clusterHome, readRecord } from './cluster-home.ts';
 import { componentsOf } from './components.ts';
 import { machinePorts, PortReservations } from './port-reservations.ts';
-import { keepRoutes } from './routes.ts';
+import { keepRoutes, serviceRangesOf, taskRange } from './routes.ts';
 
 const [name = '', gantryHome = ''] = process.argv.slice(2);
 const home = clusterHome(name, { home: '', gantryHome, isRoot: process.getuid?.() === 0 });
@@ -26,7 +27,10 @@ if (!self)
 
 async function currentParts(): Promise<Component[]> {
   const record = await readRecord(home);
-  return record ? componentsOf(home, record, installation) : [];
+  if (!record) return [];
+  const nodes = record.nodes.map(({ address }) => address);
+  const inCluster = [...record.apiAddresses, ...nodes, taskRange, ...serviceRangesOf(record)];
+  return withOutboundSettings(componentsOf(home, record, installation), home, inCluster);
 }
 
 const supervisor = new Supervisor(home, { clock: systemClock, logger, self });

@@ -12,11 +12,13 @@ import { mergeContext } from '../../client/access/kubeconfig-file.ts';
 import type { Client } from '../../client/client.ts';
 import { connect } from '../../client/http-client.ts';
 import { type Clock, sleep } from '../../lib/clock.ts';
+import type { Environment } from '../../lib/outbound/environment.ts';
 import { outputTo } from '../../lib/output-to.ts';
 import { parseDuration } from '../../lib/terminal/age.ts';
 import { rootlessProblem } from '../../nodeagent/runtime/rootless-container.ts';
 import { createSimulatedNodes } from '../../nodeagent/simulated/simulated-nodes.ts';
 import { writeJson } from '../host/json-file.ts';
+import { saveOutboundSettings } from '../host/outbound-settings.ts';
 import type { ReservedPorts } from '../host/ports.ts';
 import { signal } from '../host/process-identity.ts';
 import type { Output } from '../output.ts';
@@ -62,6 +64,8 @@ export interface UpContext {
    * exits. By then, the components are listening on the ports.
    */
   ports: ReservedPorts;
+  /** The command's environment, whose proxy and CA variables are saved for the components. */
+  env: Environment;
 }
 
 export async function up(options: UpOptions, context: UpContext): Promise<number> {
@@ -84,6 +88,7 @@ export async function up(options: UpOptions, context: UpContext): Promise<number
     });
     await steps.run('network, supervisor', async (note) => {
       note(await ensureNetwork(planned));
+      await saveOutboundSettings(home, context.env);
       await startSupervisor(context);
       // Prepare the images while the API server is starting.
       if (machine.driver !== 'unconfined' || !(await rootlessProblem(home.directory)))

@@ -3,6 +3,7 @@
  * and probes. The control plane makes these connections. Users must not be able to use them to reach
  * addresses that only the control plane may reach (SSRF).
  */
+import type { IncomingMessage } from 'node:http';
 import type { LookupFunction } from 'node:net';
 import { selects } from '../../api/kinds/networking/policies/isolation.ts';
 import { ownAddresses } from '../../api/kinds/networking/policies/peer-groups.ts';
@@ -21,6 +22,8 @@ import type { KubeObject } from '../../api/meta/object-meta.ts';
 import type { Caches } from '../../client/controller.ts';
 import { AddressGuard, type AddressGuardOptions } from '../../lib/address-guard.ts';
 import { messageOf } from '../../lib/errors.ts';
+import { type OutboundRequest, sendOutbound } from '../../lib/outbound/request.ts';
+import { endpointOf } from '../../lib/outbound/route.ts';
 import { listensAt, serviceTarget, type Target } from './service-target.ts';
 
 export interface Outgoing {
@@ -39,6 +42,11 @@ export interface Outgoing {
    * ports that the node's host-network tasks declare.
    */
   lookupFor: (port: number) => LookupFunction;
+  /**
+   * Sends an HTTP request to a user-supplied URL, with both checks above. Requests to nodes and tasks do not
+   * use the machine's proxy.
+   */
+  send: (url: URL, request: Omit<OutboundRequest, 'guard' | 'endpoint' | 'pool'>) => Promise<IncomingMessage>;
 }
 
 export interface OutgoingOptions extends Pick<AddressGuardOptions, 'allowed' | 'lookup'> {
@@ -66,18 +74,33 @@ export function outgoing({ namespace, ...options }: OutgoingOptions, { cache }: 
       isOffered: (address) => isOffered({ address, port }, { cache }),
     });
   const ofTasks = new AddressGuard({ ...options, own: closed });
+  const targetOf: Outgoing['targetOf'] = (host, port) => {
+    const target = serviceTarget({ host, port }, { namespace, cache });
+    const guard = target?.isDeclared ? ofTasks : guardOf(target?.port ?? port);
+    try {
+      guard.check(target?.address ?? host);
+    } catch (error) {
+      throw new ApiError('Forbidden', messageOf(error));
+    }
+    return target;
+  };
+  const isInCluster = (address: string): boolean =>
+    machineAddresses({ cache }).includes(address) ||
+    cache(Task)
+      .list()
+      .some((task) => ownAddresses(task).includes(address));
   return {
-    targetOf: (host, port) => {
-      const target = serviceTarget({ host, port }, { namespace, cache });
-      const guard = target?.isDeclared ? ofTasks : guardOf(target?.port ?? port);
-      try {
-        guard.check(target?.address ?? host);
-      } catch (error) {
-        throw new ApiError('Forbidden', messageOf(error));
-      }
-      return target;
-    },
+    targetOf,
     lookupFor: (port) => guardOf(port).lookup,
+    send: async (url, request) => {
+      const { port } = endpointOf(url);
+      const target = targetOf(url.hostname, port);
+      return sendOutbound(url, {
+        ...request,
+        guard: { lookup: guardOf(port).lookup, isInCluster },
+        endpoint: target && { host: target.address, port: target.port },
+      });
+    },
   };
 }
 
@@ -129,9 +152,4 @@ function isOffered({ address, port }: { address: string; port: number }, { cache
       .list()
       .some((task) => isThere(task) && isServing(task) && listensAt(task, port))
   );
-}
-
-/** Returns the URL's port, or the default port of its scheme. */
-export function portOf({ port, protocol }: URL): number {
-  return port === '' ? (protocol === 'https:' ? 443 : 80) : Number(port);
 }

@@ -1,7 +1,5 @@
 /** Runs one check of a Probe's target (HTTP, TCP, gRPC or DNS) as a client would, and reports the result. */
 import type { IncomingMessage } from 'node:http';
-import { request as plainRequest } from 'node:http';
-import { request as secureRequest } from 'node:https';
 import { connect, isIP, type LookupFunction } from 'node:net';
 import type { TLSSocket } from 'node:tls';
 import { promisify } from 'node:util';
@@ -9,8 +7,9 @@ import type { Probe } from '../../api/kinds/resources.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
+import { connectOptions } from '../../lib/outbound/connect-options.ts';
 import { sanitizeOutput } from '../node-pool/provider/request.ts';
-import { type Outgoing, portOf } from '../outgoing/outgoing.ts';
+import type { Outgoing } from '../outgoing/outgoing.ts';
 import { checkDns } from './check-dns.ts';
 
 export interface CheckResult {
@@ -83,6 +82,7 @@ async function checkTcp(
   const target = outgoing.targetOf(host, port) ?? { address: host, port };
   await new Promise<void>((resolve, reject) => {
     const socket = connect({
+      ...connectOptions,
       host: target.address,
       port: target.port,
       signal,
@@ -153,32 +153,23 @@ function getOnce(
   { caBundle }: HttpSpec,
   { outgoing, signal, observed }: CheckDependencies,
 ): Promise<IncomingMessage> {
-  const target = outgoing.targetOf(url.hostname, portOf(url));
-  const isSecure = url.protocol === 'https:';
-  const options = {
-    headers: { 'user-agent': 'gantry-probe', accept: '*/*', host: url.host },
-    ...(target ? { hostname: target.address, port: target.port, servername: url.hostname } : {}),
-    ...(caBundle === undefined ? {} : { ca: Buffer.from(caBundle, 'base64') }),
-    lookup: outgoing.lookupFor(portOf(url)),
-    agent: false,
-    signal,
+  const observeCertificate = (socket: TLSSocket): void => {
+    const endMs = Date.parse(socket.getPeerCertificate().valid_to);
+    if (Number.isNaN(endMs)) return;
+    // Redirects can involve several certificates. Report the one that expires first.
+    const ends = [timestamp(endMs), observed.certificateEndTime].filter((end) => end !== undefined);
+    observed.certificateEndTime = ends.sort()[0]!;
   };
-  return new Promise((resolve, reject) => {
-    const request = (isSecure ? secureRequest : plainRequest)(url, options, resolve);
-    // Keep this error listener attached after the response starts. The request has no other error listener,
-    // so a later error would otherwise be unhandled.
-    request.on('error', reject);
-    if (isSecure)
-      request.once('socket', (socket) => {
-        socket.once('secureConnect', () => {
-          const endMs = Date.parse((socket as TLSSocket).getPeerCertificate().valid_to);
-          if (Number.isNaN(endMs)) return;
-          // Redirects can involve several certificates. Report the one that expires first.
-          const ends = [timestamp(endMs), observed.certificateEndTime].filter((end) => end !== undefined);
-          observed.certificateEndTime = ends.sort()[0]!;
-        });
-      });
-    request.end();
+  return outgoing.send(url, {
+    headers: { 'user-agent': 'gantry-probe', accept: '*/*' },
+    ca: caBundle === undefined ? undefined : Buffer.from(caBundle, 'base64'),
+    signal,
+    onRequest: (request) => {
+      if (url.protocol === 'https:')
+        request.once('socket', (socket) =>
+          socket.once('secureConnect', () => observeCertificate(socket as TLSSocket)),
+        );
+    },
   });
 }
 

@@ -7,6 +7,7 @@ import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import { formatBytes, resourceAmounts } from '../../api/meta/quantity.ts';
 import type { TaskInfo, Uri } from '../../client/mesos/messages.ts';
 import { sandboxPath } from '../../client/mesos/sandbox-path.ts';
+import { isOutboundVariable } from '../../lib/outbound/environment.ts';
 import { escapeVariables } from './escape-variables.ts';
 import { LaunchError } from './launch.ts';
 import { type SandboxPlace, sandboxMount } from './sandbox.ts';
@@ -31,9 +32,12 @@ export function fetchDraft(
 ): Container | undefined {
   if (uris.length === 0) return undefined;
   const words = uris.flatMap((uri, at) => fetchArguments(uri, `command.uris[${at}]`));
+  // The task's own proxy and CA variables apply to its downloads.
+  const env = (main.env ?? []).filter(({ name }) => isOutboundVariable(name));
   return {
     name: main.name === 'main' ? 'fetch' : `${main.name}-fetch`,
     command: [program, ...words.map(escapeVariables)],
+    ...(env.length > 0 ? { env } : {}),
     workingDir: sandboxPath,
     volumeMounts: [sandboxMount(place)],
     terminationMessagePolicy: 'FallbackToLogsOnError',

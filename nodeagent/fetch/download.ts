@@ -1,10 +1,16 @@
 /** Downloads a URL, or copies a file from elsewhere in the container, to a destination path atomically. */
 import { createWriteStream } from 'node:fs';
 import { copyFile, rename, rm } from 'node:fs/promises';
-import { Readable } from 'node:stream';
+import type { IncomingMessage } from 'node:http';
+import { PassThrough, type Transform } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
-import type { ReadableStream } from 'node:stream/web';
+import { createBrotliDecompress, createUnzip } from 'node:zlib';
 import { messageOf } from '../../lib/errors.ts';
+import { sendOutbound } from '../../lib/outbound/request.ts';
+
+const maxRedirects = 20;
+const redirectStatuses = [301, 302, 303, 307, 308];
+const idleTimeoutMs = 300_000;
 
 /**
  * Downloads or copies the file at `from` to the path `to`, through a temporary file. `own` is a suffix for
@@ -15,7 +21,10 @@ export async function download(from: string, to: string, own = ''): Promise<void
   const draft = `${to}${own}.part`;
   try {
     if (from.startsWith('/')) await copyFile(from, draft);
-    else await pipeline(Readable.fromWeb(await bodyOf(from)), createWriteStream(draft));
+    else {
+      const response = await get(from);
+      await pipeline(response, decoderOf(response), createWriteStream(draft));
+    }
     await rename(draft, to);
   } catch (error) {
     await rm(draft, { force: true });
@@ -23,29 +32,48 @@ export async function download(from: string, to: string, own = ''): Promise<void
   }
 }
 
-async function bodyOf(from: string): Promise<ReadableStream> {
-  const url = new URL(from);
+/** Follows redirects. A user name and password in the URL are sent only to the URL's own origin. */
+async function get(from: string): Promise<IncomingMessage> {
+  let url = new URL(from);
+  const { origin } = url;
   const login = [url.username, url.password].map(decodeURIComponent).join(':');
-  url.username = '';
-  url.password = '';
   const authorization = `Basic ${Buffer.from(login).toString('base64')}`;
-  const response = await fetch(url, login === ':' ? {} : { headers: { authorization } });
-  if (!response.ok) {
-    await response.body?.cancel();
-    throw new Error(`the server responded with ${response.status} ${response.statusText}`.trim());
+  for (let redirects = 0; redirects <= maxRedirects; redirects++) {
+    url.username = '';
+    url.password = '';
+    const headers = {
+      'user-agent': 'gantry-fetch',
+      accept: '*/*',
+      ...(login !== ':' && url.origin === origin ? { authorization } : {}),
+    };
+    const response = await sendOutbound(url, { headers, idleTimeoutMs });
+    const {
+      statusCode: status = 0,
+      statusMessage = '',
+      headers: { location },
+    } = response;
+    if (status >= 200 && status < 300) return response;
+    response.destroy();
+    if (!redirectStatuses.includes(status) || location === undefined)
+      throw new Error(`the server responded with ${status} ${statusMessage}`.trim());
+    url = new URL(location, url);
+    if (!/^https?:$/.test(url.protocol)) throw new Error('redirected to a URL that is not http or https');
   }
-  return (response.body ?? new Blob([]).stream()) as ReadableStream;
+  throw new Error(`more than ${maxRedirects} redirects`);
 }
 
-/**
- * Returns the underlying reason for a failure. fetch() throws a generic error and puts the details in
- * `cause`.
- */
+/** Object stores send a file with the Content-Encoding that it was uploaded with, whatever the client accepts. */
+function decoderOf({ headers }: IncomingMessage): Transform {
+  const encoding = headers['content-encoding']?.toLowerCase() ?? '';
+  if (encoding === 'br') return createBrotliDecompress();
+  return /^(gzip|x-gzip|deflate)$/.test(encoding) ? createUnzip() : new PassThrough();
+}
+
 function causeOf(error: unknown): string {
-  const { cause, code, syscall } = error as { cause?: unknown; code?: string; syscall?: string };
+  const { code, syscall } = error as NodeJS.ErrnoException;
   if (code === 'ENOENT' && syscall === 'copyfile')
     return "the file does not exist or is not visible to tasks; use 'gantry up --mount' to expose a node directory";
-  return messageOf(cause instanceof Error ? cause : error);
+  return messageOf(error);
 }
 
 function withoutPassword(from: string): string {

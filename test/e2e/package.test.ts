@@ -9,11 +9,11 @@ import { execa, type ResultPromise } from 'execa';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { codeBlocksIn } from '../docs/manual.ts';
 import { eventually } from '../kit/eventually.ts';
-import { restoreExtraCaCerts } from '../kit/extra-authorities.ts';
+import { restoreOutboundVariables } from '../kit/outbound-variables.ts';
 import { root, textOf } from '../structure/source-tree.ts';
 import { LocalCluster } from './local-cluster.ts';
 
-restoreExtraCaCerts();
+restoreOutboundVariables();
 
 const scratch = mkdtempSync(join(tmpdir(), 'gantry-package-'));
 const folder = (name: string): string => {

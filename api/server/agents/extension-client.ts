@@ -8,12 +8,14 @@
  * - The client does not follow redirects.
  * - A Service resolves only to the addresses of tasks.
  */
-import type { IncomingMessage } from 'node:http';
-import { Agent, request as httpsRequest, type RequestOptions } from 'node:https';
+import type { ClientRequest, IncomingMessage } from 'node:http';
+import { request as httpsRequest } from 'node:https';
 import type { Duplex } from 'node:stream';
 import { connect as connectTls } from 'node:tls';
 import type { Clock } from '../../../lib/clock.ts';
 import { messageOf } from '../../../lib/errors.ts';
+import { ConnectionPool } from '../../../lib/outbound/connection-pool.ts';
+import { sendOutbound } from '../../../lib/outbound/request.ts';
 import type { ClientConfig } from '../../kinds/custom/client-config.ts';
 import { names } from '../../kinds/names.ts';
 import type { Service } from '../../kinds/services/service.ts';
@@ -38,7 +40,7 @@ export class ExtensionClient {
    * The connection pool for webhooks that are configured by URL. Connections are pooled separately per
    * address and CA.
    */
-  readonly #agent = new Agent({ keepAlive: true, maxFreeSockets: 8, timeout: 30_000 });
+  readonly #pool = new ConnectionPool({ keepAlive: true, maxFreeSockets: 8, timeout: 30_000 });
 
   constructor({ clock, ...reach }: TaskAccess & { clock: Clock }) {
     this.#reach = reach;
@@ -46,7 +48,7 @@ export class ExtensionClient {
   }
 
   close(): void {
-    this.#agent.destroy();
+    this.#pool.close();
   }
 
   /**
@@ -57,20 +59,18 @@ export class ExtensionClient {
     const url = urlOf(config, timeoutMs);
     const limit = new AbortController();
     const timer = this.#clock.after(timeoutMs, () => limit.abort());
-    const sent = Buffer.from(JSON.stringify(body));
+    const request: Post = {
+      method: 'POST',
+      headers: { 'content-type': 'application/json', accept: 'application/json' },
+      body: JSON.stringify(body),
+      signal: AbortSignal.any([limit.signal, signal]),
+      ca: config.caBundle ? Buffer.from(config.caBundle, 'base64').toString() : undefined,
+    };
     try {
-      const options: RequestOptions = {
-        method: 'POST',
-        headers: {
-          'content-type': 'application/json',
-          accept: 'application/json',
-          'content-length': sent.length,
-        },
-        signal: AbortSignal.any([limit.signal, signal]),
-        ...(await this.#route(config, url, AbortSignal.any([limit.signal, signal]))),
-      };
-      const { response, bytes } = await exchange(url, options, sent);
-      return decodeResponse(response, bytes);
+      const response = config.service
+        ? await postOver(await this.connect(config.service, request.signal), url, request)
+        : await postToUrl(url, request, this.#pool);
+      return decodeResponse(response, await readBytes(response));
     } catch (error) {
       if (error instanceof BadResponseError) throw error;
       const why = limit.signal.aborted ? 'context deadline exceeded' : messageOf(error);
@@ -78,14 +78,6 @@ export class ExtensionClient {
     } finally {
       timer.cancel();
     }
-  }
-
-  async #route({ service, caBundle }: ClientConfig, url: URL, signal: AbortSignal): Promise<RequestOptions> {
-    const ca = caBundle ? { ca: Buffer.from(caBundle, 'base64').toString() } : {};
-    if (!service) return { agent: this.#agent, ...ca };
-    const socket = await this.connect(service, signal);
-    const secure = connectTls({ socket, servername: url.hostname, ...ca });
-    return { createConnection: () => secure };
   }
 
   /**
@@ -112,24 +104,36 @@ function urlOf({ url = '', service }: ClientConfig, timeoutMs: number): URL {
   return asked;
 }
 
-interface BufferedResponse {
-  response: IncomingMessage;
-  bytes: Buffer;
+interface Post {
+  method: 'POST';
+  headers: Record<string, string>;
+  body: string;
+  signal: AbortSignal;
+  ca: string | undefined;
 }
 
-function exchange(url: URL, options: RequestOptions, body: Buffer): Promise<BufferedResponse> {
+/** Sends the request over an open connection to a task. */
+function postOver(socket: Duplex, url: URL, { ca, body, ...options }: Post): Promise<IncomingMessage> {
+  const secure = connectTls({ socket, servername: url.hostname, ca });
   return new Promise((resolve, reject) => {
-    const sent = httpsRequest(url, options, (response) => {
-      readBytes(response).then((bytes) => resolve({ response, bytes }), reject);
-    });
-    sent.once('error', (error: NodeJS.ErrnoException) => {
-      // Retry on a new connection if the server closed the keep-alive connection just before it was reused.
-      const isStale = sent.reusedSocket && error.code === 'ECONNRESET';
-      if (isStale) exchange(url, { ...options, agent: false }, body).then(resolve, reject);
-      else reject(error);
-    });
-    sent.end(body);
+    httpsRequest(url, { ...options, createConnection: () => secure }, resolve)
+      .on('error', reject)
+      .end(body);
   });
+}
+
+async function postToUrl(url: URL, request: Post, pool: ConnectionPool): Promise<IncomingMessage> {
+  let sent: ClientRequest | undefined;
+  const onRequest = (each: ClientRequest): void => {
+    sent = each;
+  };
+  try {
+    return await sendOutbound(url, { ...request, pool, onRequest });
+  } catch (error) {
+    // Retry on a new connection if the server closed the keep-alive connection just before it was reused.
+    if (!sent?.reusedSocket || (error as NodeJS.ErrnoException).code !== 'ECONNRESET') throw error;
+    return sendOutbound(url, request);
+  }
 }
 
 async function readBytes(response: IncomingMessage): Promise<Buffer> {

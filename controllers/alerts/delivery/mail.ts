@@ -3,6 +3,7 @@ import { systemNamespace } from '../../../api/kinds/names.ts';
 import { Secret } from '../../../api/kinds/resources.ts';
 import { ApiError, hasReason } from '../../../api/meta/api-error.ts';
 import type { Client } from '../../../client/client.ts';
+import { systemSecureContext } from '../../../lib/outbound/system-cas.ts';
 import { decodeSecretValues } from './secret-values.ts';
 
 export interface Mail {
@@ -48,6 +49,7 @@ export async function sendMail(
           // password.
           requireTLS: true,
         }),
+    tls: { secureContext: systemSecureContext() },
     connectionTimeout: timeoutMs,
     greetingTimeout: timeoutMs,
     socketTimeout: timeoutMs,

@@ -3,11 +3,10 @@
  * (SSRF). To keep the user from accessing such endpoints, this module never follows redirects and never
  * exposes the response body.
  */
-import { request as plainRequest, validateHeaderName, validateHeaderValue } from 'node:http';
-import { request as secureRequest } from 'node:https';
+import { validateHeaderName, validateHeaderValue } from 'node:http';
 import { urlProblem } from '../../../api/kinds/alerts/notify-rules.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';
-import { type Outgoing, portOf } from '../../outgoing/outgoing.ts';
+import type { Outgoing } from '../../outgoing/outgoing.ts';
 
 export interface Post {
   url: string;
@@ -29,32 +28,14 @@ export async function post({ url, headers, body, outgoing, signal }: Post): Prom
   const problem = urlProblem(url);
   if (problem) throw new ApiError('BadRequest', `the receiver's URL ${problem}`);
   for (const [name, value] of Object.entries(headers)) checkHeader(name, value);
-  const address = new URL(url);
-  const { protocol, hostname, host } = address;
-  const target = outgoing.targetOf(hostname, portOf(address));
-  const text = JSON.stringify(body);
-  const status = await new Promise<number>((resolve, reject) => {
-    const open = protocol === 'https:' ? secureRequest : plainRequest;
-    const options = {
-      method: 'POST',
-      headers: {
-        ...headers,
-        host,
-        'content-type': 'application/json',
-        'content-length': Buffer.byteLength(text),
-      },
-      ...(target ? { hostname: target.address, port: target.port, servername: hostname } : {}),
-      lookup: outgoing.lookupFor(portOf(address)),
-      agent: false,
-      signal,
-    };
-    const request = open(url, options, (response) => {
-      resolve(response.statusCode ?? 0);
-      response.destroy();
-    });
-    request.on('error', reject);
-    request.end(text);
+  const response = await outgoing.send(new URL(url), {
+    method: 'POST',
+    headers: { ...headers, 'content-type': 'application/json' },
+    body: JSON.stringify(body),
+    signal,
   });
+  response.destroy();
+  const { statusCode: status = 0 } = response;
   if (status >= 300 && status < 400)
     throw new ApiError(
       'ServiceUnavailable',

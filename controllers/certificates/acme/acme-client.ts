@@ -14,8 +14,7 @@ export interface AcmeOptions {
   /** The URL of the ACME directory. */
   directory: string;
   /**
-   * The CA bundle (PEM) for verifying the ACME server's TLS certificate. Defaults to the publicly trusted
-   * CAs.
+   * The CA bundle (PEM) for verifying the ACME server's TLS certificate. Defaults to the machine's CAs.
    */
   ca?: string | undefined;
   /** The account's P-256 private key in PEM format. */

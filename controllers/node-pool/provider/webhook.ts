@@ -4,8 +4,6 @@
  * The webhook's token comes from a Secret, which also names a host. The token is sent only to that host, and
  * redirects are not followed. A user who can edit a node pool therefore cannot obtain the token.
  */
-import { request as plainRequest } from 'node:http';
-import { request as secureRequest } from 'node:https';
 import type { ProviderCall } from '../../../api/kinds/autoscaling/node-pool.ts';
 import { systemNamespace } from '../../../api/kinds/names.ts';
 import { Secret } from '../../../api/kinds/resources.ts';
@@ -13,6 +11,7 @@ import { hasReason } from '../../../api/meta/api-error.ts';
 import type { Client } from '../../../client/client.ts';
 import { readBody } from '../../../client/transport/bounded-body.ts';
 import { messageOf } from '../../../lib/errors.ts';
+import { sendOutbound } from '../../../lib/outbound/request.ts';
 import type { ProviderResult } from '../machine-step.ts';
 import { type MachineRequest, maxResponseBytes, parseProviderResponse, sanitizeOutput } from './request.ts';
 
@@ -82,7 +81,7 @@ interface Post {
   signal: AbortSignal;
 }
 
-function post(
+async function post(
   { url, caBundle }: Webhook,
   { body, token, signal }: Post,
 ): Promise<{ status: number; text: string }> {
@@ -91,19 +90,7 @@ function post(
     accept: 'application/json',
     ...(token === undefined ? {} : { authorization: `Bearer ${token}` }),
   };
-  const ca = caBundle === undefined ? {} : { ca: Buffer.from(caBundle, 'base64') };
-  const open = url.startsWith('https:') ? secureRequest : plainRequest;
-  return new Promise((resolve, reject) => {
-    const request = open(url, { method: 'POST', headers, signal, agent: false, ...ca }, (answer) => {
-      readBody(answer, maxResponseBytes).then(
-        (bytes) => resolve({ status: answer.statusCode ?? 0, text: bytes.toString() }),
-        (error: unknown) => {
-          answer.destroy();
-          reject(error);
-        },
-      );
-    });
-    request.on('error', reject);
-    request.end(body);
-  });
+  const ca = caBundle === undefined ? undefined : Buffer.from(caBundle, 'base64');
+  const response = await sendOutbound(new URL(url), { method: 'POST', headers, body, signal, ca });
+  return { status: response.statusCode ?? 0, text: (await readBody(response, maxResponseBytes)).toString() };
 }

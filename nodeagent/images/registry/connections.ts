@@ -5,18 +5,15 @@
  * client to it.
  */
 import { readFile } from 'node:fs/promises';
-import {
-  Agent as HttpAgent,
-  request as httpRequest,
-  type IncomingMessage,
-  type RequestOptions,
-} from 'node:http';
-import { Agent, request as httpsRequest } from 'node:https';
-import { createSecureContext } from 'node:tls';
+import type { IncomingMessage } from 'node:http';
+import { createSecureContext, type SecureContext } from 'node:tls';
 import { ApiError } from '../../../api/meta/api-error.ts';
-import { systemCaCertificates } from '../../../client/access/system-cas.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import { isLoopback } from '../../../lib/ip-address.ts';
+import { ConnectionPool } from '../../../lib/outbound/connection-pool.ts';
+import { ProxyRefusedError } from '../../../lib/outbound/proxy.ts';
+import { type OutboundRequest, sendOutbound } from '../../../lib/outbound/request.ts';
+import { systemCaCertificates } from '../../../lib/outbound/system-cas.ts';
 import { type HostSettings, type Registries, settingsFor } from './registries.ts';
 
 export interface Exchange {
@@ -37,10 +34,15 @@ const idleTimeoutMs = 60_000;
 /** Connections are kept alive for reuse, and close automatically when idle. */
 const idle = { keepAlive: true, timeout: 5000 };
 
+interface TlsPool {
+  pool: ConnectionPool;
+  secureContext: SecureContext;
+}
+
 export class Connections {
   readonly #registries: Registries;
-  readonly #agents = new Map<string, Promise<Agent>>();
-  readonly #plainAgent = new HttpAgent(idle);
+  readonly #tlsPools = new Map<string, Promise<TlsPool>>();
+  readonly #plainPool = new ConnectionPool(idle);
   /** Hosts that turned out to support only plain HTTP. */
   readonly #plain = new Set<string>();
 
@@ -56,10 +58,11 @@ export class Connections {
     const settings = this.#settingsOf(url, exchange.namedBy);
     const isPlain = this.#plain.has(url.host) || (url.protocol === 'http:' && !settings.hasTls);
     try {
-      if (isPlain) return await sendRequest(over('http:', url), exchange, { agent: this.#plainAgent });
+      if (isPlain) return await sendRequest(over('http:', url), exchange, { pool: this.#plainPool });
+      const { pool, secureContext } = await this.#tlsPool(settings);
       return await sendRequest(over('https:', url), exchange, {
-        agent: await this.#agent(settings),
-        rejectUnauthorized: settings.verify,
+        pool,
+        tls: { secureContext, rejectUnauthorized: settings.verify },
       });
     } catch (error) {
       const mayBePlain = url.protocol === 'http:' || !settings.verify;
@@ -92,19 +95,22 @@ export class Connections {
     };
   }
 
-  #agent({ caFile, certFile, keyFile }: HostSettings): Promise<Agent> {
+  #tlsPool({ caFile, certFile, keyFile }: HostSettings): Promise<TlsPool> {
     const key = JSON.stringify([caFile, certFile, keyFile]);
-    const known = this.#agents.get(key);
+    const known = this.#tlsPools.get(key);
     if (known) return known;
     const read = async (file: string | undefined) => (file === undefined ? '' : readFile(file, 'utf8'));
     const made = Promise.all([caFile, certFile, keyFile].map(read)).then(
       ([ca = '', cert = '', clientKey = '']) => {
         const own = cert === '' ? {} : { cert, key: clientKey };
         const authorities = [...systemCaCertificates(), ...(ca === '' ? [] : [ca])];
-        return new Agent({ ...idle, secureContext: createSecureContext({ ca: authorities, ...own }) });
+        return {
+          pool: new ConnectionPool(idle),
+          secureContext: createSecureContext({ ca: authorities, ...own }),
+        };
       },
     );
-    this.#agents.set(key, made);
+    this.#tlsPools.set(key, made);
     return made;
   }
 }
@@ -112,28 +118,15 @@ export class Connections {
 function sendRequest(
   url: URL,
   { method = 'GET', headers = {}, body, signal }: Exchange,
-  options: RequestOptions & { rejectUnauthorized?: boolean },
+  connection: Pick<OutboundRequest, 'pool' | 'tls'>,
 ): Promise<IncomingMessage> {
-  const send = url.protocol === 'http:' ? httpRequest : httpsRequest;
-  return new Promise((resolve, reject) => {
-    const request = send(
-      url,
-      {
-        ...options,
-        method,
-        headers: { ...headers, 'user-agent': 'gantry-node' },
-        signal,
-        timeout: idleTimeoutMs,
-      },
-      resolve,
-    );
-    request.once('error', reject);
-    request.once('timeout', () =>
-      request.destroy(
-        new ApiError('ServiceUnavailable', `timed out: no data received for ${idleTimeoutMs / 1000} s`),
-      ),
-    );
-    request.end(body);
+  return sendOutbound(url, {
+    ...connection,
+    method,
+    headers: { ...headers, 'user-agent': 'gantry-node' },
+    body,
+    signal,
+    idleTimeoutMs,
   });
 }
 
@@ -147,5 +140,6 @@ function over(protocol: 'http:' | 'https:', url: URL): URL {
  */
 function isPlainHttpHost(error: unknown, { port }: URL): boolean {
   const code = error instanceof Error && 'code' in error ? String(error.code) : '';
-  return /^(EPROTO|ERR_SSL_)/.test(code) || (port === '' && code === 'ECONNREFUSED');
+  const isRefused = code === 'ECONNREFUSED' || (error instanceof ProxyRefusedError && error.status >= 500);
+  return /^(EPROTO|ERR_SSL_)/.test(code) || (port === '' && isRefused);
 }

@@ -3,8 +3,13 @@
  * from an AWS-style credentials file, which is read on every request so that keys can be rotated.
  */
 import { readFile } from 'node:fs/promises';
-import { AwsClient } from 'aws4fetch';
+import { AwsV4Signer } from 'aws4fetch';
 import { ApiError } from '../../../api/meta/api-error.ts';
+import { sleep, systemClock } from '../../../lib/clock.ts';
+import { messageOf } from '../../../lib/errors.ts';
+import { ConnectionPool } from '../../../lib/outbound/connection-pool.ts';
+import { sendOutbound } from '../../../lib/outbound/request.ts';
+import { readAll } from '../../../lib/read-all.ts';
 import type { LogArchive } from './archive.ts';
 
 export interface BucketLocation {
@@ -15,12 +20,15 @@ export interface BucketLocation {
 
 const timeoutMs = 30_000;
 const maxErrorLetters = 300;
+/** The delays before the retries of a request that the service was too busy to serve. */
+const retryDelaysMs = [50, 100];
 
 export class BucketArchive implements LogArchive {
   readonly #place: BucketLocation;
   readonly #credentialsFile: string | undefined;
   /** The number of keys per list response. S3 returns at most 1000. */
   readonly #pageSize: number;
+  readonly #pool = new ConnectionPool({ keepAlive: true, timeout: 4000 });
 
   constructor(place: BucketLocation, credentialsFile: string | undefined, pageSize = 1000) {
     this.#place = place;
@@ -42,7 +50,7 @@ export class BucketArchive implements LogArchive {
         prefix: this.#keyOf(prefix),
       });
       if (token !== '') query.set('continuation-token', token);
-      const xml = await (await this.#request(`?${query}`, { method: 'GET' })).text();
+      const xml = String(await this.#request(`?${query}`, { method: 'GET' }));
       for (const [, key = ''] of xml.matchAll(/<Key>([^<]*)<\/Key>/g))
         names.push(decodeURIComponent(key).slice(this.#keyOf('').length));
       token = /<NextContinuationToken>([^<]+)</.exec(xml)?.[1];
@@ -50,9 +58,8 @@ export class BucketArchive implements LogArchive {
     return names.sort();
   }
 
-  async get(name: string): Promise<Buffer> {
-    const answer = await this.#request(this.#keyOf(name), { method: 'GET' });
-    return Buffer.from(await answer.arrayBuffer());
+  get(name: string): Promise<Buffer> {
+    return this.#request(this.#keyOf(name), { method: 'GET' });
   }
 
   #keyOf(name: string): string {
@@ -60,22 +67,33 @@ export class BucketArchive implements LogArchive {
   }
 
   /**
-   * Sends a signed request to the bucket. On failure, throws ApiError ServiceUnavailable, which includes the
+   * Sends a signed request to the bucket, and returns the response body. On failure, throws ApiError ServiceUnavailable, which includes the
    * error message from the object storage service.
    */
-  async #request(path: string, init: { method: string; body?: Uint8Array<ArrayBuffer> }): Promise<Response> {
-    const { client, endpoint } = await this.#connect();
+  async #request(path: string, init: { method: string; body?: Uint8Array<ArrayBuffer> }): Promise<Buffer> {
+    const { endpoint, ...keys } = await this.#credentials();
     const url = `${endpoint}/${this.#place.bucket}${path.startsWith('?') ? '' : '/'}${path}`;
-    const answer = await client
-      .fetch(url, { ...init, signal: AbortSignal.timeout(timeoutMs) })
-      .catch((error: Error) => {
-        throw unavailable(endpoint, `${error.message}${error.cause ? `: ${error.cause}` : ''}`);
-      });
-    if (answer.ok) return answer;
-    throw unavailable(endpoint, `${answer.status} ${(await answer.text()).slice(0, maxErrorLetters)}`);
+    const signed = await new AwsV4Signer({ ...init, ...keys, url, service: 's3' }).sign();
+    const request = {
+      ...init,
+      headers: Object.fromEntries(signed.headers),
+      signal: AbortSignal.timeout(timeoutMs),
+      pool: this.#pool,
+    };
+    const fail = (error: unknown) => Promise.reject(unavailable(endpoint, messageOf(error)));
+    for (let attempt = 0; ; attempt++) {
+      const response = await sendOutbound(signed.url, request).catch(fail);
+      const body = await readAll(response).catch(fail);
+      const { statusCode: status = 0 } = response;
+      if (status >= 200 && status < 300) return body;
+      const delayMs = status >= 500 || status === 429 ? retryDelaysMs[attempt] : undefined;
+      if (delayMs === undefined)
+        throw unavailable(endpoint, `${status} ${String(body).slice(0, maxErrorLetters)}`);
+      await sleep(systemClock, delayMs);
+    }
   }
 
-  async #connect(): Promise<{ client: AwsClient; endpoint: string }> {
+  async #credentials(): Promise<BucketCredentials> {
     const settings = settingsIn(this.#credentialsFile ? await readFile(this.#credentialsFile, 'utf8') : '');
     const { aws_access_key_id: accessKeyId, aws_secret_access_key: secretAccessKey } = settings;
     const { region = 'us-east-1', endpoint_url: endpoint = `https://s3.${region}.amazonaws.com` } = settings;
@@ -84,9 +102,15 @@ export class BucketArchive implements LogArchive {
         'BadRequest',
         `${this.#credentialsFile ?? '--log-archive-credentials'} must be a file that contains aws_access_key_id and aws_secret_access_key`,
       );
-    const client = new AwsClient({ accessKeyId, secretAccessKey, region, service: 's3', retries: 2 });
-    return { client, endpoint: endpoint.replace(/\/+$/, '') };
+    return { accessKeyId, secretAccessKey, region, endpoint: endpoint.replace(/\/+$/, '') };
   }
+}
+
+interface BucketCredentials {
+  accessKeyId: string;
+  secretAccessKey: string;
+  region: string;
+  endpoint: string;
 }
 
 /** Parses the `name = value` lines of an AWS credentials file. The first value of each name wins. */

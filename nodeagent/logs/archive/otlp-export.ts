@@ -7,7 +7,11 @@ import { promisify } from 'node:util';
 import { gzip } from 'node:zlib';
 import { ApiError } from '../../../api/meta/api-error.ts';
 import type { Clock } from '../../../lib/clock.ts';
+import { messageOf } from '../../../lib/errors.ts';
 import type { Logger } from '../../../lib/logger.ts';
+import { ConnectionPool } from '../../../lib/outbound/connection-pool.ts';
+import { sendOutbound } from '../../../lib/outbound/request.ts';
+import { readAll } from '../../../lib/read-all.ts';
 import { type LogEntry, type LogFormat, LogLines } from '../log-lines.ts';
 import type { LogChunk } from './log-chunks.ts';
 import type { CopiedLog, LogDestination } from './log-copier.ts';
@@ -52,6 +56,7 @@ export class OtlpExport implements LogDestination {
    */
   readonly maxPieceBytes = 250_000;
   readonly #options: OtlpOptions;
+  readonly #pool = new ConnectionPool({ keepAlive: true, timeout: 4000 });
 
   constructor(options: OtlpOptions) {
     this.#options = options;
@@ -64,18 +69,21 @@ export class OtlpExport implements LogDestination {
   async send(log: CopiedLog, piece: LogChunk): Promise<void> {
     const { url, headersFile, logger } = this.#options;
     const own = headersFile === undefined ? [] : headersIn(await readFile(headersFile, 'utf8'), headersFile);
-    const answer = await fetch(url, {
+    const headers = new Headers([...own, ['content-type', 'application/json'], ['content-encoding', 'gzip']]);
+    const response = await sendOutbound(url, {
       method: 'POST',
-      redirect: 'error',
       signal: AbortSignal.timeout(timeoutMs),
-      headers: [...own, ['content-type', 'application/json'], ['content-encoding', 'gzip']],
-      body: new Uint8Array(await promisify(gzip)(JSON.stringify(this.#requestOf(log, piece)))),
-    }).catch((error: Error) => {
-      throw unavailable(url, `${error.message}${error.cause ? `: ${error.cause}` : ''}`);
+      headers: Object.fromEntries(headers),
+      body: await promisify(gzip)(JSON.stringify(this.#requestOf(log, piece))),
+      pool: this.#pool,
+    }).catch((error: unknown) => {
+      throw unavailable(url, messageOf(error));
     });
-    const responseSummary = `${answer.status} ${(await answer.text().catch(() => '')).slice(0, maxErrorLetters)}`;
-    if (answer.ok) return;
-    if (!finalStatuses.includes(answer.status)) throw unavailable(url, responseSummary);
+    const { statusCode: status = 0 } = response;
+    const text = String(await readAll(response).catch(() => ''));
+    const responseSummary = `${status} ${text.slice(0, maxErrorLetters)}`;
+    if (status >= 200 && status < 300) return;
+    if (!finalStatuses.includes(status)) throw unavailable(url, responseSummary);
     logger.warn(
       { ...log.owner, answer: responseSummary },
       'the OTLP log receiver permanently rejected a batch of lines; dropping the batch',

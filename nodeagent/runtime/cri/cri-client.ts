@@ -45,6 +45,8 @@ export class CriClient {
       // Use short backoffs to reconnect quickly after the engine restarts.
       'grpc.max_reconnect_backoff_ms': 1000,
       'grpc.initial_reconnect_backoff_ms': 50,
+      // By default, grpc-js connects through the proxy in https_proxy or http_proxy.
+      'grpc.enable_http_proxy': 0,
     });
   }
 

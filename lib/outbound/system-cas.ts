@@ -3,11 +3,10 @@
  * update-ca-certificates), and curl, Go programs and container tools all use that store. Node.js ignores the
  * store and uses its own bundled list, so Gantry has to load the store itself.
  */
-import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { readdirSync, readFileSync, type Stats, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { rootCertificates } from 'node:tls';
-
-type Environment = Readonly<Record<string, string | undefined>>;
+import { createSecureContext, rootCertificates, type SecureContext } from 'node:tls';
+import { type OutboundVariables, outboundVariables } from './environment.ts';
 
 /** The CA bundle paths of common Linux distributions. The first existing file is used. */
 const usualFiles = [
@@ -23,14 +22,36 @@ const certificate = /-----BEGIN CERTIFICATE-----[\s\S]+?-----END CERTIFICATE----
  * Returns the bundled CAs of Node.js and the system's CAs, PEM-encoded. `SSL_CERT_FILE` and `SSL_CERT_DIR`
  * locate the system's CAs, as in OpenSSL.
  */
-export function systemCaCertificates(env: Environment = process.env): string[] {
-  const own = [env['SSL_CERT_FILE'] || usualFiles.find(isFile), env['NODE_EXTRA_CA_CERTS']];
-  const directories = env['SSL_CERT_DIR']?.split(':') ?? [];
-  const files = [...own, ...directories.flatMap(filesIn)].flatMap((file) => file || []);
+export function systemCaCertificates(variables: OutboundVariables = outboundVariables()): string[] {
+  const files = trustStores(variables).flatMap((path) => (isFile(path) ? [path] : filesIn(path)));
   const found = new Map(
     [...rootCertificates, ...files.flatMap(certificatesIn)].map((pem) => [bare(pem), pem]),
   );
   return [...found.values()];
+}
+
+let loaded: { version: string; context: SecureContext } | undefined;
+
+/**
+ * Returns a TLS context that trusts `systemCaCertificates`. Parsing them takes tens of milliseconds, so the
+ * context is reused until a trust store changes.
+ */
+export function systemSecureContext(): SecureContext {
+  const variables = outboundVariables();
+  const version = JSON.stringify(trustStores(variables).map((path) => [path, statOf(path)?.mtimeMs]));
+  if (loaded?.version !== version)
+    loaded = { version, context: createSecureContext({ ca: systemCaCertificates(variables) }) };
+  return loaded.context;
+}
+
+/** Returns the files and directories that contain trusted CAs. */
+function trustStores({ SSL_CERT_FILE, SSL_CERT_DIR, NODE_EXTRA_CA_CERTS }: OutboundVariables): string[] {
+  const paths = [
+    SSL_CERT_FILE || usualFiles.find(isFile),
+    NODE_EXTRA_CA_CERTS,
+    ...(SSL_CERT_DIR?.split(':') ?? []),
+  ];
+  return paths.flatMap((path) => path || []);
 }
 
 function certificatesIn(file: string): string[] {
@@ -52,7 +73,15 @@ function filesIn(directory: string): string[] {
 }
 
 function isFile(path: string): boolean {
-  return statSync(path, { throwIfNoEntry: false })?.isFile() ?? false;
+  return statOf(path)?.isFile() ?? false;
+}
+
+function statOf(path: string): Stats | undefined {
+  try {
+    return statSync(path);
+  } catch {
+    return undefined;
+  }
 }
 
 /** Strips whitespace so that duplicates compare equal, because CA bundles wrap lines differently. */

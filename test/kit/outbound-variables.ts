@@ -1,0 +1,22 @@
+/**
+ * Hides the machine's proxy variables and NODE_EXTRA_CA_CERTS from tests and the processes that they start.
+ * Tests use their own servers and CAs. Node.js also parses the extra certificates on every start, which takes
+ * longer than most `gantry` commands.
+ */
+const proxyNames = ['HTTPS_PROXY', 'HTTP_PROXY', 'NO_PROXY'];
+const names = ['NODE_EXTRA_CA_CERTS', ...proxyNames, ...proxyNames.map((name) => name.toLowerCase())];
+const aside = (name: string): string => `GANTRY_TEST_${name}`;
+
+/** Removes the variables from the environment of all processes started from now on. */
+export function hideOutboundVariables(): void {
+  for (const name of names) {
+    if (process.env[name] !== undefined) process.env[aside(name)] = process.env[name];
+    delete process.env[name];
+  }
+}
+
+/** Restores the variables, for a test whose processes contact the npm registry. */
+export function restoreOutboundVariables(): void {
+  for (const name of names)
+    if (process.env[aside(name)] !== undefined) process.env[name] = process.env[aside(name)];
+}
