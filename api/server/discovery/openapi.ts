@@ -104,7 +104,8 @@ export function definitions(
     },
   };
   for (const kind of kinds) {
-    const { properties = {}, required = [], ...schema } = documented(kind.schema as JsonSchema, refTo);
+    const own = kind.schema as JsonSchema;
+    const { properties = {}, required = [], ...schema } = documented(isClosed ? withOpenFields(own) : own, refTo);
     // As in Kubernetes, do not mark `metadata` as required, so that the published schema of a custom resource
     // matches its CustomResourceDefinition.
     const ownRequired = required.filter((name) => name !== 'metadata');
@@ -153,6 +154,29 @@ function listDefinition(kind: AnyKind, item: JsonSchema): JsonSchema {
     },
     'x-kubernetes-group-version-kind': [{ group: kind.group, version: kind.version, kind: listKindOf(kind) }],
   };
+}
+
+/**
+ * Removes the type and structure of fields that accept unknown members or null, as Kubernetes does in OpenAPI
+ * v2. That version can express neither, so kubectl would reject valid objects.
+ */
+function withOpenFields(root: JsonSchema): JsonSchema {
+  const isNullable = (node: JsonSchema | undefined): boolean => node?.['nullable'] === true;
+  const open = (node: JsonSchema): JsonSchema => {
+    const { type, properties = {}, items, required, nullable: _nullable, ...rest } = node;
+    if (isNullable(node)) return { ...rest, nullable: true };
+    if (node['x-kubernetes-preserve-unknown-fields'] === true)
+      return type === 'object' || type === 'array' || type === undefined ? rest : { ...rest, type };
+    return {
+      ...rest,
+      ...(type === undefined ? {} : { type }),
+      ...(items ? { items } : {}),
+      ...(Object.keys(properties).length > 0 ? { properties } : {}),
+      ...(required ? { required: required.filter((name) => !isNullable(properties[name])) } : {}),
+    };
+  };
+  const fields = Object.entries(root.properties ?? {}).map(([name, field]) => [name, mapSchema(field, open)]);
+  return { ...root, properties: Object.fromEntries(fields) };
 }
 
 /**

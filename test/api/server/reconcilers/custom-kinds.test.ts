@@ -74,6 +74,34 @@ describe('a CustomResourceDefinition', () => {
     });
   });
 
+  it('publishes open and nullable fields without a structure in OpenAPI v2, as Kubernetes does', async () => {
+    const open = { 'x-kubernetes-preserve-unknown-fields': true };
+    const name = { type: 'string' };
+    const properties = {
+      free: { type: 'object', ...open },
+      partly: { type: 'object', properties: { name }, ...open },
+      list: { type: 'array', items: { type: 'object', ...open } },
+      empty: { type: 'object' },
+      maybe: { type: 'object', nullable: true, properties: { name } },
+      name,
+    };
+    const spec = { type: 'object', required: ['name', 'maybe'], properties };
+    await define(server, cronTabDefinition({ schema: { openAPIV3Schema: { type: 'object', properties: { spec } } } }));
+    const { body } = await server.get('/openapi/v2', { headers: { accept: 'application/json' } });
+    expect(body.definitions['com.example.stable.v1.CronTab'].properties.spec).toEqual({
+      type: 'object',
+      required: ['name'],
+      properties: {
+        free: open,
+        partly: open,
+        list: { type: 'array', items: open },
+        empty: { type: 'object' },
+        maybe: { nullable: true },
+        name,
+      },
+    });
+  });
+
   it('accepts incomplete conditions, as in Kubernetes', async () => {
     await define(server);
     const patch = { status: { conditions: [{ message: 'updated' }] } };
