@@ -86,7 +86,12 @@ const rows = {
   logArchiveCredentials: optional(
     '--log-archive-credentials <file>',
     read.text,
-    'credentials file for an S3 --log-archive, in the format of ~/.aws/credentials: aws_access_key_id, aws_secret_access_key, region and endpoint_url',
+    'credentials file for an S3 --log-archive, in the format of ~/.aws/credentials: aws_access_key_id, aws_secret_access_key, aws_session_token, region and endpoint_url',
+  ),
+  logArchiveProfile: optional(
+    '--log-archive-profile <name>',
+    read.text,
+    'profile to use from --log-archive-credentials (default: the profile named default, or else the first one)',
   ),
   logExport: optional(
     '--log-export <url>',

@@ -2,7 +2,6 @@
  * A log archive in an S3 or S3-compatible bucket (MinIO, Ceph, SeaweedFS). The keys, region and endpoint come
  * from an AWS-style credentials file, which is read on every request so that keys can be rotated.
  */
-import { readFile } from 'node:fs/promises';
 import { AwsV4Signer } from 'aws4fetch';
 import { ApiError } from '../../../api/meta/api-error.ts';
 import { sleep, systemClock } from '../../../lib/clock.ts';
@@ -11,6 +10,7 @@ import { ConnectionPool } from '../../../lib/outbound/connection-pool.ts';
 import { sendOutbound } from '../../../lib/outbound/request.ts';
 import { readAll } from '../../../lib/read-all.ts';
 import type { LogArchive } from './archive.ts';
+import { type CredentialsSource, readBucketCredentials } from './bucket-credentials.ts';
 
 export interface BucketLocation {
   bucket: string;
@@ -25,14 +25,14 @@ const retryDelaysMs = [50, 100];
 
 export class BucketArchive implements LogArchive {
   readonly #place: BucketLocation;
-  readonly #credentialsFile: string | undefined;
+  readonly #credentials: CredentialsSource;
   /** The number of keys per list response. S3 returns at most 1000. */
   readonly #pageSize: number;
   readonly #pool = new ConnectionPool({ keepAlive: true, timeout: 4000 });
 
-  constructor(place: BucketLocation, credentialsFile: string | undefined, pageSize = 1000) {
+  constructor(place: BucketLocation, credentials: CredentialsSource, pageSize = 1000) {
     this.#place = place;
-    this.#credentialsFile = credentialsFile;
+    this.#credentials = credentials;
     this.#pageSize = pageSize;
   }
 
@@ -71,7 +71,7 @@ export class BucketArchive implements LogArchive {
    * error message from the object storage service.
    */
   async #request(path: string, init: { method: string; body?: Uint8Array<ArrayBuffer> }): Promise<Buffer> {
-    const { endpoint, ...keys } = await this.#credentials();
+    const { endpoint, ...keys } = await readBucketCredentials(this.#credentials);
     const url = `${endpoint}/${this.#place.bucket}${path.startsWith('?') ? '' : '/'}${path}`;
     const signed = await new AwsV4Signer({ ...init, ...keys, url, service: 's3' }).sign();
     const request = {
@@ -92,35 +92,6 @@ export class BucketArchive implements LogArchive {
       await sleep(systemClock, delayMs);
     }
   }
-
-  async #credentials(): Promise<BucketCredentials> {
-    const settings = settingsIn(this.#credentialsFile ? await readFile(this.#credentialsFile, 'utf8') : '');
-    const { aws_access_key_id: accessKeyId, aws_secret_access_key: secretAccessKey } = settings;
-    const { region = 'us-east-1', endpoint_url: endpoint = `https://s3.${region}.amazonaws.com` } = settings;
-    if (!accessKeyId || !secretAccessKey)
-      throw new ApiError(
-        'BadRequest',
-        `${this.#credentialsFile ?? '--log-archive-credentials'} must be a file that contains aws_access_key_id and aws_secret_access_key`,
-      );
-    return { accessKeyId, secretAccessKey, region, endpoint: endpoint.replace(/\/+$/, '') };
-  }
-}
-
-interface BucketCredentials {
-  accessKeyId: string;
-  secretAccessKey: string;
-  region: string;
-  endpoint: string;
-}
-
-/** Parses the `name = value` lines of an AWS credentials file. The first value of each name wins. */
-export function settingsIn(text: string): Record<string, string> {
-  const settings: Record<string, string> = {};
-  for (const line of text.replace(/^\uFEFF/, '').split(/\r?\n/)) {
-    const [, name, value] = /^\s*([a-z_]+)\s*=\s*(.*?)\s*$/i.exec(line) ?? [];
-    if (name !== undefined && value !== undefined) settings[name.toLowerCase()] ??= value;
-  }
-  return settings;
 }
 
 function unavailable(endpoint: string, why: string): ApiError {

@@ -2,6 +2,7 @@
 import { isAbsolute } from 'node:path';
 import type { LogArchive } from './archive.ts';
 import { BucketArchive } from './bucket-archive.ts';
+import type { CredentialsSource } from './bucket-credentials.ts';
 import { DirectoryArchive } from './directory-archive.ts';
 
 export type ArchiveLocation = { directory: string } | { bucket: string; prefix: string };
@@ -17,7 +18,7 @@ export function parseArchiveLocation(text: string): ArchiveLocation | undefined 
   return bucket === undefined ? undefined : { bucket, prefix: prefix.replace(/^\/+|\/+$/g, '') };
 }
 
-export function openArchive(place: ArchiveLocation, credentialsFile?: string): LogArchive {
+export function openArchive(place: ArchiveLocation, credentials: CredentialsSource = {}): LogArchive {
   if ('directory' in place) return new DirectoryArchive(place.directory);
-  return new BucketArchive(place, credentialsFile);
+  return new BucketArchive(place, credentials);
 }

@@ -60,7 +60,7 @@ const clients: Record<string, (url: string) => Promise<unknown>> = {
   'the S3 archive': async (url) => {
     const file = join(directory, 'credentials');
     await writeFile(file, `aws_access_key_id=a\naws_secret_access_key=b\nendpoint_url=${url}`);
-    await new BucketArchive({ bucket: 'logs', prefix: '' }, file).put('a', Buffer.from('a'));
+    await new BucketArchive({ bucket: 'logs', prefix: '' }, { file }).put('a', Buffer.from('a'));
   },
   'the OTLP export': (url) =>
     new OtlpExport({ url: new URL(url), headersFile: undefined, node: 'n', cell: 'c', clock, logger }).send(

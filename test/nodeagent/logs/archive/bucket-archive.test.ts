@@ -5,7 +5,9 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { BucketArchive, settingsIn } from '../../../../nodeagent/logs/archive/bucket-archive.ts';
+import { BucketArchive } from '../../../../nodeagent/logs/archive/bucket-archive.ts';
+import { settingsIn } from '../../../../nodeagent/logs/archive/bucket-credentials.ts';
+import { AwsClient } from 'aws4fetch';
 import { parseArchiveLocation } from '../../../../nodeagent/logs/archive/open-archive.ts';
 import { eventually } from '../../../kit/eventually.ts';
 import { freePorts } from '../../../kit/free-port.ts';
@@ -25,17 +27,25 @@ it('parses AWS credentials files, including a byte order mark and CRLF line endi
   expect(settingsIn(text)).toEqual({
     aws_access_key_id: 'AKIA',
     aws_secret_access_key: 'a=b/c+d',
-    region: 'x',
   });
+  expect(settingsIn(text, 'other')).toEqual({ region: 'x' });
+});
+
+it('uses the default profile, or else the first one, and never mixes profiles', () => {
+  const text = 'region = r\n[profile a]\nendpoint_url = e\n[b]\naws_access_key_id = k\n';
+  expect(settingsIn(text)).toEqual({ region: 'r', endpoint_url: 'e' });
+  expect(settingsIn(`${text}[default]\nregion = d`)).toEqual({ region: 'd' });
+  expect(settingsIn(text, 'c')).toEqual({ region: 'r' });
 });
 
 describe('a bucket archive', needs(program('minio')), () => {
   const directory = mkdtempSync(join(tmpdir(), 'gantry-test-bucket-'));
   const credentials = join(directory, 'credentials');
   let minio: ChildProcess;
+  let address: string;
 
   beforeAll(async () => {
-    const address = `127.0.0.1:${(await freePorts(1))[0]}`;
+    address = `127.0.0.1:${(await freePorts(1))[0]}`;
     mkdirSync(join(directory, 'data/logs'), { recursive: true });
     minio = spawn('minio', ['server', join(directory, 'data'), '--address', address, '--quiet'], {
       env: {
@@ -52,7 +62,7 @@ describe('a bucket archive', needs(program('minio')), () => {
       credentials,
       `aws_access_key_id=gantry\naws_secret_access_key=for-a-test\nendpoint_url=http://${address}\n`,
     );
-    const archive = new BucketArchive({ bucket: 'logs', prefix: '' }, credentials);
+    const archive = new BucketArchive({ bucket: 'logs', prefix: '' }, { file: credentials });
     await eventually('it answers', () =>
       archive.list('a/').then(
         () => true,
@@ -68,7 +78,7 @@ describe('a bucket archive', needs(program('minio')), () => {
   });
 
   it('lists stored objects in order, even when the listing is paginated', async () => {
-    const archive = new BucketArchive({ bucket: 'logs', prefix: 'cell-1' }, credentials, 5);
+    const archive = new BucketArchive({ bucket: 'logs', prefix: 'cell-1' }, { file: credentials }, 5);
     const names = Array.from({ length: 12 }, (_, index) => `a/web-0-0/${10 + index}-1.log.gz`);
     for (const name of names) await archive.put(name, Buffer.from(name));
     await archive.put('b/other', Buffer.alloc(0));
@@ -77,10 +87,29 @@ describe('a bucket archive', needs(program('minio')), () => {
     expect((await archive.get(names[7] ?? '')).toString()).toBe(names[7]);
   });
 
+  it('works with the temporary keys of a named profile', async () => {
+    const sts = new AwsClient({ accessKeyId: 'gantry', secretAccessKey: 'for-a-test', service: 'sts', region: 'us-east-1' });
+    const response = await sts.fetch(`http://${address}/`, {
+      method: 'POST',
+      headers: { 'content-type': 'application/x-www-form-urlencoded' },
+      body: 'Action=AssumeRole&Version=2011-06-15&DurationSeconds=900',
+    });
+    const xml = await response.text();
+    const field = (name: string) => new RegExp(`<${name}>([^<]+)`).exec(xml)?.[1];
+    const file = join(directory, 'temporary');
+    writeFileSync(
+      file,
+      `endpoint_url=http://${address}\n[default]\naws_access_key_id=wrong\n[logs]\naws_access_key_id=${field('AccessKeyId')}\naws_secret_access_key=${field('SecretAccessKey')}\naws_session_token=${field('SessionToken')}\n`,
+    );
+    const archive = new BucketArchive({ bucket: 'logs', prefix: 'temporary' }, { file, profile: 'logs' });
+    await archive.put('a', Buffer.from('a'));
+    expect(await archive.list('')).toEqual(['a']);
+  });
+
   it('reports a missing bucket and missing credentials', async () => {
-    const missing = new BucketArchive({ bucket: 'missing', prefix: '' }, credentials);
+    const missing = new BucketArchive({ bucket: 'missing', prefix: '' }, { file: credentials });
     await expect(missing.list('a/')).rejects.toThrow('NoSuchBucket');
-    const none = new BucketArchive({ bucket: 'logs', prefix: '' }, undefined);
+    const none = new BucketArchive({ bucket: 'logs', prefix: '' }, {});
     await expect(none.list('a/')).rejects.toThrow('--log-archive-credentials must be a file');
   });
 });
