@@ -5,6 +5,8 @@ import { ApiError, hasReason } from '../../../api/meta/api-error.ts';
 import type { Client } from '../../../client/client.ts';
 import { systemSecureContext } from '../../../lib/outbound/system-cas.ts';
 import { decodeSecretValues } from './secret-values.ts';
+import { parseSmtpUrl, type SmtpServer } from './smtp-url.ts';
+import { isLoopback } from '../../../lib/ip-address.ts';
 
 export interface Mail {
   to: readonly string[];
@@ -34,22 +36,16 @@ export async function sendMail(
   { to, id, subject, text }: Mail,
   { client, timeoutMs }: MailLimits,
 ): Promise<string | undefined> {
-  const { url, from } = await serverOf(client);
+  const { server, from, ca } = await serverOf(client);
   const { createTransport } = await import('nodemailer');
-  const { protocol, hostname, port, username, password } = new URL(url);
+  // Local relays such as Postfix offer STARTTLS with a self-signed certificate. Without a login, the same
+  // connection would be accepted without TLS, so there is nothing to protect.
+  const isLocalRelay = isLoopback(server.host) && !server.auth && !server.secure && !ca;
   const transport = createTransport({
-    host: hostname.replace(/^\[|\]$/g, ''),
-    secure: protocol === 'smtps:',
-    ...(port === '' ? {} : { port: Number(port) }),
-    ...(username === ''
-      ? {}
-      : {
-          auth: { user: decodeURIComponent(username), pass: decodeURIComponent(password) },
-          // Require TLS when logging in. Otherwise a man in the middle could strip STARTTLS and read the
-          // password.
-          requireTLS: true,
-        }),
-    tls: { secureContext: systemSecureContext() },
+    ...server,
+    // Require TLS when logging in. Otherwise a man in the middle could strip STARTTLS and read the password.
+    requireTLS: server.auth !== undefined || Boolean(ca),
+    tls: ca ? { ca } : { secureContext: systemSecureContext(), rejectUnauthorized: !isLocalRelay },
     connectionTimeout: timeoutMs,
     greetingTimeout: timeoutMs,
     socketTimeout: timeoutMs,
@@ -76,7 +72,7 @@ export async function sendMail(
   }
 }
 
-async function serverOf(client: Client): Promise<{ url: string; from: string }> {
+async function serverOf(client: Client): Promise<{ server: SmtpServer; from: string; ca: string }> {
   const where = `Secret ${secretKey.namespace}/${secretKey.name}`;
   const secret = await client.get(Secret, secretKey).catch((error: unknown) => {
     if (!hasReason(error, 'NotFound')) throw error;
@@ -85,13 +81,14 @@ async function serverOf(client: Client): Promise<{ url: string; from: string }> 
       `${where} not found; create it with the keys "url" and "from" to configure the mail server`,
     );
   });
-  const { url = '', from = '' } = decodeSecretValues(secret);
-  if (!URL.canParse(url) || !/^smtps?:$/.test(new URL(url).protocol) || new URL(url).hostname === '')
+  const { url = '', from = '', 'ca.crt': ca = '' } = decodeSecretValues(secret);
+  const server = parseSmtpUrl(url);
+  if (!server)
     throw new ApiError(
       'BadRequest',
       `${where} must have a key "url" with an SMTP URL, such as smtp://user:password@mail.example.com:587`,
     );
   if (!domainOf.test(from))
     throw new ApiError('BadRequest', `${where} must have a key "from" with the sender's email address`);
-  return { url, from };
+  return { server, from, ca };
 }

@@ -1,6 +1,7 @@
 /** Tests the messages that receivers get, over real connections to servers that the test starts. */
 import { once } from 'node:events';
-import { type AddressInfo, BlockList, createServer } from 'node:net';
+import { type AddressInfo, BlockList, createServer, type Socket } from 'node:net';
+import { TLSSocket } from 'node:tls';
 import { promisify } from 'node:util';
 import { expect, onTestFinished, test } from 'vitest';
 import type { Receiver } from '../../../../api/kinds/alerts/receiver.ts';
@@ -12,6 +13,7 @@ import { outgoing } from '../../../../controllers/outgoing/outgoing.ts';
 import { addressRanges } from '../../../../lib/address-guard.ts';
 import { listening } from '../../../kit/listening.ts';
 import { plainCaches } from '../../../kit/plain-caches.ts';
+import { privateCa } from '../../../kit/private-ca.ts';
 
 const nasty = 'a <!channel> & "b"\r\nBcc: everybody@example.com';
 const alarm = {
@@ -249,19 +251,24 @@ test('Alertmanager receives an alert with an expiry time', async () => {
   ]);
 });
 
-/** Starts a minimal SMTP server. Returns its port and the lines that it receives. */
-async function mailServer(): Promise<{ port: number; lines: string[] }> {
+/** Starts a minimal SMTP server, which offers STARTTLS if `tls` is set. Returns its port and the lines that it receives. */
+async function mailServer(tls?: { cert: string; key: string }): Promise<{ port: number; lines: string[] }> {
   const lines: string[] = [];
-  const server = createServer((socket) => {
+  const serve = (socket: Socket): void => {
     let isData = false;
     let rest = '';
-    socket.write('220 test\r\n');
     socket.on('data', (chunk) => {
       const parts = `${rest}${chunk}`.split('\r\n');
       rest = parts.pop() ?? '';
       for (const line of parts) {
         lines.push(line);
         if (isData && line !== '.') continue;
+        if (tls && line.startsWith('EHLO')) return void socket.write('250-test\r\n250-STARTTLS\r\n250 AUTH PLAIN\r\n');
+        if (line.startsWith('AUTH')) return void socket.write('235 ok\r\n');
+        if (tls && line === 'STARTTLS') {
+          socket.removeAllListeners('data').write('220 go on\r\n');
+          return serve(new TLSSocket(socket, { isServer: true, ...tls }));
+        }
         const isEnd = line === 'QUIT';
         isData = line === 'DATA';
         const answers: Record<string, string> = {
@@ -275,6 +282,10 @@ async function mailServer(): Promise<{ port: number; lines: string[] }> {
       }
     });
     socket.on('error', () => {});
+  };
+  const server = createServer((socket) => {
+    socket.write('220 test\r\n');
+    serve(socket);
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');
   onTestFinished(() => void server.close());
@@ -316,4 +327,27 @@ test('rejected recipients are reported when the email reaches the other recipien
     'the mail server rejected these recipients: nobody@example.com',
   );
   await expect(sendTo({ email: { to: to.slice(1) } }, { secrets })).rejects.toThrow('550 no such user');
+});
+
+const mailVia = (url: string, more: object = {}) =>
+  sendTo(
+    { email: { to: ['ops@example.com'] } },
+    { secrets: { 'kube-system/gantry-mail': { url, from: 'gantry@example.com', ...more } } },
+  );
+
+test('a relay on loopback without a login may have an untrusted certificate', async () => {
+  const { port, lines } = await mailServer((await privateCa(['mail.test'])).tls);
+  await mailVia(`smtp://127.0.0.1:${port}`);
+  expect(lines).toEqual(expect.arrayContaining(['STARTTLS', 'RCPT TO:<ops@example.com>']));
+});
+
+test('a password with special characters is sent, but only to a server with a trusted certificate', async () => {
+  const company = await privateCa(['127.0.0.1']);
+  const { port, lines } = await mailServer(company.tls);
+  const logins = () => lines.filter((line) => line.startsWith('AUTH')).map((line) => atob(line.split(' ')[2] ?? ''));
+  await expect(mailVia(`smtp://anna:secret@127.0.0.1:${port}`)).rejects.toThrow('certificate');
+  await mailVia(`smtp://anna@example.com:12/a+b#c?:@127.0.0.1:${port}`, { 'ca.crt': company.ca });
+  company.trust();
+  await mailVia(`smtp://anna:a%2Fb%@127.0.0.1:${port}`);
+  expect(logins()).toEqual(['\0anna@example.com\0' + '12/a+b#c?:', '\0anna\0a/b%']);
 });

@@ -1,0 +1,29 @@
+/** Parses the URL of the cluster's mail server. */
+import { unescape as percentDecode } from 'node:querystring';
+
+export interface SmtpServer {
+  host: string;
+  /** Unset for the default port. */
+  port?: number;
+  /** Whether the connection starts with TLS (`smtps://`), instead of upgrading with STARTTLS. */
+  secure: boolean;
+  auth?: { user: string; pass: string };
+}
+
+/**
+ * Returns undefined if the text is not an SMTP URL. The login ends at the last `@`, because providers issue
+ * passwords that contain `/`, and users paste them without percent-encoding.
+ */
+export function parseSmtpUrl(text: string): SmtpServer | undefined {
+  const [, scheme = '', login = '', rest = ''] = /^(smtps?):\/\/(?:(.*)@)?(.+)$/i.exec(text.trim()) ?? [];
+  if (!URL.canParse(`${scheme}://${rest}`)) return undefined;
+  const { protocol, hostname, port } = new URL(`${scheme}://${rest}`);
+  if (hostname === '') return undefined;
+  const [user = '', pass = ''] = login.split(/:(.*)/).map((part) => percentDecode(part));
+  return {
+    host: hostname.replace(/^\[|\]$/g, ''),
+    ...(port === '' ? {} : { port: Number(port) }),
+    secure: protocol === 'smtps:',
+    ...(user === '' ? {} : { auth: { user, pass } }),
+  };
+}
