@@ -2,13 +2,15 @@
  * Builds the message that a receiver gets. One message covers all of the receiver's pending notifications.
  */
 import type { Notification } from '../../../api/kinds/alerts/notify.ts';
-import { shortHash } from '../../../api/kinds/alerts/receiver.ts';
+import { type Receiver, shortHash } from '../../../api/kinds/alerts/receiver.ts';
 import { defaultNamespace } from '../../../api/kinds/names.ts';
 import type { AlertingObject } from '../decide.ts';
 
 export interface ObjectNotification {
   object: AlertingObject;
   notification: Notification;
+  /** See `AlertPayload.expiryMs`. */
+  expiryMs?: number;
 }
 
 /** A single alert, as it appears in the JSON body of a webhook request. */
@@ -29,6 +31,8 @@ export interface AlertPayload {
   after?: string[];
   /** A suggested `gantry` command for investigating the alert. */
   command: string;
+  /** When Alertmanager resolves the alert by itself. Set only when an alert is resent to Alertmanager. */
+  expiryMs?: number;
 }
 
 export interface AlertMessage {
@@ -46,9 +50,10 @@ const maxNamed = 20;
 
 /**
  * Builds one message from the notifications in `all`, which must be non-empty and belong to one namespace.
+ * An Alertmanager tracks each alert separately, so its message lists all of them.
  */
-export function buildAlertMessage(all: readonly ObjectNotification[]): AlertMessage {
-  const alarms = all.slice(0, maxListed).map(fieldsOf);
+export function buildAlertMessage(all: readonly ObjectNotification[], { alertmanager }: Receiver): AlertMessage {
+  const alarms = (alertmanager ? all : all.slice(0, maxListed)).map(fieldsOf);
   const id = shortHash(all.map(({ notification }) => notification.id).sort());
   const [first] = alarms;
   const words = all.length === 1 && first ? describeOne(first) : describeMany(all);
@@ -107,7 +112,7 @@ function humanizeKind(kind: string): string {
   return kind.replace(/(?<=[a-z])(?=[A-Z])/g, ' ').toLowerCase();
 }
 
-function fieldsOf({ object, notification }: ObjectNotification): AlertPayload {
+function fieldsOf({ object, notification, expiryMs }: ObjectNotification): AlertPayload {
   const { namespace = '', name } = object.metadata;
   const { id, on, reason, message, since, receiver } = notification;
   const summaries = (object.status.notifications ?? []).filter((each) => each.receiver === receiver);
@@ -128,6 +133,7 @@ function fieldsOf({ object, notification }: ObjectNotification): AlertPayload {
     since,
     ...after,
     command: commandFor(object, notification),
+    ...(expiryMs === undefined ? {} : { expiryMs }),
   };
 }
 

@@ -1,10 +1,10 @@
 /**
  * The alert delivery controller reads pending notifications from each object's status and sends them to their
  * receivers. It then records the result in that status. If the controller crashes after sending but before
- * recording, it resends the notifications with the same IDs.
+ * recording, it resends the notifications with the same IDs. It also resends firing alerts to Alertmanager.
  */
 import type { Notification } from '../../../api/kinds/alerts/notify.ts';
-import { hasUnsent, type Receiver, receiversOf } from '../../../api/kinds/alerts/receiver.ts';
+import { hasUnsent, type Receiver, receiverLabel, receiversOf } from '../../../api/kinds/alerts/receiver.ts';
 import { CronJob, Job, Node, Probe, type Resource } from '../../../api/kinds/resources.ts';
 import { undefinedIfNotFound } from '../../../api/meta/api-error.ts';
 import { keyOf, splitKey } from '../../../api/meta/object-meta.ts';
@@ -23,7 +23,8 @@ import { outgoing, outgoingCachedKinds } from '../../outgoing/outgoing.ts';
 import type { AlertingObject } from '../decide.ts';
 import { afterAttempt, type DeliveryResult, decideDelivery } from './decide.ts';
 import { buildAlertMessage, type ObjectNotification } from './message.ts';
-import { type Send, send as sendToReceiver } from './send.ts';
+import { decideResend, isFiringInAlertmanager, resendMs } from './resend.ts';
+import { type Send, type SendContext, send as sendToReceiver } from './send.ts';
 
 const kinds = [Job, CronJob, Probe] as readonly Resource<AlertingObject>[];
 
@@ -50,6 +51,7 @@ export function alertDeliveryController({
 }: DeliveryOptions = {}): ControllerDefinition {
   const busy = new Map<string, number>();
   const unwritten = new Map<string, Attempt>();
+  const resent = new Map<string, number>();
   const definition = controller(Node)
     .when(() => false)
     .options({ name: 'alarm-delivery', concurrency, timeoutMs: 300_000 });
@@ -61,7 +63,7 @@ export function alertDeliveryController({
       )
       .watches(kind, ({ metadata, status }) =>
         (status.notifications ?? [])
-          .filter((notification) => hasUnsent([notification]))
+          .filter((notification) => hasUnsent([notification]) || isFiringInAlertmanager(notification))
           .map(({ receiver }) => keyFor(metadata.namespace, receiver)),
       );
   return definition.reconcileKey(async (key, context) => {
@@ -70,7 +72,11 @@ export function alertDeliveryController({
     if (calls >= maxCallsPerNamespace) return { requeueAfterMs: busyMs };
     busy.set(namespace, calls + 1);
     try {
-      return await deliver(key, context, { allowed, send, unwritten });
+      const dependencies = { allowed, send, unwritten, resent };
+      const resendAfterMs = await resendFiring(key, context, dependencies);
+      const result = await deliver(key, context, dependencies);
+      if (resendAfterMs === undefined) return result;
+      return { requeueAfterMs: Math.min(resendAfterMs, result?.requeueAfterMs ?? resendAfterMs) };
     } finally {
       const left = (busy.get(namespace) ?? 1) - 1;
       if (left > 0) busy.set(namespace, left);
@@ -93,6 +99,8 @@ interface DeliveryDependencies {
    * twice.
    */
   unwritten: Map<string, Attempt>;
+  /** When the firing alerts were last resent, keyed by receiver. A restarted controller resends them at once. */
+  resent: Map<string, number>;
 }
 
 interface Attempt {
@@ -106,16 +114,11 @@ async function deliver(
   context: ReconcileContext,
   { allowed, send, unwritten }: DeliveryDependencies,
 ): Promise<Result | undefined> {
-  const { cache, client, clock, signal } = context;
-  const { namespace = '', name: receiver } = splitKey(key);
+  const { client, clock, signal } = context;
+  const { name: receiver } = splitKey(key);
   const before = unwritten.get(key);
   if (!before) {
-    const all = kinds.flatMap((kind) =>
-      cache(kind)
-        .by(receiverIndex, key)
-        .flatMap((object) => notificationsFor(object, receiver)),
-    );
-    const { pending, waitMs } = decideDelivery(all, clock.now());
+    const { pending, waitMs } = decideDelivery(notificationsOf(key, context), clock.now());
     // The receiver's address comes from `spec.notify` of the object that the alert is about, such as a Job.
     // Skip a notification if its object no longer has this receiver there, which can happen during deletion.
     // With no address to send to, it would block the notifications of other objects.
@@ -123,14 +126,7 @@ async function deliver(
     const known = notifications[0] && receiverIn(notifications[0].object, receiver);
     if (!known) return undefined;
     if (waitMs > 0) return { requeueAfterMs: waitMs };
-    const sendContext = {
-      namespace,
-      client,
-      signal,
-      nowMs: clock.now(),
-      outgoing: outgoing({ namespace, allowed }, context),
-    };
-    const outcome: DeliveryResult = await send(known, buildAlertMessage(notifications), sendContext).then(
+    const outcome: DeliveryResult = await send(known, buildAlertMessage(notifications, known), sendContextOf(key, context, allowed)).then(
       (error) => ({ isSent: true, error }),
       (thrown: unknown) => ({ isSent: false, error: sanitizeOutput(messageOf(thrown)) }),
     );
@@ -146,10 +142,51 @@ async function deliver(
   return before && { requeueAfterMs: busyMs };
 }
 
-function notificationsFor(object: AlertingObject, receiver: string): ObjectNotification[] {
-  return (object.status.notifications ?? [])
-    .filter((notification) => notification.receiver === receiver)
-    .map((notification) => ({ object, notification }));
+/** Resends the receiver's firing alerts if that is due. Returns the time until the next resend, if any. */
+async function resendFiring(
+  key: string,
+  context: ReconcileContext,
+  { allowed, send, resent }: DeliveryDependencies,
+): Promise<number | undefined> {
+  const { clock, logger } = context;
+  const { namespace, name } = splitKey(key);
+  const all = notificationsOf(key, context).filter(
+    ({ object, notification }) => isFiringInAlertmanager(notification) && receiverIn(object, name),
+  );
+  const { firing, waitMs } = decideResend(all, { nowMs: clock.now(), resentMs: resent.get(key) });
+  const receiver = firing[0] && receiverIn(firing[0].object, name);
+  if (!receiver) {
+    resent.delete(key);
+    return undefined;
+  }
+  if (waitMs > 0) return waitMs;
+  resent.set(key, clock.now());
+  await send(receiver, buildAlertMessage(firing, receiver), sendContextOf(key, context, allowed)).catch(
+    (error: unknown) =>
+      logger.warn(
+        { namespace, receiver: receiverLabel(receiver), error: sanitizeOutput(messageOf(error)) },
+        'failed to resend the firing alerts; retrying in a minute',
+      ),
+  );
+  return resendMs;
+}
+
+function sendContextOf(key: string, context: ReconcileContext, allowed: DeliveryOptions['allowed']): SendContext {
+  const { client, clock, signal } = context;
+  const { namespace = '' } = splitKey(key);
+  return { namespace, client, signal, nowMs: clock.now(), outgoing: outgoing({ namespace, allowed }, context) };
+}
+
+/** Returns every notification of the receiver, sent or not. */
+function notificationsOf(key: string, { cache }: ReconcileContext): ObjectNotification[] {
+  const { name: receiver } = splitKey(key);
+  return kinds
+    .flatMap((kind) => cache(kind).by(receiverIndex, key))
+    .flatMap((object) =>
+      (object.status.notifications ?? [])
+        .filter((notification) => notification.receiver === receiver)
+        .map((notification) => ({ object, notification })),
+    );
 }
 
 function receiverIn({ spec }: AlertingObject, key: string): Receiver | undefined {

@@ -9,6 +9,7 @@ import { sendMail } from './mail.ts';
 import type { AlertMessage, AlertPayload } from './message.ts';
 import { post } from './post.ts';
 import { decodeSecretValues } from './secret-values.ts';
+import { alertLifetimeMs } from './resend.ts';
 
 export interface SendContext {
   /** The namespace in which the receiver's Secrets are looked up. */
@@ -79,15 +80,8 @@ function escapeForSlack(text: string): string {
   return text.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('>', '&gt;');
 }
 
-/**
- * How long an alert stays active in Alertmanager. Gantry sends each alert only once, and does not refresh it.
- * An alert is normally resolved when the affected object recovers. If the object is deleted first, nothing
- * resolves the alert, so the alert needs an expiry.
- */
-const alertMs = 24 * 3_600_000;
-
 function alertsOf(
-  { id, on, kind, namespace, name, reason, message, since, after, command }: AlertPayload,
+  { id, on, kind, namespace, name, reason, message, since, after, command, expiryMs }: AlertPayload,
   nowMs: number,
 ) {
   // A `Recovered` notification lists the types of alert that have stopped firing. For each type, tell
@@ -98,6 +92,6 @@ function alertsOf(
     annotations: { summary: message || reason, reason, command, id },
     ...(on === 'Recovered'
       ? { endsAt: timestamp(nowMs) }
-      : { startsAt: since, endsAt: timestamp(nowMs + alertMs) }),
+      : { startsAt: since, endsAt: timestamp(expiryMs ?? nowMs + alertLifetimeMs) }),
   }));
 }

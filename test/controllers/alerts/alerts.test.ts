@@ -229,3 +229,31 @@ test('a cron job that missed its starting deadline while the controller was down
     'skipped the job scheduled for 2030-01-01T01:00:00Z: it was not started within 60 s',
   );
 });
+
+const toAlertmanager = { alertmanager: { url: 'https://alerts.example' } };
+
+test('Alertmanager gets every alert of a large batch', async () => {
+  const names = Array.from({ length: 55 }, (_, at) => `job-${at}`);
+  for (const name of names) await world.createJob(name, { notify: [toAlertmanager] });
+  for (const name of names) await world.fail(name);
+  await world.passes(10);
+  expect(world.messages.map(({ alarms }) => alarms.length)).toEqual([55]);
+});
+
+test('a firing alert is resent to Alertmanager every minute, also after a restart, until its job is deleted', async () => {
+  await world.createJob('report', { notify: [toAlertmanager] });
+  await world.fail('report');
+  await world.passes(10);
+  const [sent] = (await world.job('report')).status.notifications ?? [];
+  await world.passes(120);
+  expect(world.messages).toHaveLength(3);
+  await world.stopControllers();
+  await world.startControllers();
+  await world.passes(10);
+  const expiryMs = Date.parse(sent?.lastAttemptTime ?? '') + 24 * 3_600_000;
+  expect(world.messages.slice(1)).toMatchObject(Array(3).fill({ alarms: [{ id: sent?.id, expiryMs }] }));
+  expect((await world.job('report')).status.notifications).toEqual([sent]);
+  await world.cluster.client.delete(Job, { namespace: 'default', name: 'report' });
+  await world.passes(180);
+  expect(world.messages).toHaveLength(4);
+});
