@@ -32,11 +32,18 @@ export type CertificateDecision =
   | { type: 'wait'; tryMs: number; message: string; untilMs?: number }
   | { type: 'obtain'; untilMs?: number };
 
+/** The time at which the CA wants the certificate with this SHA-256 fingerprint to be renewed. */
+export interface SuggestedRenewal {
+  fingerprint: string;
+  renewMs: number;
+}
+
 export interface CertificateInput {
   hosts: readonly string[];
   issuer: string;
   secret: Secret | undefined;
   attempt: Attempt | undefined;
+  suggested?: SuggestedRenewal | undefined;
   nowMs: number;
 }
 
@@ -45,6 +52,7 @@ export function decideCertificate({
   issuer,
   secret,
   attempt,
+  suggested,
   nowMs,
 }: CertificateInput): CertificateDecision {
   const read = secret && certificateIn(secret);
@@ -58,7 +66,9 @@ export function decideCertificate({
     isIssuerAcceptable(signedBy, issuer) &&
     hosts.every((host) => isFor(certificate, host))
   ) {
-    const renewMs = renewalOf(certificate);
+    const usualMs = renewalOf(certificate);
+    const isSuggested = suggested?.fingerprint === certificate.fingerprint256;
+    const renewMs = isSuggested ? Math.min(usualMs, suggested.renewMs) : usualMs;
     if (nowMs < renewMs) return { type: 'good', untilMs: validityOf(certificate).untilMs, renewMs, signedBy };
   }
   if (!attempt || !isSameRequest(attempt, { hosts, issuer })) return { type: 'obtain', ...ends };
@@ -106,6 +116,10 @@ function isFor(certificate: X509Certificate, host: string): boolean {
  */
 export function renewalOf(certificate: X509Certificate): number {
   const validity = validityOf(certificate);
-  const part = Number.parseInt(certificate.fingerprint256.replaceAll(':', '').slice(0, 8), 16) / 2 ** 32;
-  return renewalMs(validity) - (part * (validity.untilMs - validity.fromMs)) / 20;
+  return renewalMs(validity) - (jitterOf(certificate) * (validity.untilMs - validity.fromMs)) / 20;
+}
+
+/** Returns a number from 0 to 1 that looks random, but is always the same for one certificate. */
+export function jitterOf({ fingerprint256 }: X509Certificate): number {
+  return Number.parseInt(fingerprint256.replaceAll(':', '').slice(0, 8), 16) / 2 ** 32;
 }

@@ -31,6 +31,8 @@ export interface AcmeRequest extends CertificateOptions {
   requester: CertificateRequester;
   settings: AcmeSettings;
   accounts: AcmeAccounts;
+  /** The ID of the certificate that is being renewed, if the same CA issued it. */
+  replaces: string | undefined;
 }
 
 const isWildcard = (host: string): boolean => host.startsWith('*.');
@@ -87,6 +89,7 @@ export async function obtainByAcme(
       hosts: attempt.hosts,
       request: await requestFor(attempt.hosts, attempt.key),
       known: attempt.order,
+      replaces: work.replaces,
       onOrder: (order) => writeAttempt(client, secret, { ...attempt, order }),
       solver: challengeSolverFor(work, context),
       clock,

@@ -33,6 +33,7 @@ import {
   isSameRequest,
   issuerAnnotation,
   ownIssuer,
+  type SuggestedRenewal,
 } from './decide.ts';
 import {
   type CertificateRequester,
@@ -47,6 +48,7 @@ import {
   checkChallengePreconditions,
   obtainByAcme,
 } from './obtain.ts';
+import { certificateFrom, certificateId, RenewalInfo } from './renewal-info.ts';
 import { type AcmeSettings, parseAcmeSettings } from './settings.ts';
 import { newKey, requestFor } from './signing-request.ts';
 import {
@@ -101,12 +103,14 @@ interface CertificateWork {
   key: string;
   wanted: DesiredCertificate;
   issuer: Issuer;
+  suggested: SuggestedRenewal | undefined;
   context: ReconcileContext;
 }
 
 class CertificateReconciler {
   readonly #options: CertificateOptions;
   readonly #accounts = new AcmeAccounts();
+  readonly #renewalInfo = new RenewalInfo();
   /**
    * The certificate status that was last reported for each TLS Secret. An Ingress has a single status
    * annotation, which combines the statuses of all the Secrets that the Ingress references.
@@ -132,7 +136,12 @@ class CertificateReconciler {
     }
     const own = settings ? undefined : await ensureIngressCa(context);
     const issuer: Issuer = own ? { id: own.id, own } : { id: settings!.directory, settings: settings! };
-    return this.#ensure({ key, wanted, issuer, context });
+    const certificate = certificateFrom(issuer.id, cache(Secret).get(key));
+    if (settings && certificate) {
+      const connect = () => this.#accounts.clientFor(settings, context);
+      await this.#renewalInfo.poll(key, { certificate, connect }, context);
+    }
+    return this.#ensure({ key, wanted, issuer, suggested: this.#renewalInfo.suggestionFor(key), context });
   }
 
   async #ensure(job: CertificateWork): Promise<Result | undefined> {
@@ -170,12 +179,14 @@ class CertificateReconciler {
       const certificate = await signForHosts(await requestFor(hosts, keyPem), issuer.own, clock.now());
       return this.#store(job, { secret, certificate, keyPem });
     }
+    const renewed = certificateFrom(issuer.id, secret);
     const work: AcmeRequest = {
       ...this.#options,
       secret: key,
       requester,
       accounts: this.#accounts,
       settings: issuer.settings,
+      replaces: renewed && (await certificateId(renewed)),
     };
     const obstacle = await checkChallengePreconditions(hosts, work, context);
     if (obstacle) {
@@ -239,6 +250,7 @@ class CertificateReconciler {
           type: 'kubernetes.io/tls',
           data,
         });
+    this.#renewalInfo.issued(key, context);
     await ignoringChanges(() => client.delete(Secret, attemptKey(key)));
     const decision = decide(job, { secret: made, attempt: undefined });
     const ends =
@@ -335,6 +347,7 @@ class CertificateReconciler {
   async #cleanUp(key: string, context: ReconcileContext): Promise<Result | undefined> {
     const { cache, client, clock, events } = context;
     this.#statuses.delete(key);
+    this.#renewalInfo.forget(key);
     for (const object of cache(Ingress).list(splitKey(key).namespace)) {
       if (usesAutomaticCertificate(object) || !secretsOf(object).includes(key)) continue;
       const annotationError = certificateAnnotationError(object);
@@ -352,10 +365,10 @@ class CertificateReconciler {
 }
 
 function decide(
-  { wanted, issuer, context }: CertificateWork,
+  { wanted, issuer, suggested, context }: CertificateWork,
   found: { secret: Secret | undefined; attempt: Attempt | undefined },
 ): CertificateDecision {
-  return decideCertificate({ hosts: wanted.hosts, issuer: issuer.id, ...found, nowMs: context.clock.now() });
+  return decideCertificate({ hosts: wanted.hosts, issuer: issuer.id, ...found, suggested, nowMs: context.clock.now() });
 }
 
 function signerOf(issuer: string): string {

@@ -39,7 +39,15 @@ interface Directory {
   newNonce: string;
   newAccount: string;
   newOrder: string;
+  renewalInfo?: string;
   meta?: { termsOfService?: string; externalAccountRequired?: boolean };
+}
+
+export interface RenewalWindow {
+  startMs: number;
+  endMs: number;
+  /** How long to wait before requesting the window again. */
+  retryAfterMs: number | undefined;
 }
 
 export interface AcmeResponse<T> {
@@ -107,9 +115,31 @@ export class AcmeClient {
     return calculateJwkThumbprint(this.#publicKey);
   }
 
-  async newOrder<T>(hosts: readonly string[]): Promise<AcmeResponse<T>> {
-    const { newOrder } = await this.#getDirectory();
-    return this.#post(newOrder, { identifiers: hosts.map((value) => ({ type: 'dns', value })) });
+  /** Creates an order. `replaces` is the ID of the certificate that the order renews (RFC 9773, section 5). */
+  async newOrder<T>(hosts: readonly string[], replaces?: string): Promise<AcmeResponse<T>> {
+    const { newOrder, renewalInfo } = await this.#getDirectory();
+    const order = { identifiers: hosts.map((value) => ({ type: 'dns', value })) };
+    if (replaces === undefined || renewalInfo === undefined) return this.#post(newOrder, order);
+    return this.#post<T>(newOrder, { ...order, replaces }).catch((error: unknown) => {
+      // The server refuses the field if, for example, an earlier order or another account claimed the certificate.
+      if (!(error instanceof AcmeError) || error.kind === 'rateLimited') throw error;
+      return this.#post<T>(newOrder, order);
+    });
+  }
+
+  /**
+   * Returns the period in which the CA wants a certificate to be renewed (RFC 9773), or undefined if the CA
+   * publishes none. Throws ApiError ServiceUnavailable if the request fails.
+   */
+  async renewalWindow(certificateId: string): Promise<RenewalWindow | undefined> {
+    const { renewalInfo } = await this.#getDirectory();
+    if (typeof renewalInfo !== 'string') return undefined;
+    const response = await this.#send(`${renewalInfo.replace(/\/$/, '')}/${certificateId}`, {});
+    const info = (await response.json().catch(() => null)) as { suggestedWindow?: Record<string, string> } | null;
+    const startMs = Date.parse(info?.suggestedWindow?.['start'] ?? '');
+    const endMs = Date.parse(info?.suggestedWindow?.['end'] ?? '');
+    if (response.ok && startMs < endMs) return { startMs, endMs, retryAfterMs: this.#retryAfterMs(response) };
+    throw new ApiError('ServiceUnavailable', `${renewalInfo} returned no valid renewal window (HTTP ${response.status})`);
   }
 
   read<T>(url: string): Promise<AcmeResponse<T>> {

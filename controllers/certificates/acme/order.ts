@@ -37,6 +37,8 @@ export interface OrderOptions {
   request: Buffer;
   /** The URL of an existing order to resume. */
   known?: string | undefined;
+  /** The ID of the certificate that this order renews. */
+  replaces?: string | undefined;
   /**
    * Saves the URL of a newly created ACME order, so that a later attempt can resume that order. Called before
    * any challenge is attempted.
@@ -101,7 +103,7 @@ async function beginOrder(work: OrderOptions): Promise<{ url: string; order: Ord
     });
     if (order && order.body.status !== 'invalid') return { url: known, order: order.body };
   }
-  const { location: url, body } = await client.newOrder<Order>(hosts);
+  const { location: url, body } = await client.newOrder<Order>(hosts, work.replaces);
   await onOrder(url);
   return { url, order: body };
 }

@@ -40,6 +40,15 @@ describe('a certificate', () => {
     expect(decide({}, renewMs)).toMatchObject({ type: 'obtain' });
   });
 
+  it('is renewed at the time that its CA suggests, if that is earlier', () => {
+    const renewalFor = (renewMs: number, fingerprint = certificate.fingerprint256) =>
+      decide({ suggested: { fingerprint, renewMs } });
+    expect(renewalFor(madeMs + 2 * dayMs)).toMatchObject({ type: 'good', renewMs: madeMs + 2 * dayMs });
+    expect(renewalFor(madeMs + 89 * dayMs)).toMatchObject({ renewMs: renewalOf(certificate) });
+    expect(renewalFor(madeMs).type).toBe('obtain');
+    expect(renewalFor(madeMs, 'another').type).toBe('good');
+  });
+
   it('is requested when the hosts change, the issuer changes or the Secret is missing', () => {
     const cases = [
       { hosts: ['shop.example', 'b.example'] },

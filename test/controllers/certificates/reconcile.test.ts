@@ -8,6 +8,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { ConfigMap, Event, Ingress, Secret } from '../../../api/kinds/resources.ts';
+import { createCertificateAuthority, issueCertificate } from '../../../api/server/access/pki.ts';
+import { certificateId } from '../../../controllers/certificates/renewal-info.ts';
+import { readAll } from '../../../lib/read-all.ts';
 import { eventually, patience } from '../../kit/eventually.ts';
 import { listening } from '../../kit/listening.ts';
 import { testAuthority } from '../../kit/test-authority.ts';
@@ -149,4 +152,60 @@ test("the controller honors an ACME server's Retry-After, even across a restart"
   expect(orders).toHaveLength(1);
   await plane.client.delete(Secret, { namespace, name: 'shop-cert.order' });
   await vi.waitFor(() => expect(orders).toHaveLength(2), patience);
+});
+
+test('a certificate is renewed early when the CA asks for it, with an order that names the old certificate', async () => {
+  const { authority, serving } = await testAuthority();
+  const polled: string[] = [];
+  const orders: { replaces?: string }[] = [];
+  const address = await listening(
+    async (request, response) => {
+      const { url: path = '', headers } = request;
+      const url = (name: string) => `https://${headers.host}/${name}`;
+      const answer = (status: number, body: object): void => {
+        const sent = { 'content-type': 'application/json', 'replay-nonce': 'n', location: url('account/1') };
+        response.writeHead(status, sent).end(JSON.stringify(body));
+      };
+      if (path === '/dir')
+        return answer(200, { newNonce: url('nonce'), newAccount: url('account'), newOrder: url('order'), renewalInfo: url('ari') });
+      if (path.startsWith('/ari/')) {
+        polled.push(path.slice('/ari/'.length));
+        return answer(200, { suggestedWindow: { start: '2020-01-01T00:00:00Z', end: '2020-01-02T00:00:00Z' } });
+      }
+      if (path !== '/order') return answer(200, {});
+      const { payload } = JSON.parse(String(await readAll(request)));
+      orders.push(JSON.parse(Buffer.from(payload, 'base64url').toString()));
+      return answer(409, { type: 'urn:ietf:params:acme:error:alreadyReplaced' });
+    },
+    { cert: serving.certPem, key: serving.keyPem },
+  );
+  const directory = `https://${address}/dir`;
+  const old = await issueCertificate(await createCertificateAuthority(), {
+    commonName: 'shop',
+    hosts: ['shop.example'],
+    usage: 'server',
+    days: 90,
+  });
+  await plane.client.create(Secret, {
+    metadata: { namespace, name: 'shop-cert', annotations: { 'gantry.dev/issued-by': directory } },
+    type: 'kubernetes.io/tls',
+    stringData: { 'tls.crt': old.certPem, 'tls.key': old.keyPem },
+  });
+  await plane.client.create(ConfigMap, {
+    metadata: { namespace: 'kube-system', name: 'gantry-acme' },
+    data: { directory, 'ca.crt': authority.certPem, challenge: 'dns-01', 'dns-program': 'true' },
+  });
+  plane.startControllers(undefined, { certificates: { dnsPrograms: '/bin' } });
+  await createIngress('shop', 'shop.example');
+  await vi.waitFor(async () => expect(await statusOf('shop')).toContain('alreadyReplaced'), patience);
+  const certificate = new X509Certificate(old.certPem);
+  const id = (await certificateId(certificate)) ?? '';
+  const [keyId = '', serial = ''] = id.split('.');
+  // Both parts must appear in the certificate as DER values, with their tag and length.
+  for (const [tag, part] of [[0x80, keyId], [0x02, serial]] as const) {
+    const bytes = Buffer.from(part, 'base64url');
+    expect(certificate.raw.includes(Buffer.from([tag, bytes.length, ...bytes]))).toBe(true);
+  }
+  expect(polled).toEqual([id]);
+  expect(orders.map(({ replaces }) => replaces)).toEqual([id, undefined]);
 });
