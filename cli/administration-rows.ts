@@ -174,8 +174,28 @@ export const administrationRows: readonly CommandRow[] = [
         description: 'log in by entering a code on another device, for machines without a browser',
       },
       ...providerFlags,
+      {
+        flags: '--client-secret <secret>',
+        description:
+          'client secret, if the provider requires one; saved with the tokens for later logins (default: $GANTRY_OIDC_CLIENT_SECRET)',
+      },
+      {
+        flags: '--redirect-url <url>',
+        description:
+          "loopback URL that is registered with the provider, such as http://localhost:8000/callback; without a port, any free port is used (default: the cluster's setting, or http://127.0.0.1/callback)",
+      },
+      {
+        flags: '--scopes <names>',
+        description:
+          "comma-separated scopes to request besides openid (default: the cluster's setting, or those of email, profile, groups and offline_access that the provider advertises)",
+      },
+      {
+        flags: '--auth-parameters <query>',
+        description: 'additional parameters of the authorization request as a URL query, such as prompt=consent',
+      },
     ],
-    examples: '  gantry login\n  gantry login --device',
+    examples:
+      '  gantry login\n  gantry login --device\n  gantry login --redirect-url http://localhost:8000/callback --scopes email,offline_access',
     load: async () => (await import('./login/login.ts')).login,
   },
   {

@@ -9,6 +9,7 @@ import { timestamp } from '../../api/meta/object-meta.ts';
 import type { KubeconfigUser } from '../../client/access/kubeconfig-fields.ts';
 import { logInWith, type Provider, providersOf, renewTokens } from '../../client/access/provider-login.ts';
 import { isHttpsUrl } from '../../lib/https-url.ts';
+import { type LoginSettings, loginProblems } from '../../lib/login-settings.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import type { CommandFunction } from '../command.ts';
 import { TokenCache, tokenExpiryMs } from './token-cache.ts';
@@ -19,12 +20,21 @@ export interface ProviderOptions {
   caData?: string;
 }
 
-export const login: CommandFunction<ProviderOptions & { device?: boolean }> = async (
+interface LoginOptions extends ProviderOptions {
+  device?: boolean;
+  clientSecret?: string;
+  redirectUrl?: string;
+  scopes?: string;
+  authParameters?: string;
+}
+
+export const login: CommandFunction<LoginOptions> = async (
   context,
   _args,
   options,
 ) => {
   const { io, signal, env } = context;
+  const settings = settingsOf(options);
   const [{ cluster, namespace, contextName }, { connect }, { putContextUser }] = await Promise.all([
     context.session(),
     import('../../client/http-client.ts'),
@@ -34,10 +44,13 @@ export const login: CommandFunction<ProviderOptions & { device?: boolean }> = as
   const client = connect({ ...cluster, namespace });
   const providers = await providersOf(client);
   client.close();
-  const provider = chosenProvider(providers, options);
+  const chosen = chosenProvider(providers, options);
+  const cache = new TokenCache(chosen, env);
+  const clientSecret = options.clientSecret ?? env['GANTRY_OIDC_CLIENT_SECRET'] ?? (await cache.read())?.clientSecret;
+  const provider = { ...chosen, ...settings, clientSecret };
   const showInstructions = (text: string): void => io.err(text);
   const tokens = await logInWith(provider, { signal, device: options.device ?? false, showInstructions });
-  await new TokenCache(provider, env).write(tokens);
+  await cache.write({ ...tokens, clientSecret });
   const user = userEntry(provider);
   for (const file of context.kubeconfigFiles)
     if (contextName !== undefined && existsSync(file) && (await putContextUser(file, contextName, user))) {
@@ -48,6 +61,20 @@ export const login: CommandFunction<ProviderOptions & { device?: boolean }> = as
     }
   throw new ApiError('NotFound', 'cannot save the login: no kubeconfig context found');
 };
+
+const settingFlags = { scopes: '--scopes', redirectUrl: '--redirect-url', parameters: '--auth-parameters' };
+
+/** Returns the settings that override those of the cluster. Throws UsageError if one is invalid. */
+function settingsOf({ scopes, redirectUrl, authParameters }: LoginOptions): LoginSettings {
+  const settings = {
+    ...(scopes === undefined ? {} : { scopes: scopes.split(/[\s,]+/).filter(Boolean) }),
+    ...(redirectUrl === undefined ? {} : { redirectUrl }),
+    ...(authParameters === undefined ? {} : { parameters: Object.fromEntries(new URLSearchParams(authParameters)) }),
+  };
+  const [problem] = loginProblems(settings);
+  if (problem) throw new UsageError(`${settingFlags[problem.setting]}: ${problem.message}`);
+  return settings;
+}
 
 /**
  * Chooses one of the OpenID Connect providers that the API server advertises. The --issuer-url and
@@ -105,9 +132,11 @@ export const credential: CommandFunction<ProviderOptions> = async ({ io, clock, 
   const provider = providerOf(options);
   const tokens = await new TokenCache(provider, env).current(clock.now(), async (old) => {
     if (!old?.refreshToken) throw new ApiError('Unauthorized', "the login has expired; run 'gantry login'");
-    return renewTokens(provider, old.refreshToken).catch((error: unknown) => {
+    const { refreshToken, clientSecret } = old;
+    const renewed = await renewTokens({ ...provider, clientSecret }, refreshToken).catch((error: unknown) => {
       throw new ApiError('Unauthorized', `${(error as Error).message}; run 'gantry login'`, {}, error);
     });
+    return { ...renewed, clientSecret };
   });
   const status = { token: tokens.idToken, expirationTimestamp: timestamp(tokenExpiryMs(tokens)) };
   io.out(

@@ -14,6 +14,11 @@ import { replaceFile } from '../../client/access/shared-file.ts';
 /** A token that expires within this time is treated as expired. */
 const expiryMarginMs = 30_000;
 
+/** The client secret is kept here, and not in the kubeconfig, whose arguments appear in process lists. */
+interface SavedLogin extends Tokens {
+  clientSecret?: string | undefined;
+}
+
 export class TokenCache {
   readonly #file: string;
 
@@ -24,15 +29,15 @@ export class TokenCache {
   }
 
   /** Returns the cached tokens, or undefined if the user has not logged in. */
-  async read(): Promise<Tokens | undefined> {
+  async read(): Promise<SavedLogin | undefined> {
     try {
-      return JSON.parse(await readFile(this.#file, 'utf8')) as Tokens;
+      return JSON.parse(await readFile(this.#file, 'utf8')) as SavedLogin;
     } catch {
       return undefined;
     }
   }
 
-  async write(tokens: Tokens): Promise<void> {
+  async write(tokens: SavedLogin): Promise<void> {
     await mkdir(dirname(this.#file), { recursive: true, mode: 0o700 });
     await replaceFile(this.#file, JSON.stringify(tokens), 0o600);
   }
@@ -41,7 +46,7 @@ export class TokenCache {
    * Returns valid tokens, calling `renew` if the cached tokens have expired. A file lock ensures that only
    * one process renews at a time.
    */
-  async current(nowMs: number, renew: (old: Tokens | undefined) => Promise<Tokens>): Promise<Tokens> {
+  async current(nowMs: number, renew: (old: SavedLogin | undefined) => Promise<SavedLogin>): Promise<SavedLogin> {
     const known = await this.read();
     if (known && tokenExpiryMs(known) - nowMs > expiryMarginMs) return known;
     await mkdir(dirname(this.#file), { recursive: true, mode: 0o700 });

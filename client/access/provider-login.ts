@@ -4,16 +4,21 @@
  */
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import type { Configuration, TokenEndpointResponse } from 'openid-client';
+import type { ClientAuth, Configuration, TokenEndpointResponse } from 'openid-client';
 import { ApiError } from '../../api/meta/api-error.ts';
+import { messageOf } from '../../lib/errors.ts';
+import { type LoginSettings, loginProblems } from '../../lib/login-settings.ts';
 import { ProviderUnavailableError, providerFetch } from '../../lib/provider-fetch.ts';
 import type { Client } from '../client.ts';
 
-type Discovered = [typeof import('openid-client'), Configuration];
+type Library = typeof import('openid-client');
+type Discovered = [Library, Configuration, LoginSettings];
 
-export interface Provider {
+export interface Provider extends LoginSettings {
   url: string;
   clientId: string;
+  /** Unset for a public client. The API server never publishes it. */
+  clientSecret?: string | undefined;
   /** The provider's PEM-encoded CA certificate. If unset, the machine's CAs are trusted. */
   certificateAuthority?: string;
 }
@@ -35,8 +40,8 @@ export interface LoginOptions {
   showInstructions(text: string): void;
 }
 
-/** The OAuth scopes to request, if the provider supports them. */
-const scopes = ['openid', 'email', 'profile', 'groups', 'offline_access'];
+/** The OAuth scopes to request by default, if the provider supports them. */
+const usualScopes = ['openid', 'email', 'profile', 'groups', 'offline_access'];
 const loginTimeoutMs = 10 * 60_000;
 
 /** Returns the OpenID Connect providers that the cluster trusts. Requires no authentication. */
@@ -89,35 +94,45 @@ export function renewTokens(provider: Provider, refreshToken: string): Promise<T
   });
 }
 
-async function configurationOf({ url, clientId, certificateAuthority: ca }: Provider): Promise<Discovered> {
+async function configurationOf(provider: Provider): Promise<Discovered> {
+  const { url, clientId, clientSecret, certificateAuthority: ca } = provider;
+  const [problem] = loginProblems(provider);
+  if (problem) throw new Error(`${problem.setting}: ${problem.message}`);
   const library = await import('openid-client');
-  const config = await library.discovery(new URL(url), clientId, undefined, library.None(), {
+  const config = await library.discovery(new URL(url), clientId, undefined, clientAuth(library, clientSecret), {
     [library.customFetch]: providerFetch({ ca }),
   });
-  return [library, config];
+  return [library, config, provider];
 }
 
-function scopeOf(config: Configuration): string {
-  const known = config.serverMetadata().scopes_supported ?? ['openid'];
-  return scopes.filter((each) => known.includes(each)).join(' ');
+/** Prefers to send the secret in the request body, because providers disagree on its encoding in a header. */
+function clientAuth(library: Library, secret: string | undefined): ClientAuth {
+  if (!secret) return library.None();
+  return (server, ...request) => {
+    const isInBody = server.token_endpoint_auth_methods_supported?.includes('client_secret_post');
+    (isInBody ? library.ClientSecretPost(secret) : library.ClientSecretBasic(secret))(server, ...request);
+  };
 }
 
-async function begin([library, config]: Discovered, redirectUri: string): Promise<PendingLogin> {
+function scopeOf(config: Configuration, { scopes }: LoginSettings): string {
+  const known = config.serverMetadata().scopes_supported ?? [];
+  return [...new Set(['openid', ...(scopes ?? usualScopes.filter((each) => known.includes(each)))])].join(' ');
+}
+
+async function begin([library, config, settings]: Discovered, redirectUri: string): Promise<PendingLogin> {
   const [verifier, state, nonce] = [
     library.randomPKCECodeVerifier(),
     library.randomState(),
     library.randomNonce(),
   ];
-  const scope = scopeOf(config);
   const address = library.buildAuthorizationUrl(config, {
-    scope,
+    ...settings.parameters,
+    scope: scopeOf(config, settings),
     state,
     nonce,
     redirect_uri: redirectUri,
     code_challenge: await library.calculatePKCECodeChallenge(verifier),
     code_challenge_method: 'S256',
-    // Some providers issue a refresh token only after prompting the user for consent.
-    ...(scope.includes('offline_access') ? { prompt: 'consent' } : {}),
   }).href;
   return { address, verifier, state, nonce };
 }
@@ -138,7 +153,7 @@ function finish(
 type Flow = (provider: Discovered, options: LoginOptions) => Promise<TokenEndpointResponse>;
 
 const logInByBrowser: Flow = async (provider, { signal, showInstructions }) => {
-  const loopback = await listenForRedirect(signal);
+  const loopback = await listenForRedirect(provider[2], signal);
   try {
     const begun = await begin(provider, loopback.address);
     showInstructions(`To log in, open this URL in a browser on this machine:\n\n  ${begun.address}\n\n`);
@@ -148,13 +163,13 @@ const logInByBrowser: Flow = async (provider, { signal, showInstructions }) => {
   }
 };
 
-const logInByCode: Flow = async ([library, config], { signal, showInstructions }) => {
+const logInByCode: Flow = async ([library, config, settings], { signal, showInstructions }) => {
   if (!config.serverMetadata().device_authorization_endpoint)
     throw new ApiError(
       'Unauthorized',
       'the identity provider does not support the device code flow; log in without --device',
     );
-  const asked = await library.initiateDeviceAuthorization(config, { scope: scopeOf(config) });
+  const asked = await library.initiateDeviceAuthorization(config, { ...settings.parameters, scope: scopeOf(config, settings) });
   showInstructions(`Open ${asked.verification_uri} on any device, and enter the code ${asked.user_code}\n`);
   return library.pollDeviceAuthorizationGrant(config, asked, undefined, { signal });
 };
@@ -169,22 +184,27 @@ interface Loopback {
   close(): void;
 }
 
-/** Listens for the provider's redirect on a free loopback port (RFC 8252). */
-async function listenForRedirect(signal: AbortSignal): Promise<Loopback> {
+/** Listens for the provider's redirect on a loopback port (RFC 8252). */
+async function listenForRedirect(
+  { redirectUrl: wanted = 'http://127.0.0.1/callback' }: LoginSettings,
+  signal: AbortSignal,
+): Promise<Loopback> {
+  const url = new URL(wanted);
   const server = createServer();
   await new Promise<void>((resolve, reject) => {
-    server.once('error', reject);
-    server.listen(0, '127.0.0.1', resolve);
+    server.once('error', (error) => reject(new Error(`cannot listen at ${wanted}: ${messageOf(error)}`)));
+    server.listen(Number(url.port), url.hostname === '[::1]' ? '::1' : '127.0.0.1', resolve);
   });
-  const address = `http://127.0.0.1:${(server.address() as AddressInfo).port}/callback`;
+  url.port = String((server.address() as AddressInfo).port);
+  const address = url.href;
   const ended = AbortSignal.any([signal, AbortSignal.timeout(loginTimeoutMs)]);
   const redirectUrl = new Promise<URL>((resolve, reject) => {
     ended.addEventListener('abort', () =>
       reject(new ApiError('Unauthorized', 'the login timed out or was canceled')),
     );
-    server.on('request', ({ url = '/' }, response) => {
-      const asked = new URL(url, address);
-      const isAnswer = asked.pathname === '/callback';
+    server.on('request', ({ url: path = '/' }, response) => {
+      const asked = new URL(URL.canParse(path, address) ? path : '/', address);
+      const isAnswer = asked.pathname === url.pathname;
       response.writeHead(isAnswer ? 200 : 404, { 'content-type': 'text/plain', connection: 'close' });
       response.end(isAnswer ? 'You can close this page and go back to the terminal.\n' : '');
       if (isAnswer) resolve(asked);
@@ -203,9 +223,17 @@ async function withLoginError<T>({ url }: Provider, act: () => Promise<T>): Prom
   try {
     return await act();
   } catch (error) {
-    const { error_description: description, message } = error as Error & { error_description?: string };
+    const { error: code, error_description: description, message } = error as Error & { error?: string; error_description?: string };
     const { cause } = error as Error;
-    const why = description ?? (cause instanceof ProviderUnavailableError ? cause.message : message);
-    throw new ApiError('Unauthorized', `login with ${url} failed: ${why}`, {}, error);
+    const why = description ?? code ?? (cause instanceof ProviderUnavailableError ? cause.message : message);
+    const advice = adviceFor(code, why);
+    throw new ApiError('Unauthorized', `login with ${url} failed: ${why}${advice}`, {}, error);
   }
+}
+
+function adviceFor(code: string | undefined, why: string): string {
+  if (code === 'invalid_scope') return "; choose the scopes with 'gantry login --scopes' or the issuer's login.scopes";
+  return code === 'invalid_client' || why.includes('client_secret')
+    ? "; check the client secret, which is set with 'gantry login --client-secret' and, for the dashboard, the issuer's login.clientSecret"
+    : '';
 }

@@ -13,6 +13,7 @@ import type { HttpServer } from '../../client/transport/http-server.ts';
 import { openStream } from '../../client/transport/open-stream.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { Discovery } from '../../operations/objects/discovery.ts';
+import { withClientSecrets } from './client-secrets.ts';
 import { loginPaths, nameOf, serveLogin } from './login-routes.ts';
 import { dashboardServer } from './routes.ts';
 import { TokenAuthenticator } from './token-authenticator.ts';
@@ -23,6 +24,8 @@ export interface ClusterDashboardOptions {
   server: string;
   /** Returns the current CA bundle of the API server, in PEM format. */
   ca: () => Promise<string>;
+  /** The path of the API server's authentication configuration file, which need not exist. */
+  authenticationConfig?: string;
   /**
    * The Unix socket on which the dashboard server listens. The API server forwards dashboard requests to it.
    */
@@ -47,7 +50,7 @@ export async function serveClusterDashboard(options: ClusterDashboardOptions): P
     return viewerWith(config, options);
   }, clock);
   const server = dashboardServer({ authenticator, files, signal, clock, open: loginPaths });
-  serveLogin(server, authenticator, async () => requestOnce(await anonymousConfig(), providersOf));
+  serveLogin(server, authenticator, async () => withClientSecrets(await requestOnce(await anonymousConfig(), providersOf), options.authenticationConfig));
   // Remove the socket file that a killed process may have left behind.
   await rm(socket, { force: true });
   await server.listen({ path: socket });

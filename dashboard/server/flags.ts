@@ -11,5 +11,9 @@ export function dashboardCommand(): Command {
     .requiredOption(
       '--socket <file>',
       "Unix socket to listen on; must match the API server's --dashboard-socket (required)",
+    )
+    .option(
+      '--authentication-config <file>',
+      "the API server's authentication configuration, from which the client secrets are read (default: authentication.yaml next to --ca-file)",
     );
 }

@@ -4,15 +4,15 @@
  */
 import { setMaxListeners } from 'node:events';
 import { readFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { systemClock } from '../../lib/clock.ts';
 import { processLogger } from '../../lib/process-logger.ts';
 import { serveClusterDashboard } from './cluster-dashboard.ts';
 import { dashboardCommand } from './flags.ts';
 
-const { server, caFile, socket } = dashboardCommand()
+const { server, caFile, socket, authenticationConfig } = dashboardCommand()
   .parse()
-  .opts<Record<'server' | 'caFile' | 'socket', string>>();
+  .opts<Record<'server' | 'caFile' | 'socket', string> & { authenticationConfig?: string }>();
 
 const logger = processLogger('dashboard');
 const stop = new AbortController();
@@ -26,6 +26,7 @@ try {
   const served = await serveClusterDashboard({
     server,
     ca,
+    authenticationConfig: authenticationConfig ?? join(dirname(caFile), 'authentication.yaml'),
     socket,
     files,
     signal: stop.signal,

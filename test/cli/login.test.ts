@@ -5,8 +5,8 @@
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, it } from 'vitest';
-import { issuerOfFlags } from '../../api/server/access/issuers/issuer-config.ts';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { issuerOfFlags, readIssuers } from '../../api/server/access/issuers/issuer-config.ts';
 import { TokenIssuers } from '../../api/server/access/issuers/token-issuers.ts';
 import { commandTable } from '../../cli/command-table.ts';
 import { openSession } from '../../cli/context.ts';
@@ -15,16 +15,20 @@ import type { ClusterConfig } from '../../client/access/cluster-config.ts';
 import { loadConfigFile } from '../../client/access/kubeconfig.ts';
 import { mergeContext } from '../../client/access/kubeconfig-file.ts';
 import { connect } from '../../client/http-client.ts';
+import { withClientSecrets } from '../../dashboard/server/client-secrets.ts';
 import { systemClock } from '../../lib/clock.ts';
 import { silentLogger } from '../../lib/logger.ts';
 import { processTerminal } from '../../lib/terminal/terminal.ts';
 import { TestServer } from '../api/server/test-server.ts';
 import { ControlPlane } from '../controllers/control-plane.ts';
+import { freePorts } from '../kit/free-port.ts';
 import { testAuthority } from '../kit/test-authority.ts';
-import { clientId, logInAs, startTokenProvider, type TokenProvider } from '../kit/token-provider.ts';
+import { clientId, logInAs, startTokenProvider, strictClient, type TokenProvider } from '../kit/token-provider.ts';
 
 let directory: string;
 let file: string;
+let strictRedirect: string;
+let clockAheadMs = 0;
 let provider: TokenProvider;
 let server: TestServer;
 let plane: ControlPlane;
@@ -33,7 +37,8 @@ let cluster: { server: string; ca: string; namespace: string };
 beforeAll(async () => {
   directory = await mkdtemp(join(tmpdir(), 'gantry-login-'));
   file = join(directory, 'config');
-  const [started, { authority, serving, admin }] = await Promise.all([startTokenProvider(), testAuthority()]);
+  strictRedirect = `http://localhost:${(await freePorts(1))[0]}/back`;
+  const [started, { authority, serving, admin }] = await Promise.all([startTokenProvider({ strictRedirect }), testAuthority()]);
   provider = started;
   const config = issuerOfFlags(
     {
@@ -85,7 +90,7 @@ async function gantry(words: string[], follow?: (address: string, text: string) 
         if (address) follow?.(address, text);
       },
     },
-    clock: systemClock,
+    clock: Object.assign(Object.create(systemClock), { now: () => systemClock.now() + clockAheadMs }),
     env: { GANTRY_HOME: directory },
     signal: new AbortController().signal,
     stdin: async () => Buffer.alloc(0),
@@ -129,6 +134,67 @@ it('login --device uses the device code flow', async () => {
     void logInAs('ben', { address, code, ca: provider.ca });
   });
   expect(ran.code).toBe(0);
+});
+
+it('login and refresh work with a client secret, a fixed redirect URL and chosen scopes', async () => {
+  const own = join(directory, 'strict');
+  await mergeContext(own, 'office', cluster);
+  const asked: URLSearchParams[] = [];
+  const logIn = (...flags: string[]) =>
+    gantry(
+      ['login', '--client-id', strictClient.clientId, '--redirect-url', strictRedirect, ...flags],
+      (address) => {
+        asked.push(new URL(address).searchParams);
+        void logInAs('anna', { address, ca: provider.ca });
+      },
+      own,
+    );
+  expect((await logIn()).err).toContain("choose the scopes with 'gantry login --scopes'");
+  expect((await logIn('--scopes', 'email')).err).toContain('check the client secret');
+  expect(await logIn('--scopes', 'email', '--client-secret', strictClient.clientSecret)).toMatchObject({ code: 0 });
+  // The secret is saved for later logins.
+  expect(await logIn('--scopes', 'email', '--auth-parameters', 'prompt=consent')).toMatchObject({ code: 0 });
+  expect(asked.map((query) => query.get('prompt'))).toEqual([null, null, null, 'consent']);
+  expect(await readFile(own, 'utf8')).not.toContain(strictClient.clientSecret);
+  const { args = [] } = (await loadConfigFile(own)).login ?? {};
+  clockAheadMs = 24 * 3_600_000;
+  onTestFinished(() => {
+    clockAheadMs = 0;
+  });
+  for (const _refresh of [1, 2])
+    expect(await gantry(args.slice(args.indexOf('credential')), undefined, own)).toMatchObject({ code: 0, err: '' });
+});
+
+it('login refuses a redirect URL that is not on loopback, and parameters that it sets itself', async () => {
+  expect((await gantry(['login', '--redirect-url', 'http://shop.test/'])).err).toContain('--redirect-url: must be');
+  expect((await gantry(['login', '--auth-parameters', 'state=1'])).err).toContain('cannot set state');
+});
+
+it("an issuer's login settings are public, except for the secret, which the dashboard reads from the file", async () => {
+  const configuration = (login: object) =>
+    JSON.stringify({
+      apiVersion: 'apiserver.config.k8s.io/v1',
+      kind: 'AuthenticationConfiguration',
+      jwt: [
+        {
+          issuer: { url: provider.url, audiences: [strictClient.clientId], certificateAuthority: provider.ca },
+          claimMappings: { username: { claim: 'sub', prefix: '' } },
+          login,
+        },
+      ],
+    });
+  await expect(readIssuers(configuration({ scopes: ['a b'] }), 'f')).rejects.toThrow('jwt[0].login.scopes');
+  const text = configuration({ clientSecret: strictClient.clientSecret, scopes: ['email'] });
+  const { providers } = new TokenIssuers(await readIssuers(text, 'f'), { clock: systemClock, logger: silentLogger });
+  expect(providers).toEqual([
+    { url: provider.url, clientId: strictClient.clientId, certificateAuthority: provider.ca, scopes: ['email'] },
+  ]);
+  const path = join(directory, 'authentication.yaml');
+  expect(await withClientSecrets([...providers], path)).toEqual(providers);
+  await writeFile(path, text);
+  expect(await withClientSecrets([...providers], path)).toEqual([{ ...providers[0], ...strictClient }]);
+  await writeFile(path, `${text}: [`);
+  await expect(withClientSecrets([...providers], path)).rejects.toThrow(/^the dashboard cannot read[ a-z]+$/);
 });
 
 it('credential tells a user who is not logged in to run gantry login', async () => {

@@ -7,6 +7,8 @@ import { createCertificateAuthority, issueCertificate } from '../../api/server/a
 import { providerFetch } from '../../lib/provider-fetch.ts';
 
 export const clientId = 'gantry-cli';
+/** A second client, which has a secret, may request only some scopes, and accepts only `strictRedirect`. */
+export const strictClient = { clientId: 'strict', clientSecret: 'se/cr+et' };
 
 export interface TokenProvider {
   url: string;
@@ -28,7 +30,7 @@ type ProviderClass = new (url: string, options: object) => { callback(): Request
  * Starts the provider. `page` is the redirect URI of a web client. If unset, the client is a native one with
  * a loopback redirect.
  */
-export async function startTokenProvider({ page }: { page?: string } = {}): Promise<TokenProvider> {
+export async function startTokenProvider({ page, strictRedirect = 'https://strict.test/' }: { page?: string; strictRedirect?: string } = {}): Promise<TokenProvider> {
   const authority = await createCertificateAuthority();
   const serving = await issueCertificate(authority, {
     commonName: 'provider',
@@ -58,7 +60,17 @@ export async function startTokenProvider({ page }: { page?: string } = {}): Prom
         redirect_uris: [page ?? 'http://127.0.0.1/callback'],
         grant_types: ['authorization_code', 'refresh_token', 'urn:ietf:params:oauth:grant-type:device_code'],
       },
+      {
+        client_id: strictClient.clientId,
+        client_secret: strictClient.clientSecret,
+        redirect_uris: [strictRedirect],
+        scope: 'openid email',
+        grant_types: ['authorization_code', 'refresh_token'],
+      },
     ],
+    // Like most providers, issue refresh tokens without `prompt=consent`.
+    issueRefreshToken: () => true,
+    scopes: ['openid', 'offline_access', 'email', 'groups'],
     claims: { openid: ['sub'], email: ['email', 'email_verified'], groups: ['groups'] },
     conformIdTokenClaims: false,
     features: { deviceFlow: { enabled: true } },

@@ -5,7 +5,8 @@
  */
 import { Type } from 'typebox';
 import { isHttpsUrl } from '../../../../lib/https-url.ts';
-import { closedObject, list, oneOf, optional, text } from '../../../kinds/shapes.ts';
+import { type LoginSettings, loginProblems } from '../../../../lib/login-settings.ts';
+import { closedObject, list, oneOf, optional, stringMap, text } from '../../../kinds/shapes.ts';
 import { ApiError, type Cause } from '../../../meta/api-error.ts';
 import type { AnyObject } from '../../../meta/object-meta.ts';
 import { compileSchema } from '../../schema/schema.ts';
@@ -45,6 +46,8 @@ export interface IssuerConfig {
     extra?: { key: string; valueExpression: string }[];
   };
   userValidationRules?: { expression: string; message?: string }[];
+  /** A Gantry extension. Only the dashboard reads `clientSecret`; the other settings are public. */
+  login?: LoginSettings & { clientSecret?: string };
   /**
    * The accepted signing algorithms. Set only by `--oidc-signing-algs`; issuers from a configuration file
    * accept all safe algorithms.
@@ -128,6 +131,14 @@ const schema = compileSchema(
             }),
           ),
         ),
+        login: optional(
+          closedObject({
+            clientSecret: optional(text("The client secret for the dashboard's login.")),
+            scopes: optional(Type.Array(text('A scope to request.'))),
+            redirectUrl: optional(text('The loopback URL at which gantry login receives the redirect.')),
+            parameters: optional(stringMap('Additional parameters of the authorization request.')),
+          }),
+        ),
       }),
       'The JWT issuers whose tokens the API server accepts.',
     ),
@@ -165,7 +176,7 @@ export function invalid(file: string, causes: readonly Cause[]): ApiError {
 }
 
 function issuerCauses(
-  { issuer, claimMappings, claimValidationRules = [] }: IssuerConfig,
+  { issuer, claimMappings, claimValidationRules = [], login = {} }: IssuerConfig,
   at: number,
 ): Cause[] {
   const path = `jwt[${at}]`;
@@ -185,6 +196,7 @@ function issuerCauses(
   for (const [index, { claim, expression }] of claimValidationRules.entries())
     if ((claim === undefined) === (expression === undefined))
       addCause(`claimValidationRules[${index}]`, 'must have either a claim or an expression');
+  for (const { setting, message } of loginProblems(login)) addCause(`login.${setting}`, message);
   return causes;
 }
 

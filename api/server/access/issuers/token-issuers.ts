@@ -2,6 +2,7 @@
 import { decodeJwt, errors, jwtVerify } from 'jose';
 import type { Clock } from '../../../../lib/clock.ts';
 import type { Logger } from '../../../../lib/logger.ts';
+import type { LoginSettings } from '../../../../lib/login-settings.ts';
 import { ApiError, hasReason } from '../../../meta/api-error.ts';
 import type { User } from '../../user.ts';
 import type { Authenticator } from '../authenticate.ts';
@@ -37,7 +38,7 @@ interface Issuer {
 }
 
 /** The details of an OIDC provider that a client needs to log a user in. */
-export interface LoginProvider {
+export interface LoginProvider extends LoginSettings {
   url: string;
   clientId: string;
   /** The PEM-encoded CA certificate used to verify the provider's HTTPS server. */
@@ -84,11 +85,16 @@ export class TokenIssuers {
       return [config.issuer.url, { config, keys: new IssuerKeys(config.issuer, this.#options), read }];
     });
     this.#issuers = new Map(issuers);
-    this.providers = configs.map(({ issuer: { url, audiences, certificateAuthority } }) => ({
-      url,
-      clientId: audiences[0] ?? '',
-      ...(certificateAuthority === undefined ? {} : { certificateAuthority }),
-    }));
+    this.providers = configs.map(({ issuer: { url, audiences, certificateAuthority }, login = {} }) => {
+      // Anyone can list the providers.
+      const { clientSecret: _secret, ...settings } = login;
+      return {
+        url,
+        clientId: audiences[0] ?? '',
+        ...(certificateAuthority === undefined ? {} : { certificateAuthority }),
+        ...settings,
+      };
+    });
   }
 
   /**
