@@ -191,7 +191,8 @@ export const administrationRows: readonly CommandRow[] = [
       },
       {
         flags: '--auth-parameters <query>',
-        description: 'additional parameters of the authorization request as a URL query, such as prompt=consent',
+        description:
+          'additional parameters of the authorization request as a URL query, such as prompt=consent',
       },
     ],
     examples:

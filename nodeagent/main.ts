@@ -191,7 +191,9 @@ async function createComponents(base: Omit<AgentContext, 'records'>) {
   const { claims } = facts;
   const volumes = claims && new LocalVolumes({ client, node, claims, events, records, evict, logger });
   const logFiles = logRotation({ runtime, records, logDirectory, logger });
-  const archive = flags.logArchive && openArchive(flags.logArchive, { file: flags.logArchiveCredentials, profile: flags.logArchiveProfile });
+  const archive =
+    flags.logArchive &&
+    openArchive(flags.logArchive, { file: flags.logArchiveCredentials, profile: flags.logArchiveProfile });
   const { keptLogs } = facts;
   const copying = { logDirectory, records, format: logFormat(runtime), clock: systemClock, logger };
   const logCopies = logDestinations(context, archive).map(

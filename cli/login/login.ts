@@ -28,11 +28,7 @@ interface LoginOptions extends ProviderOptions {
   authParameters?: string;
 }
 
-export const login: CommandFunction<LoginOptions> = async (
-  context,
-  _args,
-  options,
-) => {
+export const login: CommandFunction<LoginOptions> = async (context, _args, options) => {
   const { io, signal, env } = context;
   const settings = settingsOf(options);
   const [{ cluster, namespace, contextName }, { connect }, { putContextUser }] = await Promise.all([
@@ -46,7 +42,8 @@ export const login: CommandFunction<LoginOptions> = async (
   client.close();
   const chosen = chosenProvider(providers, options);
   const cache = new TokenCache(chosen, env);
-  const clientSecret = options.clientSecret ?? env['GANTRY_OIDC_CLIENT_SECRET'] ?? (await cache.read())?.clientSecret;
+  const clientSecret =
+    options.clientSecret ?? env['GANTRY_OIDC_CLIENT_SECRET'] ?? (await cache.read())?.clientSecret;
   const provider = { ...chosen, ...settings, clientSecret };
   const showInstructions = (text: string): void => io.err(text);
   const tokens = await logInWith(provider, { signal, device: options.device ?? false, showInstructions });
@@ -69,7 +66,9 @@ function settingsOf({ scopes, redirectUrl, authParameters }: LoginOptions): Logi
   const settings = {
     ...(scopes === undefined ? {} : { scopes: scopes.split(/[\s,]+/).filter(Boolean) }),
     ...(redirectUrl === undefined ? {} : { redirectUrl }),
-    ...(authParameters === undefined ? {} : { parameters: Object.fromEntries(new URLSearchParams(authParameters)) }),
+    ...(authParameters === undefined
+      ? {}
+      : { parameters: Object.fromEntries(new URLSearchParams(authParameters)) }),
   };
   const [problem] = loginProblems(settings);
   if (problem) throw new UsageError(`${settingFlags[problem.setting]}: ${problem.message}`);

@@ -46,7 +46,10 @@ export class TokenCache {
    * Returns valid tokens, calling `renew` if the cached tokens have expired. A file lock ensures that only
    * one process renews at a time.
    */
-  async current(nowMs: number, renew: (old: SavedLogin | undefined) => Promise<SavedLogin>): Promise<SavedLogin> {
+  async current(
+    nowMs: number,
+    renew: (old: SavedLogin | undefined) => Promise<SavedLogin>,
+  ): Promise<SavedLogin> {
     const known = await this.read();
     if (known && tokenExpiryMs(known) - nowMs > expiryMarginMs) return known;
     await mkdir(dirname(this.#file), { recursive: true, mode: 0o700 });

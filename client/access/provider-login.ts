@@ -99,9 +99,15 @@ async function configurationOf(provider: Provider): Promise<Discovered> {
   const [problem] = loginProblems(provider);
   if (problem) throw new Error(`${problem.setting}: ${problem.message}`);
   const library = await import('openid-client');
-  const config = await library.discovery(new URL(url), clientId, undefined, clientAuth(library, clientSecret), {
-    [library.customFetch]: providerFetch({ ca }),
-  });
+  const config = await library.discovery(
+    new URL(url),
+    clientId,
+    undefined,
+    clientAuth(library, clientSecret),
+    {
+      [library.customFetch]: providerFetch({ ca }),
+    },
+  );
   return [library, config, provider];
 }
 
@@ -116,7 +122,9 @@ function clientAuth(library: Library, secret: string | undefined): ClientAuth {
 
 function scopeOf(config: Configuration, { scopes }: LoginSettings): string {
   const known = config.serverMetadata().scopes_supported ?? [];
-  return [...new Set(['openid', ...(scopes ?? usualScopes.filter((each) => known.includes(each)))])].join(' ');
+  return [...new Set(['openid', ...(scopes ?? usualScopes.filter((each) => known.includes(each)))])].join(
+    ' ',
+  );
 }
 
 async function begin([library, config, settings]: Discovered, redirectUri: string): Promise<PendingLogin> {
@@ -169,7 +177,10 @@ const logInByCode: Flow = async ([library, config, settings], { signal, showInst
       'Unauthorized',
       'the identity provider does not support the device code flow; log in without --device',
     );
-  const asked = await library.initiateDeviceAuthorization(config, { ...settings.parameters, scope: scopeOf(config, settings) });
+  const asked = await library.initiateDeviceAuthorization(config, {
+    ...settings.parameters,
+    scope: scopeOf(config, settings),
+  });
   showInstructions(`Open ${asked.verification_uri} on any device, and enter the code ${asked.user_code}\n`);
   return library.pollDeviceAuthorizationGrant(config, asked, undefined, { signal });
 };
@@ -223,7 +234,11 @@ async function withLoginError<T>({ url }: Provider, act: () => Promise<T>): Prom
   try {
     return await act();
   } catch (error) {
-    const { error: code, error_description: description, message } = error as Error & { error?: string; error_description?: string };
+    const {
+      error: code,
+      error_description: description,
+      message,
+    } = error as Error & { error?: string; error_description?: string };
     const { cause } = error as Error;
     const why = description ?? code ?? (cause instanceof ProviderUnavailableError ? cause.message : message);
     const advice = adviceFor(code, why);
@@ -232,7 +247,8 @@ async function withLoginError<T>({ url }: Provider, act: () => Promise<T>): Prom
 }
 
 function adviceFor(code: string | undefined, why: string): string {
-  if (code === 'invalid_scope') return "; choose the scopes with 'gantry login --scopes' or the issuer's login.scopes";
+  if (code === 'invalid_scope')
+    return "; choose the scopes with 'gantry login --scopes' or the issuer's login.scopes";
   return code === 'invalid_client' || why.includes('client_secret')
     ? "; check the client secret, which is set with 'gantry login --client-secret' and, for the dashboard, the issuer's login.clientSecret"
     : '';

@@ -368,7 +368,13 @@ function decide(
   { wanted, issuer, suggested, context }: CertificateWork,
   found: { secret: Secret | undefined; attempt: Attempt | undefined },
 ): CertificateDecision {
-  return decideCertificate({ hosts: wanted.hosts, issuer: issuer.id, ...found, suggested, nowMs: context.clock.now() });
+  return decideCertificate({
+    hosts: wanted.hosts,
+    issuer: issuer.id,
+    ...found,
+    suggested,
+    nowMs: context.clock.now(),
+  });
 }
 
 function signerOf(issuer: string): string {

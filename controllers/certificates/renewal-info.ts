@@ -16,7 +16,8 @@ const defaultPollMs = 6 * hourMs;
 
 /** Returns the Secret's certificate if `issuer` issued it. */
 export function certificateFrom(issuer: string, secret: Secret | undefined): X509Certificate | undefined {
-  const read = secret?.metadata.annotations?.[issuerAnnotation] === issuer ? certificateIn(secret) : undefined;
+  const read =
+    secret?.metadata.annotations?.[issuerAnnotation] === issuer ? certificateIn(secret) : undefined;
   return read && 'certificate' in read ? read.certificate : undefined;
 }
 
@@ -25,7 +26,9 @@ export async function certificateId({ raw, serialNumber }: X509Certificate): Pro
   const x509 = await loadX509();
   let keyId: string | undefined;
   try {
-    keyId = new x509.X509Certificate(new Uint8Array(raw)).getExtension(x509.AuthorityKeyIdentifierExtension)?.keyId;
+    keyId = new x509.X509Certificate(new Uint8Array(raw)).getExtension(
+      x509.AuthorityKeyIdentifierExtension,
+    )?.keyId;
   } catch {
     // Users can edit the Secret, so the certificate may have malformed extensions.
   }
@@ -64,7 +67,10 @@ export class RenewalInfo {
         suggested: { fingerprint: certificate.fingerprint256, renewMs },
       });
     } catch (error) {
-      logger.warn({ secret: key, error: messageOf(error) }, 'failed to get the renewal window from the ACME server');
+      logger.warn(
+        { secret: key, error: messageOf(error) },
+        'failed to get the renewal window from the ACME server',
+      );
     }
   }
 

@@ -11,7 +11,10 @@ interface AuthenticationConfiguration {
 }
 
 /** Adds each provider's client secret, if `file` exists and has one. */
-export async function withClientSecrets(providers: Provider[], file: string | undefined): Promise<Provider[]> {
+export async function withClientSecrets(
+  providers: Provider[],
+  file: string | undefined,
+): Promise<Provider[]> {
   if (file === undefined || providers.length === 0) return providers;
   const { default: yaml } = await import('yaml');
   try {
@@ -23,6 +26,9 @@ export async function withClientSecrets(providers: Provider[], file: string | un
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return providers;
     // Anonymous users see this message, and a YAML error quotes the file.
-    throw new ApiError('ServiceUnavailable', 'the dashboard cannot read the authentication configuration file');
+    throw new ApiError(
+      'ServiceUnavailable',
+      'the dashboard cannot read the authentication configuration file',
+    );
   }
 }

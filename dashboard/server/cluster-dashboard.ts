@@ -50,7 +50,9 @@ export async function serveClusterDashboard(options: ClusterDashboardOptions): P
     return viewerWith(config, options);
   }, clock);
   const server = dashboardServer({ authenticator, files, signal, clock, open: loginPaths });
-  serveLogin(server, authenticator, async () => withClientSecrets(await requestOnce(await anonymousConfig(), providersOf), options.authenticationConfig));
+  serveLogin(server, authenticator, async () =>
+    withClientSecrets(await requestOnce(await anonymousConfig(), providersOf), options.authenticationConfig),
+  );
   // Remove the socket file that a killed process may have left behind.
   await rm(socket, { force: true });
   await server.listen({ path: socket });

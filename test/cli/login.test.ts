@@ -23,7 +23,13 @@ import { TestServer } from '../api/server/test-server.ts';
 import { ControlPlane } from '../controllers/control-plane.ts';
 import { freePorts } from '../kit/free-port.ts';
 import { testAuthority } from '../kit/test-authority.ts';
-import { clientId, logInAs, startTokenProvider, strictClient, type TokenProvider } from '../kit/token-provider.ts';
+import {
+  clientId,
+  logInAs,
+  startTokenProvider,
+  strictClient,
+  type TokenProvider,
+} from '../kit/token-provider.ts';
 
 let directory: string;
 let file: string;
@@ -38,7 +44,10 @@ beforeAll(async () => {
   directory = await mkdtemp(join(tmpdir(), 'gantry-login-'));
   file = join(directory, 'config');
   strictRedirect = `http://localhost:${(await freePorts(1))[0]}/back`;
-  const [started, { authority, serving, admin }] = await Promise.all([startTokenProvider({ strictRedirect }), testAuthority()]);
+  const [started, { authority, serving, admin }] = await Promise.all([
+    startTokenProvider({ strictRedirect }),
+    testAuthority(),
+  ]);
   provider = started;
   const config = issuerOfFlags(
     {
@@ -151,7 +160,9 @@ it('login and refresh work with a client secret, a fixed redirect URL and chosen
     );
   expect((await logIn()).err).toContain("choose the scopes with 'gantry login --scopes'");
   expect((await logIn('--scopes', 'email')).err).toContain('check the client secret');
-  expect(await logIn('--scopes', 'email', '--client-secret', strictClient.clientSecret)).toMatchObject({ code: 0 });
+  expect(await logIn('--scopes', 'email', '--client-secret', strictClient.clientSecret)).toMatchObject({
+    code: 0,
+  });
   // The secret is saved for later logins.
   expect(await logIn('--scopes', 'email', '--auth-parameters', 'prompt=consent')).toMatchObject({ code: 0 });
   expect(asked.map((query) => query.get('prompt'))).toEqual([null, null, null, 'consent']);
@@ -162,11 +173,16 @@ it('login and refresh work with a client secret, a fixed redirect URL and chosen
     clockAheadMs = 0;
   });
   for (const _refresh of [1, 2])
-    expect(await gantry(args.slice(args.indexOf('credential')), undefined, own)).toMatchObject({ code: 0, err: '' });
+    expect(await gantry(args.slice(args.indexOf('credential')), undefined, own)).toMatchObject({
+      code: 0,
+      err: '',
+    });
 });
 
 it('login refuses a redirect URL that is not on loopback, and parameters that it sets itself', async () => {
-  expect((await gantry(['login', '--redirect-url', 'http://shop.test/'])).err).toContain('--redirect-url: must be');
+  expect((await gantry(['login', '--redirect-url', 'http://shop.test/'])).err).toContain(
+    '--redirect-url: must be',
+  );
   expect((await gantry(['login', '--auth-parameters', 'state=1'])).err).toContain('cannot set state');
 });
 
@@ -177,7 +193,11 @@ it("an issuer's login settings are public, except for the secret, which the dash
       kind: 'AuthenticationConfiguration',
       jwt: [
         {
-          issuer: { url: provider.url, audiences: [strictClient.clientId], certificateAuthority: provider.ca },
+          issuer: {
+            url: provider.url,
+            audiences: [strictClient.clientId],
+            certificateAuthority: provider.ca,
+          },
           claimMappings: { username: { claim: 'sub', prefix: '' } },
           login,
         },
@@ -185,9 +205,17 @@ it("an issuer's login settings are public, except for the secret, which the dash
     });
   await expect(readIssuers(configuration({ scopes: ['a b'] }), 'f')).rejects.toThrow('jwt[0].login.scopes');
   const text = configuration({ clientSecret: strictClient.clientSecret, scopes: ['email'] });
-  const { providers } = new TokenIssuers(await readIssuers(text, 'f'), { clock: systemClock, logger: silentLogger });
+  const { providers } = new TokenIssuers(await readIssuers(text, 'f'), {
+    clock: systemClock,
+    logger: silentLogger,
+  });
   expect(providers).toEqual([
-    { url: provider.url, clientId: strictClient.clientId, certificateAuthority: provider.ca, scopes: ['email'] },
+    {
+      url: provider.url,
+      clientId: strictClient.clientId,
+      certificateAuthority: provider.ca,
+      scopes: ['email'],
+    },
   ]);
   const path = join(directory, 'authentication.yaml');
   expect(await withClientSecrets([...providers], path)).toEqual(providers);

@@ -30,7 +30,13 @@ type ProviderClass = new (url: string, options: object) => { callback(): Request
  * Starts the provider. `page` is the redirect URI of a web client. If unset, the client is a native one with
  * a loopback redirect.
  */
-export async function startTokenProvider({ page, strictRedirect = 'https://strict.test/' }: { page?: string; strictRedirect?: string } = {}): Promise<TokenProvider> {
+export async function startTokenProvider({
+  page,
+  strictRedirect = 'https://strict.test/',
+}: {
+  page?: string;
+  strictRedirect?: string;
+} = {}): Promise<TokenProvider> {
   const authority = await createCertificateAuthority();
   const serving = await issueCertificate(authority, {
     commonName: 'provider',

@@ -105,7 +105,11 @@ export function definitions(
   };
   for (const kind of kinds) {
     const own = kind.schema as JsonSchema;
-    const { properties = {}, required = [], ...schema } = documented(isClosed ? withOpenFields(own) : own, refTo);
+    const {
+      properties = {},
+      required = [],
+      ...schema
+    } = documented(isClosed ? withOpenFields(own) : own, refTo);
     // As in Kubernetes, do not mark `metadata` as required, so that the published schema of a custom resource
     // matches its CustomResourceDefinition.
     const ownRequired = required.filter((name) => name !== 'metadata');

@@ -3,10 +3,10 @@ import { systemNamespace } from '../../../api/kinds/names.ts';
 import { Secret } from '../../../api/kinds/resources.ts';
 import { ApiError, hasReason } from '../../../api/meta/api-error.ts';
 import type { Client } from '../../../client/client.ts';
+import { isLoopback } from '../../../lib/ip-address.ts';
 import { systemSecureContext } from '../../../lib/outbound/system-cas.ts';
 import { decodeSecretValues } from './secret-values.ts';
 import { parseSmtpUrl, type SmtpServer } from './smtp-url.ts';
-import { isLoopback } from '../../../lib/ip-address.ts';
 
 export interface Mail {
   to: readonly string[];

@@ -52,7 +52,10 @@ const maxNamed = 20;
  * Builds one message from the notifications in `all`, which must be non-empty and belong to one namespace.
  * An Alertmanager tracks each alert separately, so its message lists all of them.
  */
-export function buildAlertMessage(all: readonly ObjectNotification[], { alertmanager }: Receiver): AlertMessage {
+export function buildAlertMessage(
+  all: readonly ObjectNotification[],
+  { alertmanager }: Receiver,
+): AlertMessage {
   const alarms = (alertmanager ? all : all.slice(0, maxListed)).map(fieldsOf);
   const id = shortHash(all.map(({ notification }) => notification.id).sort());
   const [first] = alarms;

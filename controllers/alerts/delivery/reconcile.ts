@@ -126,7 +126,11 @@ async function deliver(
     const known = notifications[0] && receiverIn(notifications[0].object, receiver);
     if (!known) return undefined;
     if (waitMs > 0) return { requeueAfterMs: waitMs };
-    const outcome: DeliveryResult = await send(known, buildAlertMessage(notifications, known), sendContextOf(key, context, allowed)).then(
+    const outcome: DeliveryResult = await send(
+      known,
+      buildAlertMessage(notifications, known),
+      sendContextOf(key, context, allowed),
+    ).then(
       (error) => ({ isSent: true, error }),
       (thrown: unknown) => ({ isSent: false, error: sanitizeOutput(messageOf(thrown)) }),
     );
@@ -171,10 +175,20 @@ async function resendFiring(
   return resendMs;
 }
 
-function sendContextOf(key: string, context: ReconcileContext, allowed: DeliveryOptions['allowed']): SendContext {
+function sendContextOf(
+  key: string,
+  context: ReconcileContext,
+  allowed: DeliveryOptions['allowed'],
+): SendContext {
   const { client, clock, signal } = context;
   const { namespace = '' } = splitKey(key);
-  return { namespace, client, signal, nowMs: clock.now(), outgoing: outgoing({ namespace, allowed }, context) };
+  return {
+    namespace,
+    client,
+    signal,
+    nowMs: clock.now(),
+    outgoing: outgoing({ namespace, allowed }, context),
+  };
 }
 
 /** Returns every notification of the receiver, sent or not. */

@@ -8,8 +8,8 @@ import type { Outgoing } from '../../outgoing/outgoing.ts';
 import { sendMail } from './mail.ts';
 import type { AlertMessage, AlertPayload } from './message.ts';
 import { post } from './post.ts';
-import { decodeSecretValues } from './secret-values.ts';
 import { alertLifetimeMs } from './resend.ts';
+import { decodeSecretValues } from './secret-values.ts';
 
 export interface SendContext {
   /** The namespace in which the receiver's Secrets are looked up. */

@@ -135,11 +135,16 @@ export class AcmeClient {
     const { renewalInfo } = await this.#getDirectory();
     if (typeof renewalInfo !== 'string') return undefined;
     const response = await this.#send(`${renewalInfo.replace(/\/$/, '')}/${certificateId}`, {});
-    const info = (await response.json().catch(() => null)) as { suggestedWindow?: Record<string, string> } | null;
+    const info = (await response.json().catch(() => null)) as {
+      suggestedWindow?: Record<string, string>;
+    } | null;
     const startMs = Date.parse(info?.suggestedWindow?.['start'] ?? '');
     const endMs = Date.parse(info?.suggestedWindow?.['end'] ?? '');
     if (response.ok && startMs < endMs) return { startMs, endMs, retryAfterMs: this.#retryAfterMs(response) };
-    throw new ApiError('ServiceUnavailable', `${renewalInfo} returned no valid renewal window (HTTP ${response.status})`);
+    throw new ApiError(
+      'ServiceUnavailable',
+      `${renewalInfo} returned no valid renewal window (HTTP ${response.status})`,
+    );
   }
 
   read<T>(url: string): Promise<AcmeResponse<T>> {

@@ -18,7 +18,10 @@ export interface BucketCredentials {
 }
 
 /** Throws ApiError BadRequest if the profile has no keys. */
-export async function readBucketCredentials({ file, profile }: CredentialsSource): Promise<BucketCredentials> {
+export async function readBucketCredentials({
+  file,
+  profile,
+}: CredentialsSource): Promise<BucketCredentials> {
   const settings = settingsIn(file ? await readFile(file, 'utf8') : '', profile);
   const { aws_access_key_id: accessKeyId, aws_secret_access_key: secretAccessKey } = settings;
   const { aws_session_token: sessionToken, region = 'us-east-1' } = settings;
@@ -55,5 +58,8 @@ export function settingsIn(text: string, profile?: string): Record<string, strin
     if (name !== undefined && value !== undefined) current[name.toLowerCase()] ??= value;
   }
   const [first] = profiles.values();
-  return { ...common, ...(profile === undefined ? (profiles.get('default') ?? first) : profiles.get(profile)) };
+  return {
+    ...common,
+    ...(profile === undefined ? (profiles.get('default') ?? first) : profiles.get(profile)),
+  };
 }

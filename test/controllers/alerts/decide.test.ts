@@ -99,7 +99,7 @@ test('a recovery message lists the resolved and the active alerts, even after ma
   }
   const tell = (object: AlertingObject) => {
     const notification = object.status.notifications!.find(({ state }) => state === 'Pending')!;
-    return buildAlertMessage([{ object, notification }]).alarms[0];
+    return buildAlertMessage([{ object, notification }], {}).alarms[0];
   };
   // Alertmanager has a single alert for both risks, so it is resolved only when both have cleared.
   expect(tell(story.pass([certificate], 'Sent'))).toMatchObject({

@@ -167,10 +167,17 @@ test('a certificate is renewed early when the CA asks for it, with an order that
         response.writeHead(status, sent).end(JSON.stringify(body));
       };
       if (path === '/dir')
-        return answer(200, { newNonce: url('nonce'), newAccount: url('account'), newOrder: url('order'), renewalInfo: url('ari') });
+        return answer(200, {
+          newNonce: url('nonce'),
+          newAccount: url('account'),
+          newOrder: url('order'),
+          renewalInfo: url('ari'),
+        });
       if (path.startsWith('/ari/')) {
         polled.push(path.slice('/ari/'.length));
-        return answer(200, { suggestedWindow: { start: '2020-01-01T00:00:00Z', end: '2020-01-02T00:00:00Z' } });
+        return answer(200, {
+          suggestedWindow: { start: '2020-01-01T00:00:00Z', end: '2020-01-02T00:00:00Z' },
+        });
       }
       if (path !== '/order') return answer(200, {});
       const { payload } = JSON.parse(String(await readAll(request)));
@@ -202,7 +209,10 @@ test('a certificate is renewed early when the CA asks for it, with an order that
   const id = (await certificateId(certificate)) ?? '';
   const [keyId = '', serial = ''] = id.split('.');
   // Both parts must appear in the certificate as DER values, with their tag and length.
-  for (const [tag, part] of [[0x80, keyId], [0x02, serial]] as const) {
+  for (const [tag, part] of [
+    [0x80, keyId],
+    [0x02, serial],
+  ] as const) {
     const bytes = Buffer.from(part, 'base64url');
     expect(certificate.raw.includes(Buffer.from([tag, bytes.length, ...bytes]))).toBe(true);
   }

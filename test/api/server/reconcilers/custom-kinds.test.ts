@@ -86,7 +86,10 @@ describe('a CustomResourceDefinition', () => {
       name,
     };
     const spec = { type: 'object', required: ['name', 'maybe'], properties };
-    await define(server, cronTabDefinition({ schema: { openAPIV3Schema: { type: 'object', properties: { spec } } } }));
+    await define(
+      server,
+      cronTabDefinition({ schema: { openAPIV3Schema: { type: 'object', properties: { spec } } } }),
+    );
     const { body } = await server.get('/openapi/v2', { headers: { accept: 'application/json' } });
     expect(body.definitions['com.example.stable.v1.CronTab'].properties.spec).toEqual({
       type: 'object',

@@ -263,7 +263,8 @@ async function mailServer(tls?: { cert: string; key: string }): Promise<{ port: 
       for (const line of parts) {
         lines.push(line);
         if (isData && line !== '.') continue;
-        if (tls && line.startsWith('EHLO')) return void socket.write('250-test\r\n250-STARTTLS\r\n250 AUTH PLAIN\r\n');
+        if (tls && line.startsWith('EHLO'))
+          return void socket.write('250-test\r\n250-STARTTLS\r\n250 AUTH PLAIN\r\n');
         if (line.startsWith('AUTH')) return void socket.write('235 ok\r\n');
         if (tls && line === 'STARTTLS') {
           socket.removeAllListeners('data').write('220 go on\r\n');
@@ -344,7 +345,8 @@ test('a relay on loopback without a login may have an untrusted certificate', as
 test('a password with special characters is sent, but only to a server with a trusted certificate', async () => {
   const company = await privateCa(['127.0.0.1']);
   const { port, lines } = await mailServer(company.tls);
-  const logins = () => lines.filter((line) => line.startsWith('AUTH')).map((line) => atob(line.split(' ')[2] ?? ''));
+  const logins = () =>
+    lines.filter((line) => line.startsWith('AUTH')).map((line) => atob(line.split(' ')[2] ?? ''));
   await expect(mailVia(`smtp://anna:secret@127.0.0.1:${port}`)).rejects.toThrow('certificate');
   await mailVia(`smtp://anna@example.com:12/a+b#c?:@127.0.0.1:${port}`, { 'ca.crt': company.ca });
   company.trust();

@@ -4,10 +4,10 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { AwsClient } from 'aws4fetch';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { BucketArchive } from '../../../../nodeagent/logs/archive/bucket-archive.ts';
 import { settingsIn } from '../../../../nodeagent/logs/archive/bucket-credentials.ts';
-import { AwsClient } from 'aws4fetch';
 import { parseArchiveLocation } from '../../../../nodeagent/logs/archive/open-archive.ts';
 import { eventually } from '../../../kit/eventually.ts';
 import { freePorts } from '../../../kit/free-port.ts';
@@ -88,7 +88,12 @@ describe('a bucket archive', needs(program('minio')), () => {
   });
 
   it('works with the temporary keys of a named profile', async () => {
-    const sts = new AwsClient({ accessKeyId: 'gantry', secretAccessKey: 'for-a-test', service: 'sts', region: 'us-east-1' });
+    const sts = new AwsClient({
+      accessKeyId: 'gantry',
+      secretAccessKey: 'for-a-test',
+      service: 'sts',
+      region: 'us-east-1',
+    });
     const response = await sts.fetch(`http://${address}/`, {
       method: 'POST',
       headers: { 'content-type': 'application/x-www-form-urlencoded' },
