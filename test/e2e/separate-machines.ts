@@ -23,6 +23,8 @@ const subnet = '198.51.100';
 const ipv6Prefix = '2001:db8:7::';
 
 export class SeparateMachine {
+  /** Additional environment variables for `gantry` commands. */
+  variables: Record<string, string> = {};
   readonly name: string;
   address: string;
   /** The machine's IPv6 address, on the same interface as `address`. */
@@ -74,7 +76,12 @@ export class SeparateMachine {
 
   async tryGantry(...args: string[]): Promise<CommandResult> {
     const words = this.#inside(join(root, 'gantry'), ...args);
-    const env = { HOME: this.directory, KUBECONFIG: join(this.directory, 'kubeconfig'), GANTRY_HOME: '' };
+    const env = {
+      HOME: this.directory,
+      KUBECONFIG: join(this.directory, 'kubeconfig'),
+      GANTRY_HOME: '',
+      ...this.variables,
+    };
     const {
       exitCode = 1,
       stdout,

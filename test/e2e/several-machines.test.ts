@@ -13,6 +13,8 @@ let second: SeparateMachine;
 let visitor: SeparateMachine;
 let remove: (() => Promise<void>) | undefined;
 let token = '';
+/** Nothing listens here, so the tests fail if traffic inside the cluster uses the proxy. */
+const proxy = 'http://anna:secret@127.0.0.1:3128';
 
 const job = {
   apiVersion: 'gantry.dev/v1',
@@ -33,11 +35,13 @@ beforeAll(async () => {
   const made = await separateMachines('first', 'second', 'visitor');
   ({ first, second, visitor } = made.machines);
   remove = made.remove;
+  for (const machine of [first, second]) machine.variables = { https_proxy: proxy, http_proxy: proxy };
   const { stdout } = await first.run('server', '--node-name', 'n1');
   [, token = ''] = /--token (\S+)/.exec(stdout) ?? [];
   const file = `${second.directory}/token`;
   writeFileSync(file, `${token}\n`);
   await second.run('join', first.address, '--token-file', file, '--node-name', 'n2');
+  for (const machine of [first, second]) machine.variables = {};
 });
 afterAll(() => remove?.());
 
@@ -46,6 +50,17 @@ it('server and join create a cluster that runs tasks and serves their logs on bo
   const { stdout: tasks } = await first.gantry('get', 'tasks', '-o', 'wide');
   expect(tasks).toMatch(/everywhere-0-0 .* n1 [\s\S]*everywhere-1-0 .* n2 /);
   expect((await first.gantry('logs', 'task/everywhere-1-0')).stdout).toBe('here');
+});
+
+it('the proxy variables of server and join reach the components that connect out, but not etcd or tasks', async () => {
+  const hasProxy = (pid: number): boolean => readFileSync(`/proc/${pid}/environ`, 'utf8').includes(proxy);
+  const names = Object.entries({ ...first.parts, ...second.parts }).flatMap(([name, pid]) =>
+    hasProxy(pid) ? [name] : [],
+  );
+  expect(names.sort()).toEqual(['apiserver', 'controllers', 'dashboard', 'node-n1', 'node-n2']);
+  const { stdout } = await first.gantry('exec', 'task/everywhere-1-0', '--', 'env');
+  expect(stdout).toContain('GANTRY_TASK_NAME');
+  expect(stdout).not.toMatch(/proxy/i);
 });
 
 it("a server serves the dashboard to other machines, with the viewer's permissions", async () => {

@@ -1,10 +1,16 @@
 /**
- * Hides the machine's proxy variables and NODE_EXTRA_CA_CERTS from tests and the processes that they start.
+ * Hides the machine's proxy and CA variables from tests and the processes that they start.
  * Tests use their own servers and CAs. Node.js also parses the extra certificates on every start, which takes
  * longer than most `gantry` commands.
  */
 const proxyNames = ['HTTPS_PROXY', 'HTTP_PROXY', 'NO_PROXY'];
-const names = ['NODE_EXTRA_CA_CERTS', ...proxyNames, ...proxyNames.map((name) => name.toLowerCase())];
+const names = [
+  'NODE_EXTRA_CA_CERTS',
+  'SSL_CERT_FILE',
+  'SSL_CERT_DIR',
+  ...proxyNames,
+  ...proxyNames.map((name) => name.toLowerCase()),
+];
 const aside = (name: string): string => `GANTRY_TEST_${name}`;
 
 /** Removes the variables from the environment of all processes started from now on. */
