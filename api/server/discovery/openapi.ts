@@ -165,10 +165,13 @@ function listDefinition(kind: AnyKind, item: JsonSchema): JsonSchema {
  * v2. That version can express neither, so kubectl would reject valid objects.
  */
 function withOpenFields(root: JsonSchema): JsonSchema {
-  const isNullable = (node: JsonSchema | undefined): boolean => node?.['nullable'] === true;
+  const nullables = new Set<JsonSchema | undefined>();
   const open = (node: JsonSchema): JsonSchema => {
-    const { type, properties = {}, items, required, nullable: _nullable, ...rest } = node;
-    if (isNullable(node)) return { ...rest, nullable: true };
+    const { type, properties = {}, items, required, nullable, ...rest } = node;
+    if (nullable === true) {
+      nullables.add(rest);
+      return rest;
+    }
     if (node['x-kubernetes-preserve-unknown-fields'] === true)
       return type === 'object' || type === 'array' || type === undefined ? rest : { ...rest, type };
     return {
@@ -176,7 +179,7 @@ function withOpenFields(root: JsonSchema): JsonSchema {
       ...(type === undefined ? {} : { type }),
       ...(items ? { items } : {}),
       ...(Object.keys(properties).length > 0 ? { properties } : {}),
-      ...(required ? { required: required.filter((name) => !isNullable(properties[name])) } : {}),
+      ...(required ? { required: required.filter((name) => !nullables.has(properties[name])) } : {}),
     };
   };
   const fields = Object.entries(root.properties ?? {}).map(([name, field]) => [name, mapSchema(field, open)]);

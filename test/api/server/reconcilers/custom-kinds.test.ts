@@ -99,7 +99,7 @@ describe('a CustomResourceDefinition', () => {
         partly: open,
         list: { type: 'array', items: open },
         empty: { type: 'object' },
-        maybe: { nullable: true },
+        maybe: {},
         name,
       },
     });
