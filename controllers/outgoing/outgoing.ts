@@ -42,11 +42,8 @@ export interface Outgoing {
    * ports that the node's host-network tasks declare.
    */
   lookupFor: (port: number) => LookupFunction;
-  /**
-   * Sends an HTTP request to a user-supplied URL, with both checks above. Requests to nodes and tasks do not
-   * use the machine's proxy.
-   */
-  send: (url: URL, request: Omit<OutboundRequest, 'guard' | 'endpoint' | 'pool'>) => Promise<IncomingMessage>;
+  /** Returns whether an address belongs to a node, an API server or a task. */
+  isInCluster: (address: string) => boolean;
 }
 
 export interface OutgoingOptions extends Pick<AddressGuardOptions, 'allowed' | 'lookup'> {
@@ -89,19 +86,25 @@ export function outgoing({ namespace, ...options }: OutgoingOptions, { cache }: 
     cache(Task)
       .list()
       .some((task) => ownAddresses(task).includes(address));
-  return {
-    targetOf,
-    lookupFor: (port) => guardOf(port).lookup,
-    send: async (url, request) => {
-      const { port } = endpointOf(url);
-      const target = targetOf(url.hostname, port);
-      return sendOutbound(url, {
-        ...request,
-        guard: { lookup: guardOf(port).lookup, isInCluster },
-        endpoint: target && { host: target.address, port: target.port },
-      });
-    },
-  };
+  return { targetOf, lookupFor: (port) => guardOf(port).lookup, isInCluster };
+}
+
+/**
+ * Sends an HTTP request to a user-supplied URL, if its destination is allowed. Requests to nodes and tasks do
+ * not use the machine's proxy.
+ */
+export async function sendGuarded(
+  { targetOf, lookupFor, isInCluster }: Outgoing,
+  url: URL,
+  request: Omit<OutboundRequest, 'guard' | 'endpoint' | 'pool'>,
+): Promise<IncomingMessage> {
+  const { port } = endpointOf(url);
+  const target = targetOf(url.hostname, port);
+  return sendOutbound(url, {
+    ...request,
+    guard: { lookup: lookupFor(port), isInCluster },
+    endpoint: target && { host: target.address, port: target.port },
+  });
 }
 
 /**

@@ -9,7 +9,7 @@ import type { Clock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { connectOptions } from '../../lib/outbound/connect-options.ts';
 import { sanitizeOutput } from '../node-pool/provider/request.ts';
-import type { Outgoing } from '../outgoing/outgoing.ts';
+import { type Outgoing, sendGuarded } from '../outgoing/outgoing.ts';
 import { checkDns } from './check-dns.ts';
 
 export interface CheckResult {
@@ -160,7 +160,7 @@ function getOnce(
     const ends = [timestamp(endMs), observed.certificateEndTime].filter((end) => end !== undefined);
     observed.certificateEndTime = ends.sort()[0]!;
   };
-  return outgoing.send(url, {
+  return sendGuarded(outgoing, url, {
     headers: { 'user-agent': 'gantry-probe', accept: '*/*' },
     ca: caBundle === undefined ? undefined : Buffer.from(caBundle, 'base64'),
     signal,

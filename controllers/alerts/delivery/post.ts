@@ -6,7 +6,7 @@
 import { validateHeaderName, validateHeaderValue } from 'node:http';
 import { urlProblem } from '../../../api/kinds/alerts/notify-rules.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';
-import type { Outgoing } from '../../outgoing/outgoing.ts';
+import { type Outgoing, sendGuarded } from '../../outgoing/outgoing.ts';
 
 export interface Post {
   url: string;
@@ -28,7 +28,7 @@ export async function post({ url, headers, body, outgoing, signal }: Post): Prom
   const problem = urlProblem(url);
   if (problem) throw new ApiError('BadRequest', `the receiver's URL ${problem}`);
   for (const [name, value] of Object.entries(headers)) checkHeader(name, value);
-  const response = await outgoing.send(new URL(url), {
+  const response = await sendGuarded(outgoing, new URL(url), {
     method: 'POST',
     headers: { ...headers, 'content-type': 'application/json' },
     body: JSON.stringify(body),
