@@ -48,7 +48,15 @@ export default defineConfig({
     projects: [
       { test: { name: 'unit', include: filesOf('unit'), ...quick, ...sharedProcess, ...seeded } },
       { test: { name: 'smoke', include: filesOf('smoke'), ...quick } },
-      { test: { name: 'integration', include: filesOf('integration'), ...waiting, ...sharedProcess, ...seeded } },
+      {
+        test: {
+          name: 'integration',
+          include: filesOf('integration'),
+          ...waiting,
+          ...sharedProcess,
+          ...seeded,
+        },
+      },
       { test: { name: 'e2e', include: filesOf('e2e'), ...waiting } },
     ],
   },

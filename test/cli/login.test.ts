@@ -152,7 +152,8 @@ it('login and refresh work with a client secret, a fixed redirect URL and chosen
   const logIn = (...flags: string[]) =>
     gantry(
       ['login', '--client-id', strictClient.clientId, '--redirect-url', strictRedirect, ...flags],
-      (address) => {
+      (address, text) => {
+        if (text.startsWith('error')) return;
         asked.push(new URL(address).searchParams);
         void logInAs('anna', { address, ca: provider.ca });
       },

@@ -182,7 +182,7 @@ test('a certificate is renewed early when the CA asks for it, with an order that
       if (path !== '/order') return answer(200, {});
       const { payload } = JSON.parse(String(await readAll(request)));
       orders.push(JSON.parse(Buffer.from(payload, 'base64url').toString()));
-      return answer(409, { type: 'urn:ietf:params:acme:error:alreadyReplaced' });
+      return answer(409, { type: 'urn:ietf:params:acme:error:alreadyReplaced', detail: 'already replaced' });
     },
     { cert: serving.certPem, key: serving.keyPem },
   );
@@ -204,7 +204,7 @@ test('a certificate is renewed early when the CA asks for it, with an order that
   });
   plane.startControllers(undefined, { certificates: { dnsPrograms: '/bin' } });
   await createIngress('shop', 'shop.example');
-  await vi.waitFor(async () => expect(await statusOf('shop')).toContain('alreadyReplaced'), patience);
+  await vi.waitFor(async () => expect(await statusOf('shop')).toContain('already replaced'), patience);
   const certificate = new X509Certificate(old.certPem);
   const id = (await certificateId(certificate)) ?? '';
   const [keyId = '', serial = ''] = id.split('.');
