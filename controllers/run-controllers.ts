@@ -25,7 +25,6 @@ import { batchCronJobController, cronJobController } from './cron-job/reconcile.
 import { customResources, resourcesFingerprint } from './custom-resources.ts';
 import { daemonSetController } from './daemon-set/reconcile.ts';
 import { deploymentController } from './deployment/reconcile.ts';
-import { replicaSetController, replicationControllerController } from './deployment/replica-set.ts';
 import { disruptionController } from './disruption/reconcile.ts';
 import type { ControllerFilter } from './enabled-controllers.ts';
 import { endpointsController, jobEndpointsController } from './endpoints/reconcile.ts';
@@ -49,6 +48,7 @@ import { ProviderCalls } from './node-pool/provider/calls.ts';
 import { nodePoolController } from './node-pool/reconcile.ts';
 import { probeController } from './probe/reconcile.ts';
 import { queueController } from './queue/reconcile.ts';
+import { replicaSetController, replicationControllerController } from './replica-set/reconcile.ts';
 import { reservationController } from './reservation/reconcile.ts';
 import { type RootCertificates, rootCertificatesController } from './root-certificates/root-certificates.ts';
 import { serviceAccountController } from './service-account/service-account.ts';

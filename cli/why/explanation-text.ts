@@ -13,7 +13,7 @@ export function explanationText(explanation: Explanation | Note, nowMs: number):
     case 'Autoscaler':
       return `${explanation.message.join('\n  ')}\n`;
     case 'ReplicaFailure':
-      return `job ${explanation.job} ${explanation.message}\n`;
+      return `${explanation.kind?.toLowerCase() ?? 'job'} ${explanation.job} ${explanation.message}\n`;
     case 'JobScale':
       return `job ${explanation.job} has ${explanation.message.join('\n  ')}\n`;
     case 'TaskSize':

@@ -9,6 +9,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { isFinished } from '../../api/kinds/jobs/job-state.ts';
 import { BatchJob, Job, Node, Task } from '../../api/kinds/resources.ts';
+import type { ApiError } from '../../api/meta/api-error.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import { controller, type ReconcileContext, type Result } from '../../client/controller.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
@@ -16,6 +17,8 @@ import { deleteJob } from '../job/act.ts';
 import { syncJob } from '../workloads/owned.ts';
 import { affectsOwnership, madeFor, madeForIndex, syncPodOwnership } from '../workloads/pod-ownership.ts';
 import { allNodesSupportNetworks, ownersOfJob } from '../workloads/related-objects.ts';
+import { creationFailure, withReplicaFailure } from '../workloads/replica-failure.ts';
+import { workloadOptions } from '../workloads/workload-controller.ts';
 import { changedJobSpec, newJobSpec } from './desired-job.ts';
 import { batchJobStatus, eventsForStatusChange } from './status.ts';
 
@@ -26,7 +29,7 @@ export const batchJobController = controller(BatchJob)
   .reads(Node)
   .index(Task, madeForIndex, madeFor)
   .watches(Task, ownersOfJob(BatchJob), affectsOwnership)
-  .options({ name: 'batch-job', gatherMs: 20 })
+  .options({ ...workloadOptions, name: 'batch-job' })
   .reconcile(reconcileBatchJob);
 
 async function reconcileBatchJob(batchJob: BatchJob, context: ReconcileContext): Promise<Result | undefined> {
@@ -35,6 +38,7 @@ async function reconcileBatchJob(batchJob: BatchJob, context: ReconcileContext):
   if (metadata.deletionTimestamp !== undefined) return undefined;
   if ((spec.managedBy ?? defaultManagedBy) !== defaultManagedBy) return undefined;
   const [job] = cache(Job).ownedBy(batchJob);
+  let refusal: ApiError | undefined;
   if (!isFinished(batchJob)) {
     const haveNetworks = allNodesSupportNetworks(cache(Node).list());
     const wanted = job
@@ -42,15 +46,20 @@ async function reconcileBatchJob(batchJob: BatchJob, context: ReconcileContext):
       : spec.suspend
         ? undefined
         : newJobSpec(batchJob, haveNetworks);
-    if (wanted) await syncJob(batchJob, { job, spec: wanted }, { client, events });
+    if (wanted) refusal = await syncJob(batchJob, { job, spec: wanted }, { client, events });
     await syncPodOwnership(batchJob, job, context);
   }
-  const status = batchJobStatus(batchJob, job?.status ?? {}, clock.now());
+  const status = withReplicaFailure(batchJobStatus(batchJob, job?.status ?? {}, clock.now()), {
+    before: batchJob.status.conditions,
+    message: creationFailure(job, refusal),
+    nowMs: clock.now(),
+  });
   if (!isDeepStrictEqual(status, batchJob.status))
     await ignoringChanges(async () => {
       await client.updateStatus(BatchJob, { ...batchJob, status });
       for (const event of eventsForStatusChange(status, batchJob.status)) events.record(batchJob, event);
     });
+  if (refusal) throw refusal;
   const leftMs = lifetimeLeftMs({ ...batchJob, status }, clock.now());
   if (leftMs !== undefined && leftMs <= 0) await deleteJob(batchJob, client, BatchJob);
   return leftMs !== undefined && leftMs > 0 ? { requeueAfterMs: leftMs } : undefined;

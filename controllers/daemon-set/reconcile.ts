@@ -5,10 +5,10 @@
 import { isDeepStrictEqual } from 'node:util';
 import { ControllerRevision, DaemonSet, type Job } from '../../api/kinds/resources.ts';
 import type { Draft } from '../../client/client.ts';
-import { jobSpecOf, revisionLabel } from '../workloads/job-of.ts';
-import { syncJob } from '../workloads/owned.ts';
+import { resolveCount } from '../../lib/percent.ts';
+import { asKnownTo, jobSpecOf, revisionLabel } from '../workloads/job-of.ts';
 import { dropOldRevisions, newestRevision } from '../workloads/revisions.ts';
-import { type WorkloadContext, workloadController } from '../workloads/workload-controller.ts';
+import { type Desired, type WorkloadContext, workloadController } from '../workloads/workload-controller.ts';
 import { daemonSetStatus } from './status.ts';
 
 type JobSpec = NonNullable<Draft<Job>['spec']>;
@@ -16,14 +16,13 @@ type JobSpec = NonNullable<Draft<Job>['spec']>;
 export const daemonSetController = () =>
   workloadController(DaemonSet, {
     name: 'daemon-set',
-    versions: ControllerRevision,
     reconcile: reconcileDaemonSet,
   });
 
 async function reconcileDaemonSet(
   set: DaemonSet,
-  { cache, client, events, job, nodes, haveNetworks, podFacts }: WorkloadContext,
-): Promise<DaemonSet['status'] | undefined> {
+  { cache, client, job, nodes, haveNetworks, facts }: WorkloadContext,
+): Promise<Desired<DaemonSet> | undefined> {
   const revisions = cache(ControllerRevision).ownedBy(set);
   const numbering = { resource: DaemonSet, revisions, hashLabel: revisionLabel };
   const current = await newestRevision(set, numbering, client);
@@ -31,13 +30,18 @@ async function reconcileDaemonSet(
   // fix that. Stop here. The watch event for that write triggers another reconcile.
   if (!current) return undefined;
   const hash = current.metadata.labels?.[revisionLabel] ?? '';
-  const spec = desiredJobSpec(set, hash, { job, haveNetworks });
-  if (spec) await syncJob(set, { job, spec }, { client, events });
-  const facts = podFacts();
+  const status = daemonSetStatus(set, { facts, nodes, hash });
+  const spec = desiredJobSpec({ ...set, status }, hash, { job, haveNetworks });
   const inUse = new Set([hash, ...facts.map(({ task }) => task.metadata.labels?.[revisionLabel])]);
   const unused = revisions.filter(({ metadata }) => !inUse.has(metadata.labels?.[revisionLabel]));
-  await dropOldRevisions(set, unused, client);
-  return daemonSetStatus(set, { facts, nodes, hash });
+  // As in Kubernetes, the old revisions that are in use count toward the limit of a DaemonSet.
+  const revisionHistoryLimit = Math.max(
+    0,
+    set.spec.revisionHistoryLimit - (revisions.length - 1 - unused.length),
+  );
+  // Until the job is adopted, the revisions of its pods are unknown.
+  if (job) await dropOldRevisions({ ...set, spec: { ...set.spec, revisionHistoryLimit } }, unused, client);
+  return { spec, status };
 }
 
 /** Returns the desired spec of the DaemonSet's Gantry Job, or undefined if the job is already up to date. */
@@ -49,10 +53,16 @@ function desiredJobSpec(
   const { template, updateStrategy, minReadySeconds = 0 } = set.spec;
   const onDelete = updateStrategy.type === 'OnDelete';
   const update = { ...updateStrategy.rollingUpdate, minReadySeconds, onDelete };
+  // A DaemonSet rounds this percentage up, but a job rounds it down.
+  if (typeof update.maxUnavailable === 'string' && update.maxUnavailable !== '0%')
+    update.maxUnavailable = Math.max(
+      1,
+      resolveCount(update.maxUnavailable, set.status.desiredNumberScheduled, 'up'),
+    );
   if (job?.spec.template.metadata.labels?.[revisionLabel] !== hash) {
     const labels = { ...template.metadata.labels, [revisionLabel]: hash };
     const labelled = { ...template, metadata: { ...template.metadata, labels } };
-    return jobSpecOf({ workload: set, update, template: labelled, haveNetworks });
+    return jobSpecOf({ workload: asKnownTo(job, set), update, template: labelled, haveNetworks });
   }
   const isInStep = isDeepStrictEqual({ ...job.spec.update, ...update }, job.spec.update);
   return isInStep ? undefined : { ...job.spec, update };

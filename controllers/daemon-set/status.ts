@@ -1,4 +1,6 @@
 /** Computes the status of a DaemonSet from its pods and the cluster's nodes. Pure functions. */
+import { tolerates } from '../../api/kinds/nodes/node-match.ts';
+import { taints } from '../../api/kinds/nodes/taints.ts';
 import type { DaemonSet, Node } from '../../api/kinds/resources.ts';
 import { nodeFit, targetNodeOf } from '../job/node-fit.ts';
 import type { TaskFacts } from '../job/task-facts.ts';
@@ -16,25 +18,44 @@ export function daemonSetStatus(
   { facts, nodes, hash }: Observed,
 ): DaemonSet['status'] {
   const fitOf = nodeFit(spec.template.spec);
-  const wanted = new Set(nodes.filter((node) => fitOf(node) === 'wanted').map((node) => node.metadata.name));
-  const nodesWith = (counts: (fact: TaskFacts) => boolean): string[] => [
-    ...new Set(
-      facts.filter((fact) => fact.live && counts(fact)).flatMap(({ task }) => targetNodeOf(task) ?? []),
-    ),
-  ];
+  // As in Kubernetes, an unreachable node does not count, so that `kubectl rollout status` does not wait for it.
+  const isUnreachable = (node: Node): boolean =>
+    (node.spec.taints ?? []).some(
+      (taint) =>
+        taint.key === taints.unreachable &&
+        taint.effect === 'NoSchedule' &&
+        !tolerates(spec.template.spec.tolerations ?? [], taint),
+    );
+  const wanted = new Set(
+    nodes
+      .filter((node) => fitOf(node) === 'wanted' && !isUnreachable(node))
+      .map((node) => node.metadata.name),
+  );
+  const pods = oldestPodOfEachNode(facts);
   const wantedWith = (counts: (fact: TaskFacts) => boolean): number =>
-    nodesWith(counts).filter((node) => wanted.has(node)).length;
+    [...pods].filter(([node, fact]) => wanted.has(node) && counts(fact)).length;
   const { generation } = metadata;
   const numberAvailable = wantedWith(({ available }) => available);
   return {
     ...(generation === undefined ? {} : { observedGeneration: generation }),
     desiredNumberScheduled: wanted.size,
     currentNumberScheduled: wantedWith(() => true),
-    numberMisscheduled: nodesWith(() => true).filter((node) => !wanted.has(node)).length,
+    numberMisscheduled: [...pods.keys()].filter((node) => !wanted.has(node)).length,
     numberReady: wantedWith(({ ready }) => ready),
     updatedNumberScheduled: wantedWith(({ task }) => task.metadata.labels?.[revisionLabel] === hash),
     numberAvailable,
     numberUnavailable: wanted.size - numberAvailable,
     ...(status.collisionCount === undefined ? {} : { collisionCount: status.collisionCount }),
   };
+}
+
+/** As in Kubernetes, a node with a surge pod or a terminating pod counts in the state of its oldest pod. */
+function oldestPodOfEachNode(facts: readonly TaskFacts[]): Map<string, TaskFacts> {
+  const pods = new Map<string, TaskFacts>();
+  for (const fact of facts.filter(({ over }) => !over)) {
+    const node = targetNodeOf(fact.task);
+    if (node !== undefined && fact.attempt < (pods.get(node)?.attempt ?? Number.POSITIVE_INFINITY))
+      pods.set(node, fact);
+  }
+  return pods;
 }

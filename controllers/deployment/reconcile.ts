@@ -1,83 +1,204 @@
 /**
- * The Deployment controller. It keeps a Gantry Job in sync with each Deployment, maintains a ReplicaSet for
- * each revision, and reports the pods' state in the status of both. Only the job controller creates tasks and
- * performs the rolling update.
+ * The Deployment controller. As in Kubernetes, it keeps a ReplicaSet for each revision and rolls out a change
+ * by resizing them. It does not touch pods or jobs; controllers/replica-set does.
  */
-import { Deployment, ReplicaSet } from '../../api/kinds/resources.ts';
-import type { KubeObject } from '../../api/meta/object-meta.ts';
-import type { Client } from '../../client/client.ts';
-import type { KeyMapping } from '../../client/controller.ts';
-import { ignoringChanges } from '../ignoring-changes.ts';
-import { createOwned, syncJob } from '../workloads/owned.ts';
-import { countPods, sumOf } from '../workloads/pod-counts.ts';
-import { type WorkloadContext, workloadController } from '../workloads/workload-controller.ts';
+import { isDeepStrictEqual } from 'node:util';
+import { annotatedWorkload } from '../../api/kinds/pods/pod-owner.ts';
+import { Deployment, ReplicaSet, Task } from '../../api/kinds/resources.ts';
+import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
+import { revisionAnnotation } from '../../api/kinds/workloads/revision-labels.ts';
+import { type ApiError, asApiError, hasReason } from '../../api/meta/api-error.ts';
+import { controllerOf, keyOf } from '../../api/meta/object-meta.ts';
 import {
-  adoptSets,
-  deploymentsFor,
-  isAdoptedSet,
-  isEmptied,
-  resize,
-  rolloutSizes,
-} from './adopted-replica-sets.ts';
-import { desiredJobSpec } from './decide-job.ts';
-import { deploymentStatus } from './status.ts';
-import { countsByVersion, syncReplicaSets } from './sync-replica-sets.ts';
-import { currentVersion, hashOf, newVersion, revisionAnnotation, revisionFor } from './versions.ts';
+  type ControllerDefinition,
+  controller,
+  type KeyMapping,
+  type Predicate,
+  type ReconcileContext,
+  type Result,
+} from '../../client/controller.ts';
+import { ignoringChanges, isApiRejection, isWritten } from '../ignoring-changes.ts';
+import { deploymentOf, podsOf, workloadIndex, workloadOfTask } from '../replica-set/lookup.ts';
+import { adoptersOf, claim } from '../workloads/adoption.ts';
+import { selectorOf } from '../workloads/pod-ownership.ts';
+import { withReplicaFailure } from '../workloads/replica-failure.ts';
+import { workloadOptions } from '../workloads/workload-controller.ts';
+import {
+  asCurrent,
+  currentReplicaSet,
+  expiredReplicaSets,
+  newReplicaSet,
+  oldestFirst,
+  revisionOf,
+} from './revisions.ts';
+import {
+  grownSize,
+  isRescaled,
+  type ReplicaSets,
+  rollForward,
+  type Sizes,
+  scale,
+  sizeAnnotations,
+} from './sizes.ts';
+import { deadlineMs, deploymentStatus, isComplete, withCreatedReplicaSet } from './status.ts';
 
-export const deploymentController = () =>
-  workloadController(Deployment, {
-    name: 'deployment',
-    versions: ReplicaSet,
-    adopters: deploymentsFor as KeyMapping<KubeObject>,
-    reconcile: reconcileDeployment,
-  });
+const hasTerminated: Predicate<Task> = ({ type, object }) =>
+  type === 'deleted' || isTerminal(object.status.phase);
+
+/** Maps a pod to its Deployment, if that Deployment has the strategy Recreate and so may be waiting for it. */
+const recreatingDeployment: KeyMapping<Task> = (task, caches) => {
+  const { name = '' } = annotatedWorkload(task.metadata) ?? controllerOf(task) ?? {};
+  const set = caches.cache(ReplicaSet).get({ namespace: task.metadata.namespace, name });
+  const deployment = set && deploymentOf(set, caches);
+  return deployment?.spec.strategy.type === 'Recreate' ? [keyOf(deployment)] : [];
+};
+
+export const deploymentController = (): ControllerDefinition =>
+  controller(Deployment)
+    .owns(ReplicaSet)
+    .watches(ReplicaSet, adoptersOf(Deployment))
+    .index(Task, workloadIndex, workloadOfTask)
+    .watches(Task, recreatingDeployment, hasTerminated)
+    .options({ ...workloadOptions, name: 'deployment' })
+    .reconcile(reconcileDeployment);
 
 async function reconcileDeployment(
   deployment: Deployment,
-  context: WorkloadContext,
-): Promise<Deployment['status'] | undefined> {
-  const { cache, client, clock, job, haveNetworks, podFacts } = context;
-  if (await adoptSets(deployment, context)) return undefined;
-  const all = cache(ReplicaSet).ownedBy(deployment);
-  const earlier = all.filter((set) => isAdoptedSet(set, context) && !isEmptied(set));
-  const current = currentVersion(
-    deployment,
-    all.filter((set) => !isAdoptedSet(set, context)),
-  );
-  if (!current && !(deployment.spec.paused && (job || earlier.length > 0))) {
-    // The watch event for the new ReplicaSet triggers another reconcile.
-    await createOwned(deployment, ReplicaSet, newVersion(deployment, all), client);
+  context: ReconcileContext,
+): Promise<Result | undefined> {
+  const { cache, client, clock } = context;
+  if (deployment.metadata.deletionTimestamp !== undefined) return undefined;
+  const candidates = cache(ReplicaSet).list(deployment.metadata.namespace);
+  if (
+    await claim({ resource: Deployment, object: deployment }, { resource: ReplicaSet, candidates }, context)
+  )
     return undefined;
+  const byAge = oldestFirst(cache(ReplicaSet).ownedBy(deployment));
+  const current = currentReplicaSet(deployment, byAge);
+  const sets = { current, old: byAge.filter((set) => set !== current) };
+  if (current && (await updateRevision(deployment, { current, old: sets.old }, context))) return undefined;
+  const step = nextStep(deployment, { sets, byAge }, context);
+  const refusal = step === 'create' ? await createReplicaSet(deployment, sets, context) : undefined;
+  // After a write, its watch event triggers another reconcile, which reports the result.
+  if (step === 'create' ? !refusal : await resize(deployment, step, context)) return undefined;
+  let status = deploymentStatus(deployment, sets, clock.now());
+  if (refusal) {
+    const { conditions: before } = deployment.status;
+    status = withReplicaFailure(status, { before, message: refusal.message, nowMs: clock.now() });
   }
-  const revision = revisionFor(current, all);
-  if (current) await showRevision(deployment, revision, client);
-  const facts = podFacts();
-  const counts = countsByVersion(facts);
-  const ofCurrent = (current && counts.get(hashOf(current))) ?? countPods([]);
-  let replicas = deployment.spec.replicas;
-  if (earlier.length > 0) {
-    const sizes = rolloutSizes(deployment, earlier, ofCurrent);
-    await resize(sizes.earlier, context);
-    replicas = sizes.own;
-  }
-  const sized = { ...deployment, spec: { ...deployment.spec, replicas } };
-  const spec = desiredJobSpec(sized, current, { job, haveNetworks });
-  if (spec) await syncJob(deployment, { job, spec }, context);
-  const versions = all.filter((set) => !earlier.includes(set));
-  await syncReplicaSets(deployment, { versions, current, revision, counts, job }, client);
-  return deploymentStatus({
-    deployment,
-    current,
-    job,
-    ofCurrent,
-    all: sumOf([countPods(facts), ...earlier.map(({ status }) => status)]),
-    nowMs: clock.now(),
-  });
+  if (!isDeepStrictEqual(status, deployment.status))
+    await ignoringChanges(() => client.updateStatus(Deployment, { ...deployment, status }));
+  if (refusal) throw refusal;
+  if (deployment.spec.paused || isComplete(deployment, status))
+    for (const { metadata } of expiredReplicaSets(deployment, sets.old)) {
+      const preconditions = { resourceVersion: metadata.resourceVersion ?? '' };
+      await ignoringChanges(() => client.delete(ReplicaSet, metadata, { preconditions }));
+    }
+  const dueMs = deadlineMs(deployment, status.conditions);
+  return dueMs === undefined ? undefined : { requeueAfterMs: Math.max(0, dueMs - clock.now()) };
 }
 
-/** Sets the Deployment's revision annotation, which `kubectl rollout` reads. */
-async function showRevision(deployment: Deployment, revision: bigint, client: Client): Promise<void> {
-  if (deployment.metadata.annotations?.[revisionAnnotation] === String(revision)) return;
-  const body = { metadata: { annotations: { [revisionAnnotation]: String(revision) } } };
-  await ignoringChanges(() => client.patch(Deployment, deployment.metadata, { type: 'merge', body }));
+/** Returns the ReplicaSets to resize, or 'create' if the current ReplicaSet is to be created. */
+function nextStep(
+  deployment: Deployment,
+  { sets, byAge }: { sets: ReplicaSets; byAge: readonly ReplicaSet[] },
+  context: ReconcileContext,
+): Sizes | 'create' {
+  const { paused, strategy, replicas } = deployment.spec;
+  const { current, old } = sets;
+  if (paused || isRescaled(deployment, sets)) return scale(deployment, sets, byAge);
+  if (strategy.type === 'RollingUpdate') return current ? rollForward(deployment, current, old) : 'create';
+  const active = old.filter(({ spec }) => spec.replicas > 0);
+  if (active.length > 0) return active.map((set) => [set, 0]);
+  if (old.some((set) => mayHavePods(set, context))) return [];
+  if (!current) return 'create';
+  return current.spec.replicas === replicas ? [] : [[current, replicas]];
+}
+
+/** Returns whether a ReplicaSet of size zero may still have a running pod, including a terminating one. */
+function mayHavePods(set: ReplicaSet, context: ReconcileContext): boolean {
+  const { metadata, status } = set;
+  if (status.observedGeneration !== metadata.generation || status.replicas > 0) return true;
+  return podsOf(set, context).some((pod) => !isTerminal(pod.status.phase));
+}
+
+/** Writes the revision number to the current ReplicaSet, then to the Deployment. Returns whether it wrote. */
+async function updateRevision(
+  deployment: Deployment,
+  { current, old }: ReplicaSets & { current: ReplicaSet },
+  { client }: ReconcileContext,
+): Promise<boolean> {
+  const wanted = asCurrent(deployment, current, old);
+  const revision = String(revisionOf(wanted));
+  if (!isDeepStrictEqual(wanted, current)) await ignoringChanges(() => client.update(ReplicaSet, wanted));
+  else if (deployment.metadata.annotations?.[revisionAnnotation] !== revision) {
+    const body = { metadata: { annotations: { [revisionAnnotation]: revision } } };
+    await ignoringChanges(() => client.patch(Deployment, deployment.metadata, { type: 'merge', body }));
+  } else return false;
+  return true;
+}
+
+/** Creates the ReplicaSet for the Deployment's template. Returns the error if the API server refuses it. */
+async function createReplicaSet(
+  deployment: Deployment,
+  sets: ReplicaSets,
+  context: ReconcileContext,
+): Promise<ApiError | undefined> {
+  const { client, events } = context;
+  const replicas = grownSize(deployment, sets);
+  const draft = newReplicaSet(deployment, sets.old, replicas);
+  const { namespace, name = '' } = draft.metadata;
+  try {
+    await client.create(ReplicaSet, draft);
+    recordScaling(deployment, { name, from: 0, to: replicas }, context);
+    const status = withCreatedReplicaSet(deployment, name, context.clock.now());
+    await ignoringChanges(() => client.updateStatus(Deployment, { ...deployment, status }));
+  } catch (error) {
+    if (isApiRejection(error)) {
+      const refusal = asApiError(error);
+      const message = `Failed to create new replica set "${name}": ${refusal.message}`;
+      events.record(deployment, { type: 'Warning', reason: 'ReplicaSetCreateError', message });
+      return refusal;
+    }
+    if (!hasReason(error, 'AlreadyExists')) throw error;
+    const existing = await client.get(ReplicaSet, { namespace, name });
+    const holder = controllerOf(existing);
+    const isOwn = !holder || holder.uid === deployment.metadata.uid;
+    if (
+      isOwn &&
+      currentReplicaSet(deployment, [existing]) &&
+      selectorOf(deployment)?.(existing.metadata.labels)
+    )
+      return undefined;
+    // Another ReplicaSet has the name. The collision count is part of the hash, so the next try gets another.
+    const status = { ...deployment.status, collisionCount: (deployment.status.collisionCount ?? 0) + 1 };
+    await ignoringChanges(() => client.updateStatus(Deployment, { ...deployment, status }));
+  }
+  return undefined;
+}
+
+/** Writes the sizes that have changed. Returns whether there were any. */
+async function resize(deployment: Deployment, sizes: Sizes, context: ReconcileContext): Promise<boolean> {
+  let hasChanged = false;
+  for (const [set, replicas] of sizes) {
+    const { metadata, spec } = set;
+    const annotations = { ...metadata.annotations, ...sizeAnnotations(deployment) };
+    const wanted = { ...set, metadata: { ...metadata, annotations }, spec: { ...spec, replicas } };
+    if (isDeepStrictEqual(wanted, set)) continue;
+    hasChanged = true;
+    // The remaining sizes were computed from a stale ReplicaSet.
+    if (!(await isWritten(() => context.client.update(ReplicaSet, wanted)))) break;
+    recordScaling(deployment, { name: metadata.name, from: spec.replicas, to: replicas }, context);
+  }
+  return hasChanged;
+}
+
+function recordScaling(
+  deployment: Deployment,
+  { name, from, to }: { name: string; from: number; to: number },
+  { events }: ReconcileContext,
+): void {
+  if (from === to) return;
+  const message = `Scaled ${to > from ? 'up' : 'down'} replica set ${name} from ${from} to ${to}`;
+  events.record(deployment, { type: 'Normal', reason: 'ScalingReplicaSet', message });
 }

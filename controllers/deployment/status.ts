@@ -1,80 +1,79 @@
-/** Computes the status of Deployments and ReplicaSets in the format that Kubernetes uses. Pure functions. */
-import type { Deployment, Job, ReplicaSet } from '../../api/kinds/resources.ts';
-import { type Condition, conditionOf, withCondition } from '../../api/meta/conditions.ts';
-import { type KubeObject, timestamp } from '../../api/meta/object-meta.ts';
-import { updateLimits } from '../job/plan-service.ts';
-import { podHashLabel } from '../workloads/job-of.ts';
-import type { PodCounts } from '../workloads/pod-counts.ts';
-import { hashOf } from './versions.ts';
+/** Computes the status of a Deployment from its ReplicaSets, with the conditions of Kubernetes. Pure functions. */
+import type { Deployment } from '../../api/kinds/resources.ts';
+import { conditionOf, type NewCondition, withCondition } from '../../api/meta/conditions.ts';
+import { timestamp } from '../../api/meta/object-meta.ts';
+import { replicaFailureType, withReplicaFailure } from '../workloads/replica-failure.ts';
+import { allOf, limitsOf, type ReplicaSets, sumOf } from './sizes.ts';
 
-/** Returns the status of a ReplicaSet. `job` is the Gantry Job that creates its pods, if any. */
-export function replicaSetStatus(
-  { metadata }: KubeObject,
-  counts: PodCounts,
-  job: Job | undefined,
-): ReplicaSet['status'] {
-  const { generation } = metadata;
-  const failure = replicaFailure(job);
-  return {
-    ...(generation === undefined ? {} : { observedGeneration: generation }),
+type Status = Deployment['status'];
+type Conditions = NonNullable<Status['conditions']>;
+
+const type = 'Progressing';
+const completeReason = 'NewReplicaSetAvailable';
+const timedOutReason = 'ProgressDeadlineExceeded';
+const pausedReason = 'DeploymentPaused';
+/** As in Kubernetes, this value of progressDeadlineSeconds turns the Progressing condition off. */
+const noDeadline = 2 ** 31 - 1;
+
+export function deploymentStatus(deployment: Deployment, sets: ReplicaSets, nowMs: number): Status {
+  const { metadata, status: before } = deployment;
+  const counts = countsOf(sets);
+  let conditions = before.conditions ?? [];
+  const set = (condition: NewCondition, isProgress = false): void => {
+    const known = conditionOf(conditions, condition.type);
+    const isSame = known?.status === condition.status && known.reason === condition.reason;
+    const updated = { ...condition, lastUpdateTime: timestamp(nowMs) };
+    if (isProgress || !isSame || known.message !== condition.message)
+      conditions = withCondition(conditions, updated, nowMs);
+  };
+  set(availability(deployment, counts));
+  const isProgress = hasProgressed(before, counts);
+  const progress = progressOf(deployment, { sets, counts, isProgress, nowMs });
+  if (deployment.spec.progressDeadlineSeconds === noDeadline)
+    conditions = conditions.filter((condition) => condition.type !== type);
+  else if (progress) set(progress, isProgress && progress.reason === 'ReplicaSetUpdated');
+  const failures = allOf(sets).flatMap(
+    ({ status }) => conditionOf(status.conditions, replicaFailureType) ?? [],
+  );
+  const status: Status = {
+    ...(metadata.generation === undefined ? {} : { observedGeneration: metadata.generation }),
     ...counts,
-    fullyLabeledReplicas: counts.replicas,
-    ...(failure ? { conditions: [failure] } : {}),
+    ...(before.collisionCount === undefined ? {} : { collisionCount: before.collisionCount }),
+    conditions,
   };
+  return withReplicaFailure(status, { before: before.conditions, message: failures.at(-1)?.message, nowMs });
 }
 
-const failureType = 'ReplicaFailure';
-
-/**
- * Returns the job's ReplicaFailure condition, which is true while pods cannot be created, for example because
- * a quota is exceeded.
- */
-function replicaFailure(job: Job | undefined): Condition | undefined {
-  const failure = conditionOf(job?.status.conditions, failureType);
-  return failure?.status === 'True' ? { ...failure, reason: 'FailedCreate' } : undefined;
+/** Returns the status with the condition that starts the progress deadline for a new ReplicaSet. */
+export function withCreatedReplicaSet({ spec, status }: Deployment, name: string, nowMs: number): Status {
+  if (spec.progressDeadlineSeconds === noDeadline) return status;
+  const message = `Created new replica set "${name}"`;
+  const created = {
+    type,
+    status: 'True',
+    reason: 'NewReplicaSetCreated',
+    message,
+    lastUpdateTime: timestamp(nowMs),
+  } as const;
+  return { ...status, conditions: withCondition(status.conditions, created, nowMs) };
 }
 
-export interface Observed {
-  deployment: Deployment;
-  /**
-   * The ReplicaSet for the current template. Undefined if the Deployment was paused before that ReplicaSet
-   * was created.
-   */
-  current: ReplicaSet | undefined;
-  job: Job | undefined;
-  all: PodCounts;
-  ofCurrent: PodCounts;
-  nowMs: number;
-}
+type Counts = Record<'replicas' | `${'updated' | 'ready' | 'available' | 'unavailable'}Replicas`, number>;
 
-export function deploymentStatus(observed: Observed): Deployment['status'] {
-  const { deployment, all, ofCurrent, nowMs } = observed;
-  const { metadata, spec, status } = deployment;
-  let conditions = (status.conditions ?? []).filter(({ type }) => type !== failureType);
-  for (const condition of [available(observed), progressing(observed)]) {
-    const before = conditionOf(conditions, condition.type);
-    const isSame = before?.status === condition.status && before.reason === condition.reason;
-    const lastUpdateTime = isSame ? (before as { lastUpdateTime?: string }).lastUpdateTime : timestamp(nowMs);
-    const updated = { ...condition, lastUpdateTime };
-    conditions = withCondition(conditions, updated, nowMs);
-  }
-  const { generation } = metadata;
-  const failure = replicaFailure(observed.job);
+function countsOf(sets: ReplicaSets): Counts {
+  const all = allOf(sets);
+  const availableReplicas = sumOf(all, ({ status }) => status.availableReplicas);
   return {
-    ...(generation === undefined ? {} : { observedGeneration: generation }),
-    ...all,
-    updatedReplicas: ofCurrent.replicas,
-    unavailableReplicas: Math.max(0, Math.max(spec.replicas, all.replicas) - all.availableReplicas),
-    conditions: failure ? [...conditions, failure] : conditions,
+    replicas: sumOf(all, ({ status }) => status.replicas),
+    updatedReplicas: sets.current?.status.replicas ?? 0,
+    readyReplicas: sumOf(all, ({ status }) => status.readyReplicas),
+    availableReplicas,
+    unavailableReplicas: Math.max(0, sumOf(all, ({ spec }) => spec.replicas) - availableReplicas),
   };
 }
 
-type NewCondition = Pick<Condition, 'type' | 'status' | 'reason' | 'message'>;
-
-function available({ deployment: { spec }, job, all }: Observed): NewCondition {
-  const isRolling = spec.strategy.type === 'RollingUpdate' && job !== undefined;
-  const allowedUnavailable = isRolling ? updateLimits(job, spec.replicas).maxUnavailable : 0;
-  return all.availableReplicas >= spec.replicas - allowedUnavailable
+function availability(deployment: Deployment, { availableReplicas }: Counts): NewCondition {
+  return availableReplicas >= deployment.spec.replicas - limitsOf(deployment).unavailable
     ? {
         type: 'Available',
         status: 'True',
@@ -89,37 +88,63 @@ function available({ deployment: { spec }, job, all }: Observed): NewCondition {
       };
 }
 
-const progressed = ' has successfully progressed.';
-
-/**
- * Returns the Deployment's Progressing condition. A Gantry Job runs the Deployment's pods, and that Job's
- * status determines whether the progress deadline was exceeded.
- */
-function progressing({ deployment, current, job, all, ofCurrent }: Observed): NewCondition {
-  const type = 'Progressing';
-  const { spec } = deployment;
-  if (spec.paused)
-    return { type, status: 'Unknown', reason: 'DeploymentPaused', message: 'Deployment is paused' };
-  const name = current ? `ReplicaSet "${current.metadata.name}"` : 'The new ReplicaSet';
-  const isComplete = [all.replicas, ofCurrent.availableReplicas].every((count) => count === spec.replicas);
-  // A completed rollout stays complete, even if pods are later lost or the Deployment is scaled.
-  const isRolledOut =
-    all.replicas === ofCurrent.replicas &&
-    conditionOf(deployment.status.conditions, type)?.message === `${name}${progressed}`;
-  if ((isComplete || isRolledOut) && runsRevision(job, current))
-    return {
-      type,
-      status: 'True',
-      reason: 'NewReplicaSetAvailable',
-      message: `${name}${progressed}`,
-    };
-  const isSeen = job?.status.observedGeneration === job?.metadata.generation;
-  const { status = 'True', reason } = conditionOf(job?.status.conditions, type) ?? {};
-  if (status === 'False' && reason === 'ProgressDeadlineExceeded' && isSeen && runsRevision(job, current))
-    return { type, status, reason, message: `${name} has timed out progressing.` };
-  return { type, status: 'True', reason: 'ReplicaSetUpdated', message: `${name} is progressing.` };
+export function isComplete({ spec }: Deployment, status: Status): boolean {
+  return [status.replicas, status.updatedReplicas, status.availableReplicas].every(
+    (count = 0) => count === spec.replicas,
+  );
 }
 
-function runsRevision(job: Job | undefined, current: ReplicaSet | undefined): boolean {
-  return current !== undefined && job?.spec.template.metadata.labels?.[podHashLabel] === hashOf(current);
+function hasProgressed(before: Status, counts: Counts): boolean {
+  const { replicas = 0, updatedReplicas = 0, readyReplicas = 0, availableReplicas = 0 } = before;
+  return (
+    counts.updatedReplicas > updatedReplicas ||
+    counts.replicas - counts.updatedReplicas < replicas - updatedReplicas ||
+    counts.readyReplicas > readyReplicas ||
+    counts.availableReplicas > availableReplicas
+  );
+}
+
+interface Observed {
+  sets: ReplicaSets;
+  counts: Counts;
+  isProgress: boolean;
+  nowMs: number;
+}
+
+/** Returns the new Progressing condition, or undefined if it stays as it is. */
+function progressOf(deployment: Deployment, observed: Observed): NewCondition | undefined {
+  const { sets, counts, isProgress, nowMs } = observed;
+  const { metadata, spec, status } = deployment;
+  const { reason, message = '' } = conditionOf(status.conditions, type) ?? {};
+  // Pausing or resuming does not hide that the rollout has timed out.
+  if (spec.paused)
+    return reason === timedOutReason
+      ? undefined
+      : { type, status: 'Unknown', reason: pausedReason, message: 'Deployment is paused' };
+  const subject = sets.current
+    ? `ReplicaSet "${sets.current.metadata.name}"`
+    : `Deployment "${metadata.name}"`;
+  const progressed = `${subject} has successfully progressed.`;
+  // A completed rollout stays complete, even if pods are later lost or the Deployment is scaled.
+  const wasComplete = message === progressed && counts.replicas === counts.updatedReplicas;
+  if (wasComplete || (sets.current && isComplete(deployment, counts)))
+    return { type, status: 'True', reason: completeReason, message: progressed };
+  const isNewRollout =
+    reason !== pausedReason &&
+    reason !== 'DeploymentResumed' &&
+    !message.includes(`"${(sets.current ?? deployment).metadata.name}"`);
+  // The deadline must start again if a complete rollout has old pods, for example after a ReplicaSet was scaled.
+  if (isProgress || isNewRollout || reason === completeReason)
+    return { type, status: 'True', reason: 'ReplicaSetUpdated', message: `${subject} is progressing.` };
+  if (reason === pausedReason)
+    return { type, status: 'Unknown', reason: 'DeploymentResumed', message: 'Deployment is resumed' };
+  if ((deadlineMs(deployment, status.conditions) ?? Number.POSITIVE_INFINITY) > nowMs) return undefined;
+  return { type, status: 'False', reason: timedOutReason, message: `${subject} has timed out progressing.` };
+}
+
+/** Returns the time at which the rollout times out unless it progresses, or undefined if none is running. */
+export function deadlineMs({ spec }: Deployment, conditions: Conditions = []): number | undefined {
+  const { reason = completeReason, lastUpdateTime = '' } = conditions.find((one) => one.type === type) ?? {};
+  if ([completeReason, timedOutReason, pausedReason].includes(reason)) return undefined;
+  return (Date.parse(lastUpdateTime) || 0) + (spec.progressDeadlineSeconds + 1) * 1000;
 }

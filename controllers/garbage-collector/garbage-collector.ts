@@ -18,6 +18,7 @@ import {
   type Source,
 } from '../../client/controller.ts';
 import type { Change } from '../../client/informer.ts';
+import { markPodsOrphaned } from '../workloads/orphaning.ts';
 import {
   blockingFinalizer,
   type CollectionAction,
@@ -25,6 +26,7 @@ import {
   decideOwner,
   foregroundFinalizer,
   type OwnerState,
+  orphanFinalizer,
   withoutFinalizer,
   withoutOwner,
 } from './decide.ts';
@@ -120,6 +122,7 @@ const retryMs = 50;
 async function collect(object: KubeObject, collection: Collection): Promise<Result | undefined> {
   const finalizer = blockingFinalizer(object);
   try {
+    if (finalizer === orphanFinalizer) await markPodsOrphaned(object, collection.context.client);
     const action = finalizer
       ? await evaluateOwner(object, finalizer, collection)
       : await evaluateDependent(object, collection);

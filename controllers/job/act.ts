@@ -5,17 +5,27 @@
  * Invariant: the controller can safely stop after any write. Task names are deterministic, so a repeated
  * create fails with AlreadyExists, and deletes have a uid precondition.
  */
+import { orphanedWorkloads } from '../../api/kinds/jobs/orphaned-pods.ts';
+import { annotatedWorkload } from '../../api/kinds/pods/pod-owner.ts';
 import { Job, type Resource, Task } from '../../api/kinds/resources.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { controllerOf, type KubeObject } from '../../api/meta/object-meta.ts';
 import type { Client, DeleteParameters, Draft, Write } from '../../client/client.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
-import type { Events } from '../workloads/owner-events.ts';
+import { type Events, withReplicaSetEvents } from '../workloads/owner-events.ts';
 import { jobFor } from './canary.ts';
 import { createClaims, markClaimsForDeletion } from './claims.ts';
-import { type CreateTask, type DeleteTask, type JobDecision, type RevertTemplate, taskName } from './plan.ts';
+import {
+  type Action,
+  type CreateTask,
+  type DeleteTask,
+  type JobDecision,
+  type RevertTemplate,
+  taskName,
+} from './plan.ts';
 import { previousVersion } from './proportional-scaling.ts';
+import { jobOfReplicaSet, replicaSetNamed, workloadNameOf } from './replica-sets.ts';
 import { taskDraft } from './task-template.ts';
 
 export interface ActContext {
@@ -35,15 +45,57 @@ const createsAtOnce = 100;
  * AtMostOnce tasks also writes its status. Throws the first error after in-flight requests have finished.
  */
 export async function act(job: Job, { actions, status }: JobDecision, context: ActContext): Promise<Job> {
+  const written = job.spec.update.replicaSets
+    ? await changeReplicaSets(job, { actions, status }, context)
+    : await changeTasks(job, { actions, status }, context);
+  if (actions.some(({ type }) => type === 'deleteJob')) await deleteJob(job, context.client, Job);
+  for (const action of actions) if (action.type === 'revert') await revert(job, action, context);
+  return written ?? job;
+}
+
+async function changeTasks(
+  job: Job,
+  { actions, status }: JobDecision,
+  context: ActContext,
+): Promise<Job | undefined> {
   const deletions = actions.filter((action) => action.type === 'delete');
   const changed = await deleteTasks(job, deletions, context);
   const creations = actions
     .filter((action) => action.type === 'create')
     .filter(({ index }) => !changed.has(index));
-  const written = await createTasks(job, { creations, status }, context);
-  if (actions.some(({ type }) => type === 'deleteJob')) await deleteJob(job, context.client, Job);
-  for (const action of actions) if (action.type === 'revert') await revert(job, action, context);
-  return written ?? job;
+  return createTasks(job, { creations, status }, context);
+}
+
+/**
+ * Changes the tasks of each ReplicaSet separately. The API server may refuse the template of one ReplicaSet,
+ * and that must not keep the others from replacing their pods.
+ */
+async function changeReplicaSets(
+  job: Job,
+  { actions, status }: JobDecision,
+  { client, events }: ActContext,
+): Promise<undefined> {
+  const groups = new Map<string | undefined, { actions: Action[]; events: Events }>();
+  for (const action of actions) {
+    if (action.type !== 'create' && action.type !== 'delete') continue;
+    const name = action.type === 'create' ? action.replicaSet : workloadNameOf(action.task);
+    const group = groups.get(name) ?? {
+      actions: [],
+      events: withReplicaSetEvents(
+        events,
+        job,
+        replicaSetNamed(job, name) ??
+          (action.type === 'delete' ? annotatedWorkload(action.task.metadata) : undefined),
+      ),
+    };
+    groups.set(name, group);
+    group.actions.push(action);
+  }
+  await allOrFirstError(
+    [...groups.values()].map(async (group) => {
+      await changeTasks(job, { actions: group.actions, status }, { client, events: group.events });
+    }),
+  );
 }
 
 /**
@@ -250,14 +302,18 @@ export async function deleteJob<T extends KubeObject>(
     ...(resourceVersion === undefined ? {} : { resourceVersion }),
   };
   try {
-    const parameters: DeleteParameters = { preconditions, propagationPolicy: 'Background' };
+    // The job of an orphaned StatefulSet may still own its claims, which must outlive it.
+    const propagationPolicy = orphanedWorkloads({ metadata }).length > 0 ? 'Orphan' : 'Background';
+    const parameters: DeleteParameters = { preconditions, propagationPolicy };
     await client.delete(resource, metadata, parameters);
   } catch (error) {
     if (!hasReason(error, 'NotFound')) throw error;
   }
 }
 
-export function draftOf(job: Job, action: CreateTask): Draft<Task> {
+export function draftOf(whole: Job, action: CreateTask): Draft<Task> {
+  const set = replicaSetNamed(whole, action.replicaSet);
+  const job = set ? jobOfReplicaSet(whole, set) : whole;
   const before = action.isBefore ? previousVersion(job) : undefined;
   return taskDraft(before ?? jobFor(job, action.index), action);
 }

@@ -21,15 +21,20 @@ import { updateLimits } from './plan-service.ts';
 import type { TaskFacts } from './task-facts.ts';
 
 /**
- * Returns the resources that a queue must set aside for each new task of the job. During a canary update, a
- * task may be created from the old or the new template, so the larger request for each resource counts.
+ * Returns the resources that a queue must set aside for each new task of the job. During a canary update or
+ * the rollout of a Deployment, a task may get an older template, so the largest request for each resource
+ * counts.
  *
  * The result ignores any reduction by the vertical autoscaler, because the autoscaler can restore the
  * template's requests later.
  */
 export function requestsOfTasks(job: Job): ResourceAmounts {
   const { template } = (heldBack(job) ?? job).spec;
-  return largerAmounts(taskRequests(job.spec.template.spec), taskRequests(template.spec));
+  const others = job.spec.update.replicaSets?.flatMap((set) => set.template ?? []) ?? [];
+  return [template, ...others].reduce(
+    (most, { spec }) => largerAmounts(most, taskRequests(spec)),
+    taskRequests(job.spec.template.spec),
+  );
 }
 
 /**

@@ -2,14 +2,16 @@
  * The job controller's decision logic: a pure function from a job and its tasks to a list of actions and a
  * status. All decisions about a job's tasks are made here.
  *
+ *   orphaned  ──▶ leave the tasks alone; delete the job after the last one
  *   finished  ──▶ stop the remaining tasks; delete the job after its TTL
  *   suspended ──▶ stop all tasks
- *   Service   ──▶ plan-service.ts
+ *   Service   ──▶ plan-service.ts, or plan-replica-sets.ts for the job of a Deployment or ReplicaSet
  *   PerNode   ──▶ plan-per-node.ts
  *   Batch     ──▶ plan-batch.ts
  */
 import { hasUnsent } from '../../api/kinds/alerts/receiver.ts';
 import { isFinished } from '../../api/kinds/jobs/job-state.ts';
+import { orphanedWorkloads } from '../../api/kinds/jobs/orphaned-pods.ts';
 import type { Job, Node, Task } from '../../api/kinds/resources.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';
 import { controllerOf } from '../../api/meta/object-meta.ts';
@@ -21,6 +23,7 @@ import { applyIdentityOrder } from './identity.ts';
 import { assignNodes, type NodeAssignments } from './node-assignments.ts';
 import { earlier, type JobDecision, type Plan } from './plan.ts';
 import { planPerNode } from './plan-per-node.ts';
+import { planReplicaSets } from './plan-replica-sets.ts';
 import { planService } from './plan-service.ts';
 import { stuckAtMs } from './progress.ts';
 import { revertedTemplate } from './revert.ts';
@@ -73,9 +76,13 @@ function planOf(
   facts: readonly TaskFacts[],
   { places, nowMs }: { places?: NodeAssignments; nowMs: number },
 ): Plan {
+  const { replicaSets } = job.spec.update;
+  if (!replicaSets && orphanedWorkloads(job).length > 0)
+    return { actions: facts.some(({ own }) => own) ? [] : [{ type: 'deleteJob' }] };
   if (isFinished(job)) return planFinished(job, facts, nowMs);
   if (job.spec.suspend) return { actions: deleteActiveTasks(facts, 'Suspended') };
   if (!isSizeAdmitted(job)) return { actions: [] };
+  if (replicaSets) return planReplicaSets(job, facts, nowMs);
   if (places) return planPerNode(job, facts, { places, nowMs });
   return job.spec.type === 'Service' ? planService(job, facts, nowMs) : planBatch(job, facts, nowMs);
 }

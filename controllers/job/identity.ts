@@ -6,7 +6,7 @@
  * task with that name may still be running.
  */
 import { desiredTaskCount, firstIndex } from '../../api/kinds/jobs/job-state.ts';
-import type { Job } from '../../api/kinds/resources.ts';
+import type { Job, Task } from '../../api/kinds/resources.ts';
 import { remove } from './deletions.ts';
 import type { Action, DeleteTask } from './plan.ts';
 import type { TaskFacts } from './task-facts.ts';
@@ -64,23 +64,28 @@ function isWanted(job: Job, index = -1): boolean {
 /**
  * Filters the planned actions for a job whose `identity.order` is OneByOne. Among the task indexes that have
  * no available task, only the lowest index may start a task. A scale-down removes one task at a time, highest
- * index first. Each removal waits until every desired index has an available task, and the previously removed
- * task has terminated.
+ * index first. It waits until every desired index has an available task, and the previously removed task has
+ * terminated. An update waits for the same, and for the end of the scale-down.
  */
 function oneByOne(job: Job, actions: readonly Action[], facts: readonly TaskFacts[]): Action[] {
   const available = new Set(facts.filter((fact) => fact.available).map(({ index }) => index));
   let missing = firstIndex(job);
   while (available.has(missing)) missing++;
   const isWhole = !isWanted(job, missing);
-  const isEnding = facts.some(
-    ({ own, isTerminating, index }) => own && isTerminating && !isWanted(job, index),
-  );
-  let mayEnd = isWhole && !isEnding;
+  const surplus = facts.filter(({ own, index }) => own && !isWanted(job, index));
+  let mayEnd = isWhole && !surplus.some(({ isTerminating }) => isTerminating);
+  const serving = servingTasks(facts);
   return actions.filter((action) => {
     if (action.type === 'create') return action.index <= missing;
-    if (action.type !== 'delete' || action.reason !== 'ScaledDown') return true;
+    if (action.type !== 'delete') return true;
+    if (action.reason === 'Outdated' && serving.has(action.task)) return isWhole && surplus.length === 0;
+    if (action.reason !== 'ScaledDown') return true;
     const isNext = mayEnd;
     mayEnd = false;
     return isNext;
   });
+}
+
+function servingTasks(facts: readonly TaskFacts[]): Set<Task> {
+  return new Set(facts.filter(({ mayServe }) => mayServe).map(({ task }) => task));
 }

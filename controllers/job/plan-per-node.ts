@@ -7,7 +7,7 @@ import { admittedTasks } from '../../api/kinds/jobs/job-state.ts';
 import type { Job } from '../../api/kinds/resources.ts';
 import type { NodeAssignments } from './node-assignments.ts';
 import type { Action, Plan } from './plan.ts';
-import { planIndexes } from './plan-service.ts';
+import { planIndexes, updateLimits } from './plan-service.ts';
 import type { TaskFacts } from './task-facts.ts';
 
 export function planPerNode(
@@ -19,7 +19,9 @@ export function planPerNode(
   const indexes = new Set([...nodes.keys()].slice(0, admitted));
   const cared = facts.filter(({ index }) => !left.has(index));
   const { actions, ...plan } = planIndexes(job, cared, { indexes, isTied: true, nowMs });
-  const ending = endingIndexes(cared, actions);
+  // With maxSurge, the job accepts that a new task runs beside an outdated one.
+  const maySurge = updateLimits(job, indexes.size).maxSurge > 0;
+  const ending = endingIndexes(maySurge ? cared.filter(({ updated }) => updated) : cared, actions);
   return {
     ...plan,
     actions: actions.flatMap((action): Action[] => {

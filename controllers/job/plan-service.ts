@@ -180,10 +180,13 @@ function planUpdate(
 ): { deletions: DeleteTask[]; retries: Retry[] } {
   const deletions: DeleteTask[] = [];
   const retries: Retry[] = [];
-  const { onDelete = false } = job.spec.update;
+  const onDelete = job.spec.update.onDelete === true || job.spec.update.paused === true;
+  const { keep } = job.spec.update;
+  const untouchedBelow = keep?.onDelete ? keep.below : 0;
   const isOpen = isUnproven(places);
   const outdated = places.filter(
-    ({ fresh, old }) => old && !fresh && (old.leaving || !(onDelete || (old.kept && isOpen))),
+    ({ slot, fresh, old }) =>
+      old && !fresh && (old.leaving || !(onDelete || slot.index < untouchedBelow || (old.kept && isOpen))),
   );
   if (outdated.length === 0) return { deletions, retries };
   if (job.spec.identity) outdated.reverse();

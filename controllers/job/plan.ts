@@ -37,6 +37,8 @@ export interface CreateTask {
    * current template.
    */
   isBefore?: boolean;
+  /** The name of the ReplicaSet that the task is for, if the job has `spec.update.replicaSets`. */
+  replicaSet?: string;
 }
 
 export interface DeleteTask {
@@ -45,7 +47,7 @@ export interface DeleteTask {
   reason: DeleteReason;
 }
 
-/** Deletes a finished job whose ttlSecondsAfterFinished has expired. */
+/** Deletes a finished job whose ttlSecondsAfterFinished has expired, or an orphaned job without tasks. */
 export interface DeleteJob {
   type: 'deleteJob';
 }

@@ -106,8 +106,9 @@ export function stuckAtMs(job: Job): number | undefined {
 
 /**
  * Returns whether the job's rollout is able to progress. The progress deadline does not apply while the job
- * is suspended or waiting in its queue.
+ * is suspended, paused or waiting in its queue.
  */
 function mayProgress(job: Job): boolean {
-  return !job.spec.suspend && admittedTasks(job) >= desiredTaskCount(job) && !waitsToSurge(job);
+  const { suspend, update } = job.spec;
+  return !suspend && !update.paused && admittedTasks(job) >= desiredTaskCount(job) && !waitsToSurge(job);
 }

@@ -254,6 +254,9 @@ function availableCondition(input: StatusInput): NewCondition {
 }
 
 function availableIndexes({ job, facts, places }: StatusInput): number {
+  // The indexes of a ReplicaSet can have gaps, and several ReplicaSets use the same indexes.
+  if (job.spec.update.replicaSets)
+    return Math.min(desiredTaskCount(job), facts.filter(({ available }) => available).length);
   const end = firstIndex(job) + desiredTaskCount(job);
   const isWanted = (index: number): boolean => (places ? places.nodes.has(index) : index < end);
   return new Set(

@@ -14,13 +14,16 @@ import {
   taskIndexLabel,
   templateHashLabel,
 } from '../../api/kinds/jobs/job-labels.ts';
+import { workloadAnnotation } from '../../api/kinds/names.ts';
+import { annotatedWorkload, workloadAnnotationValue } from '../../api/kinds/pods/pod-owner.ts';
 import type { Job, Task } from '../../api/kinds/resources.ts';
-import { ownerReference } from '../../api/meta/object-meta.ts';
+import { controllerOf, ownerReference } from '../../api/meta/object-meta.ts';
 import type { Draft } from '../../client/client.ts';
 import { withSortedKeys } from '../sort-keys.ts';
 import { withCompletionIndex } from './batch/completion-index.ts';
 import { pinnedToNode } from './node-fit.ts';
 import { type CreateTask, taskName } from './plan.ts';
+import { replicaSetNamed } from './replica-sets.ts';
 
 /**
  * The labels that Kubernetes sets on StatefulSet pods. Gantry sets them on the tasks of jobs that have
@@ -76,6 +79,7 @@ export function taskDraft(job: Job, action: CreateTask): Draft<Task> {
       },
       annotations: {
         ...templateMetadata.annotations,
+        ...currentWorkloadAnnotation(job),
         ...(failures > 0 ? { [indexFailureCountAnnotation]: String(failures) } : {}),
         ...(action.isBefore ? { [keptVersionAnnotation]: 'true' } : {}),
         ...(action.avoidNode === undefined ? {} : { [awayFromAnnotation]: action.avoidNode }),
@@ -94,6 +98,22 @@ export function taskDraft(job: Job, action: CreateTask): Draft<Task> {
     },
   };
   return job.spec.completionMode === 'Indexed' ? withCompletionIndex(draft) : draft;
+}
+
+/**
+ * Returns the workload annotation for a new task. If a recreated workload has adopted the job, the template
+ * still has the UID of the deleted workload, because changing the template would replace every task.
+ */
+function currentWorkloadAnnotation(job: Job): Record<string, string> {
+  const annotated = annotatedWorkload(job.spec.template.metadata);
+  if (!annotated) return {};
+  const { apiVersion, kind, name } = annotated;
+  const owner = replicaSetNamed(job, name) ?? controllerOf(job);
+  const isSame = owner?.name === name && (!('kind' in owner) || owner.kind === kind);
+  if (!isSame) return {};
+  return {
+    [workloadAnnotation]: workloadAnnotationValue({ apiVersion, kind, metadata: { name, uid: owner.uid } }),
+  };
 }
 
 function placedSpec(spec: Job['spec']['template']['spec'], action: CreateTask): typeof spec {

@@ -7,7 +7,7 @@ import { defaultRunPolicy, runPolicyAnnotation } from '../../api/kinds/names.ts'
 import type { ControllerRevision, Job, StatefulSet } from '../../api/kinds/resources.ts';
 import type { PodTemplate } from '../../api/kinds/workloads/pod-template.ts';
 import type { Draft } from '../../client/client.ts';
-import { belongingTo, followOf, revisionLabel, taskTemplateOf } from '../workloads/job-of.ts';
+import { asKnownTo, belongingTo, followOf, revisionLabel, taskTemplateOf } from '../workloads/job-of.ts';
 import { templateOf } from '../workloads/revisions.ts';
 
 type JobSpec = NonNullable<Draft<Job>['spec']>;
@@ -39,8 +39,7 @@ export function desiredJobSpec(
   const known = [job?.spec.template, job?.spec.update.keep?.template];
   const templateFor = (revision: ControllerRevision): JobSpec['template'] =>
     known.find((template) => template?.metadata.labels?.[revisionLabel] === revision.metadata.name) ??
-    taskTemplateOf(belongingTo(set, podTemplateOf(set, revision)), haveNetworks);
-  const isPartial = partition > 0 && current !== update;
+    taskTemplateOf(belongingTo(asKnownTo(job, set), podTemplateOf(set, revision)), haveNetworks);
   const wanted = {
     ...(job?.spec ?? { type: 'Service' }),
     runPolicy: set.metadata.annotations?.[runPolicyAnnotation] ?? defaultRunPolicy,
@@ -52,7 +51,9 @@ export function desiredJobSpec(
       minReadySeconds,
       ...followOf(set),
       ...(updateStrategy.type === 'OnDelete' ? { onDelete: true } : {}),
-      ...(isPartial ? { keep: { below: first + partition, template: templateFor(current) } } : {}),
+      ...(partition > 0
+        ? { keep: { below: first + partition, template: templateFor(current), onDelete: true } }
+        : {}),
     },
     identity: identityOf(set),
   };

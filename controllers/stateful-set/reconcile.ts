@@ -5,9 +5,8 @@
  */
 import { ControllerRevision, StatefulSet } from '../../api/kinds/resources.ts';
 import { revisionLabel } from '../workloads/job-of.ts';
-import { syncJob } from '../workloads/owned.ts';
 import { dropOldRevisions, newestRevision } from '../workloads/revisions.ts';
-import { type WorkloadContext, workloadController } from '../workloads/workload-controller.ts';
+import { type Desired, type WorkloadContext, workloadController } from '../workloads/workload-controller.ts';
 import { desiredJobSpec } from './decide-job.ts';
 import { statefulSetStatus } from './status.ts';
 
@@ -16,27 +15,25 @@ const hashLabel = 'controller.kubernetes.io/hash';
 export const statefulSetController = () =>
   workloadController(StatefulSet, {
     name: 'stateful-set',
-    versions: ControllerRevision,
     reconcile: reconcileStatefulSet,
   });
 
 async function reconcileStatefulSet(
   set: StatefulSet,
   context: WorkloadContext,
-): Promise<StatefulSet['status'] | undefined> {
-  const { cache, client, job, haveNetworks } = context;
+): Promise<Desired<StatefulSet> | undefined> {
+  const { cache, client, job, haveNetworks, facts } = context;
   const revisions = cache(ControllerRevision).ownedBy(set);
   const update = await newestRevision(set, { resource: StatefulSet, revisions, hashLabel }, client);
   if (!update) return undefined;
   const current = revisions.find(({ metadata }) => metadata.name === set.status.currentRevision) ?? update;
   const versions = { update, current };
   const spec = desiredJobSpec(set, versions, { job, haveNetworks });
-  if (spec) await syncJob(set, { job, spec }, context);
-  const facts = context.podFacts();
   const used = new Set(facts.map(({ task }) => task.metadata.labels?.[revisionLabel]));
   const unused = revisions.filter(
     (revision) => revision !== update && revision !== current && !used.has(revision.metadata.name),
   );
-  await dropOldRevisions(set, unused, client);
-  return statefulSetStatus(set, versions, facts);
+  // Until the job is adopted, the revisions of its pods are unknown.
+  if (job) await dropOldRevisions(set, unused, client);
+  return { spec, status: statefulSetStatus(set, versions, facts) };
 }

@@ -2,7 +2,6 @@
 import type { StatefulSet } from '../../api/kinds/resources.ts';
 import type { TaskFacts } from '../job/task-facts.ts';
 import { revisionLabel } from '../workloads/job-of.ts';
-import { countPods } from '../workloads/pod-counts.ts';
 import type { Versions } from './decide-job.ts';
 
 export function statefulSetStatus(
@@ -10,7 +9,7 @@ export function statefulSetStatus(
   { update, current }: Versions,
   facts: readonly TaskFacts[],
 ): StatefulSet['status'] {
-  const counts = countPods(facts);
+  const readyReplicas = facts.filter(({ ready }) => ready).length;
   // Include terminating pods and pods on unreachable nodes in `status.replicas`, because their names are
   // still in use.
   const replicas = facts.filter(({ over }) => !over).length;
@@ -22,13 +21,14 @@ export function statefulSetStatus(
   // The rollout is complete only if the total, updated and ready pod counts all equal `spec.replicas`. It is
   // not enough that no old pods remain, because the replacement for the last old pod may not have started
   // yet.
-  const numbers = [replicas, updatedReplicas, counts.readyReplicas];
+  const numbers = [replicas, updatedReplicas, readyReplicas];
   const isComplete = isRolling && numbers.every((number) => number === spec.replicas);
   const currentRevision = isComplete ? updateRevision : current.metadata.name;
   return {
     ...(generation === undefined ? {} : { observedGeneration: generation }),
-    ...counts,
     replicas,
+    readyReplicas,
+    availableReplicas: facts.filter(({ available }) => available).length,
     currentReplicas: of(currentRevision),
     updatedReplicas,
     currentRevision,

@@ -8,7 +8,7 @@
 import { createHash } from 'node:crypto';
 import { maxJobNameLength } from '../../api/kinds/jobs/job-labels.ts';
 import { followAnnotation, workloadAnnotation } from '../../api/kinds/names.ts';
-import { workloadAnnotationValue } from '../../api/kinds/pods/pod-owner.ts';
+import { annotatedWorkload, workloadAnnotationValue } from '../../api/kinds/pods/pod-owner.ts';
 import { withUnsupportedFieldGates } from '../../api/kinds/pods/unsupported-fields.ts';
 import type { Job } from '../../api/kinds/resources.ts';
 import { settingsAnnotation } from '../../api/kinds/tasks/config-pins.ts';
@@ -87,6 +87,17 @@ export function belongingTo(workload: KubeObject, template: PodTemplate): PodTem
     [workloadAnnotation]: workloadAnnotationValue(workload),
   };
   return { ...template, metadata: { ...template.metadata, annotations } };
+}
+
+/**
+ * Returns the workload as the job's template identifies it. After a recreated workload has adopted the job,
+ * this is the deleted workload. New templates keep that UID, so that a rollback to the template of an adopted
+ * pod does not replace the pod.
+ */
+export function asKnownTo<T extends KubeObject>(job: Job | undefined, workload: T): T {
+  const known = job && annotatedWorkload(job.spec.template.metadata);
+  const isSame = known?.kind === workload.kind && known.name === workload.metadata.name;
+  return isSame ? { ...workload, metadata: { ...workload.metadata, uid: known.uid } } : workload;
 }
 
 /** Converts a pod template to a task template. */

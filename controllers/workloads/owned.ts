@@ -1,32 +1,34 @@
 /** Creates and updates the objects that a Kubernetes workload owns: its Gantry Job and its revisions. */
+import { withOrphaned } from '../../api/kinds/jobs/orphaned-pods.ts';
+import { annotatedWorkload } from '../../api/kinds/pods/pod-owner.ts';
 import { Job, type Resource } from '../../api/kinds/resources.ts';
-import { ApiError, hasReason } from '../../api/meta/api-error.ts';
+import { ApiError, asApiError, hasReason } from '../../api/meta/api-error.ts';
 import { controllerOf, type KubeObject, ownerReference } from '../../api/meta/object-meta.ts';
 import type { Client, Draft } from '../../client/client.ts';
-import type { ReconcileContext } from '../../client/controller.ts';
-import { messageOf } from '../../lib/errors.ts';
-import { ignoringChanges } from '../ignoring-changes.ts';
-import { jobNamesOf, podHashLabel, revisionLabel } from './job-of.ts';
+import { ignoringChanges, isApiRejection } from '../ignoring-changes.ts';
+import { jobNamesOf } from './job-of.ts';
+import type { Events } from './owner-events.ts';
 
 /** Ignore Pod fields that tasks do not support, instead of rejecting the write. */
 const parameters = { fieldValidation: 'Ignore' } as const;
 
 /**
- * Creates or updates the workload's Gantry Job. On failure, records a FailedCreate event on the workload and
- * rethrows.
+ * Creates or updates the workload's Gantry Job. If the API server refuses the job, records a FailedCreate
+ * event on the workload and returns the error, which the caller reports in the status and then throws.
  */
 export async function syncJob(
   owner: KubeObject,
   wanted: Parameters<typeof writeJob>[1],
-  { client, events }: Pick<ReconcileContext, 'client' | 'events'>,
-): Promise<void> {
+  { client, events }: { client: Client; events: Events },
+): Promise<ApiError | undefined> {
   try {
     await writeJob(owner, wanted, client);
+    return undefined;
   } catch (error) {
-    // Do not record an event for a conflict. Conflicts are transient, and the write is retried.
-    if (!hasReason(error, 'Conflict'))
-      events.record(owner, { type: 'Warning', reason: 'FailedCreate', message: messageOf(error) });
-    throw error;
+    if (!isApiRejection(error) && !hasReason(error, 'AlreadyExists')) throw error;
+    const refusal = asApiError(error);
+    events.record(owner, { type: 'Warning', reason: 'FailedCreate', message: refusal.message });
+    return refusal;
   }
 }
 
@@ -36,7 +38,9 @@ async function writeJob(
   client: Client,
 ): Promise<void> {
   if (job) {
-    await ignoringChanges(() => client.update(Job, { ...job, spec: spec as Job['spec'] }, parameters));
+    // A recreated workload resumes managing its orphaned pods in the same write that sets its own spec.
+    const managed = withOrphaned(job, owner.metadata.name, false);
+    await ignoringChanges(() => client.update(Job, { ...managed, spec: spec as Job['spec'] }, parameters));
     return;
   }
   const { namespace } = owner.metadata;
@@ -99,14 +103,13 @@ export async function createOwned<T extends KubeObject>(
  * Returns whether a workload may adopt `object`, which has no owner and has the name of the object that the
  * workload wants to create (`wanted`). This keeps a workload from taking over something that a user created.
  *
- * A Gantry Job or a ReplicaSet qualifies if its pod template has a `pod-template-hash` or
- * `controller-revision-hash` label, because workload controllers add those labels. A Job must also have the
- * same `spec.type` as `wanted`. A ControllerRevision has no spec to check, and always qualifies.
+ * A Gantry Job qualifies if it was made for the same kind of workload. A batch job does not, because a new
+ * batch/v1 Job starts from the beginning. A ControllerRevision has no spec to check, and always qualifies.
  */
 function isOrphan(object: KubeObject, wanted: Draft<KubeObject>): boolean {
   const { spec } = object as Partial<Job>;
   if (spec === undefined) return true;
-  const { labels = {} } = spec.template.metadata;
-  const isSameType = spec.type === (wanted as Draft<Job>).spec?.type;
-  return isSameType && (podHashLabel in labels || revisionLabel in labels);
+  const kindOf = ({ spec: { template } }: Job): string | undefined =>
+    annotatedWorkload(template.metadata)?.kind;
+  return spec.type !== 'Batch' && kindOf(object as Job) === kindOf(wanted as Job);
 }

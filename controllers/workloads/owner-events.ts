@@ -2,8 +2,8 @@
  * Records the events of a Gantry Job on its owning Kubernetes workload as well, because users look at the
  * object that they created.
  */
-import type { Job } from '../../api/kinds/resources.ts';
-import { controllerOf, type KubeObject } from '../../api/meta/object-meta.ts';
+import { type Job, ReplicaSet } from '../../api/kinds/resources.ts';
+import { controllerOf, type KubeObject, type OwnerReference } from '../../api/meta/object-meta.ts';
 import type { EventRecorder } from '../../client/event-recorder.ts';
 
 export type Events = Pick<EventRecorder, 'record'>;
@@ -14,14 +14,40 @@ export function workloadOf(job: Job): KubeObject | undefined {
   // Skip owners from Gantry's own API group, such as its CronJob and Workflow. They record their own events,
   // so the job's events need not be copied to them.
   if (!owner || owner.apiVersion === job.apiVersion) return undefined;
-  const { apiVersion, kind, name, uid } = owner;
+  return referenceTo(owner, job);
+}
+
+function referenceTo({ apiVersion, kind, name, uid }: OwnerReference, job: Job): KubeObject {
   const { namespace } = job.metadata;
   return { apiVersion, kind, metadata: { name, uid, ...(namespace === undefined ? {} : { namespace }) } };
 }
 
 export function withOwnerEvents(events: Events, job: Job): Events {
   const workload = workloadOf(job);
-  if (!workload) return events;
+  return workload ? alsoOn(workload, events) : events;
+}
+
+/** Also records events on one of the ReplicaSets that share the job, unless that ReplicaSet owns the job. */
+export function withReplicaSetEvents(
+  events: Events,
+  job: Job,
+  set: { name: string; uid: string } | undefined,
+): Events {
+  if (!set || set.uid === controllerOf(job)?.uid) return events;
+  const { apiVersion, kind } = ReplicaSet;
+  return alsoOn(referenceTo({ apiVersion, kind, name: set.name, uid: set.uid }, job), events);
+}
+
+/** Records each event on the given objects instead of the one that the caller names. */
+export function onlyOn(objects: readonly KubeObject[], events: Events): Events {
+  return {
+    record(_object, event) {
+      for (const object of objects) events.record(object, event);
+    },
+  };
+}
+
+function alsoOn(workload: KubeObject, events: Events): Events {
   return {
     record(object, event) {
       events.record(object, event);

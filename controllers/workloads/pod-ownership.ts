@@ -5,6 +5,8 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
+import { workloadAnnotation } from '../../api/kinds/names.ts';
+import { annotatedWorkload, workloadAnnotationValue } from '../../api/kinds/pods/pod-owner.ts';
 import { type Job, Task } from '../../api/kinds/resources.ts';
 import {
   type LabelSelector,
@@ -15,6 +17,7 @@ import {
 import { controllerOf, type KubeObject, ownerReference } from '../../api/meta/object-meta.ts';
 import type { Predicate, ReconcileContext } from '../../client/controller.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
+import { replicaSetNamed } from '../job/replica-sets.ts';
 
 /**
  * The name of a cache index that groups tasks by the job that created them. A task stays in that job's group
@@ -47,19 +50,29 @@ export async function syncPodOwnership(
   { cache, client }: Pick<ReconcileContext, 'cache' | 'client'>,
 ): Promise<void> {
   const selects = selectorOf(workload);
-  // Do not release the pods of a StatefulSet when their labels stop matching its selector. A released pod
-  // would keep its name, so the controller could not create a new pod to replace it.
-  if (!job || !selects?.(job.spec.template.metadata.labels) || job.spec.identity) return;
+  if (!job || !selects) return;
   const { namespace, name } = job.metadata;
+  // A mutating webhook may have changed the job's labels. Its pods would then be released and replaced forever.
+  const { template = job.spec.template } = replicaSetNamed(job, workload.metadata.name) ?? {};
+  const selectsTemplate = selects(template.metadata.labels);
   for (const task of cache(Task).by(madeForIndex, `${namespace}/${name}`)) {
     const { labels, ownerReferences = [], resourceVersion, deletionTimestamp } = task.metadata;
     const owner = controllerOf(task);
     const isOwn = owner?.uid === job.metadata.uid;
-    if (deletionTimestamp !== undefined || (owner && !isOwn) || isOwn === selects(labels)) continue;
+    const annotated = annotatedWorkload(task.metadata);
+    // Several ReplicaSets can share a job. Each looks after its own pods.
+    const isOfAnother = annotated ? annotated.name !== workload.metadata.name : !selects(labels);
+    if (deletionTimestamp !== undefined || (owner && !isOwn) || isOfAnother) continue;
+    // Do not release the pods of a StatefulSet when their labels stop matching its selector. A released pod
+    // would keep its name, so the controller could not create a new pod to replace it.
+    const belongs = job.spec.identity || !selectsTemplate ? isOwn : selects(labels);
+    if (belongs === isOwn && (!isOwn || annotated?.uid === workload.metadata.uid)) continue;
     const others = ownerReferences.filter(({ uid }) => uid !== job.metadata.uid);
     const metadata = {
       resourceVersion,
-      ownerReferences: isOwn ? others : [...others, ownerReference(job)],
+      ownerReferences: belongs ? [...others, ownerReference(job)] : others,
+      // The annotation determines the owner that the Pod shows. It changes if the workload was recreated.
+      ...(belongs ? { annotations: { [workloadAnnotation]: workloadAnnotationValue(workload) } } : {}),
       // Label the pod with the name of the Gantry Job that created it, even when removing that Job as the
       // pod's owner. The job controller lists pods by this label to see which pod names are in use, and a pod
       // without an owner still uses its name.

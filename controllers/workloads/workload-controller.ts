@@ -1,26 +1,39 @@
 /**
- * The code that the Kubernetes workload controllers share. It reconciles a workload when the workload's
+ * The code that the StatefulSet and DaemonSet controllers share. It reconciles a workload when the workload's
  * Gantry Job, pods or revisions change, and writes the status if it has changed. Changes are batched. The
  * more pods a workload has, the longer the batching delay.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { Job, Node, type Resource, Task } from '../../api/kinds/resources.ts';
+import { orphanedWorkloads } from '../../api/kinds/jobs/orphaned-pods.ts';
+import { ControllerRevision, Job, Node, type Resource, Task } from '../../api/kinds/resources.ts';
+import type { ApiError } from '../../api/meta/api-error.ts';
+import type { Condition } from '../../api/meta/conditions.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
+import type { Draft } from '../../client/client.ts';
 import {
   type ControllerDefinition,
+  type ControllerOptions,
   controller,
-  type KeyMapping,
   type ReconcileContext,
   type Result,
 } from '../../client/controller.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
 import { ReconcilePacer } from '../job/reconcile-pacer.ts';
 import { factsOf, type TaskFacts } from '../job/task-facts.ts';
-import { madeFor, madeForIndex, orphansIndex, orphansOf, syncPodOwnership } from './pod-ownership.ts';
+import { adoptersOf, claim, mayAdopt } from './adoption.ts';
+import { syncJob } from './owned.ts';
+import { madeFor, madeForIndex, syncPodOwnership } from './pod-ownership.ts';
 import { allNodesSupportNetworks, ownersOfJob } from './related-objects.ts';
+import { creationFailure, withReplicaFailure } from './replica-failure.ts';
+
+/**
+ * Nothing triggers a reconcile when an administrator allows the pods that were refused, so retries are at most
+ * 30 seconds apart.
+ */
+export const workloadOptions: ControllerOptions = { gatherMs: 20, backoff: { baseMs: 5, maxMs: 30_000 } };
 
 interface Workload extends KubeObject {
-  status: object;
+  status: { conditions?: Condition[] };
 }
 
 export interface WorkloadContext extends ReconcileContext {
@@ -29,57 +42,70 @@ export interface WorkloadContext extends ReconcileContext {
   nodes: readonly Node[];
   /** Whether every node can give tasks their own network. */
   haveNetworks: boolean;
-  /** Returns the current state of the workload's pods, read from the cache at the time of the call. */
-  podFacts: () => TaskFacts[];
+  /** The state of the workload's pods. As in Kubernetes, a terminating pod is ready until it reports otherwise. */
+  facts: TaskFacts[];
+}
+
+export interface Desired<T extends Workload> {
+  /** The spec of the Gantry Job, or undefined if the job is up to date. */
+  spec: NonNullable<Draft<Job>['spec']> | undefined;
+  status: T['status'];
 }
 
 interface Work<T extends Workload> {
   name: string;
-  /** The kind that stores the workload's revisions: ReplicaSet or ControllerRevision. */
-  versions?: Resource<KubeObject>;
-  /** Maps a ReplicaSet or ControllerRevision that has no owner to the workloads that can adopt it. */
-  adopters?: KeyMapping<KubeObject>;
   /**
-   * Given a task that does not belong to a Gantry Job, returns the workloads (such as ReplicaSets) that own
-   * the task or can adopt it.
+   * Maintains the workload's revisions, and returns its job and status. Returns undefined if it has to wait
+   * for a revision. Not called for workloads that are being deleted.
    */
-  others?: KeyMapping<Task>;
-  /**
-   * Reconciles one workload and returns its new status, or undefined to leave the status unchanged. Not
-   * called for workloads that are being deleted.
-   */
-  reconcile: (workload: T, context: WorkloadContext) => Promise<T['status'] | undefined>;
+  reconcile: (workload: T, context: WorkloadContext) => Promise<Desired<T> | undefined>;
 }
 
 export function workloadController<T extends Workload>(
   resource: Resource<T>,
-  { name, versions, adopters, others, reconcile }: Work<T>,
+  { name, reconcile }: Work<T>,
 ): ControllerDefinition {
   const pacer = new ReconcilePacer();
-  const builder = controller(resource)
+  return controller(resource)
     .owns(Job)
     .reads(Node)
     .watches(Task, ownersOfJob(resource))
-    .index(Task, madeForIndex, madeFor);
-  if (others) builder.watches(Task, others).index(Task, orphansIndex, orphansOf);
-  if (versions) builder.owns(versions);
-  if (versions && adopters) builder.watches(versions, adopters);
-  return builder
-    .options({ name, gatherMs: 20 })
+    .index(Task, madeForIndex, madeFor)
+    .owns(ControllerRevision)
+    .watches(ControllerRevision, adoptersOf(resource))
+    .options({ ...workloadOptions, name })
     .reconcile(async (workload, context): Promise<Result | undefined> => {
       const { cache, client, clock, key } = context;
       const pauseMs = pacer.pauseMs(key, clock.monotonicMs());
       if (pauseMs > 0) return { requeueAfterMs: pauseMs };
       if (workload.metadata.deletionTimestamp !== undefined) return undefined;
+      const owner = { resource, object: workload };
+      const candidates = cache(ControllerRevision).list(workload.metadata.namespace);
+      if (await claim(owner, { resource: ControllerRevision, candidates }, context)) return undefined;
       const workloadContext = workloadContextOf(workload, context);
-      await syncPodOwnership(workload, workloadContext.job, context);
-      const status = await reconcile(workload, workloadContext);
-      if (status && !isDeepStrictEqual(status, workload.status))
+      const { job, facts } = workloadContext;
+      await syncPodOwnership(workload, job, context);
+      const desired = await reconcile(workload, workloadContext);
+      if (!desired) return undefined;
+      const isOrphaned = job !== undefined && orphanedWorkloads(job).length > 0;
+      const spec = desired.spec ?? (isOrphaned ? job.spec : undefined);
+      let refusal: ApiError | undefined;
+      if (spec && ((job && !isOrphaned) || (await mayAdopt(owner, client))))
+        refusal = await syncJob(workload, { job, spec }, context);
+      const failure = { before: workload.status.conditions, message: creationFailure(job, refusal) };
+      const status = withReplicaFailure(desired.status, { ...failure, nowMs: clock.now() });
+      if (!isDeepStrictEqual(status, workload.status))
         await ignoringChanges(() => client.updateStatus(resource, { ...workload, status }));
-      const tasks = cache(Job).ownedBy(workload)[0]?.status.replicas ?? 0;
-      pacer.note(key, { tasks, isQuiet: true, isNoOp: false, nowMs: clock.monotonicMs() });
-      return undefined;
+      if (refusal) throw refusal;
+      pacer.note(key, { tasks: facts.length, isQuiet: true, isNoOp: false, nowMs: clock.monotonicMs() });
+      return whenFactsChange(facts, clock.now());
     });
+}
+
+/** Requeues a workload for the moment at which one of its pods becomes available or is lost. */
+export function whenFactsChange(facts: readonly TaskFacts[], nowMs: number): Result | undefined {
+  const atMs = facts.reduce((first, { changesAtMs = first }) => Math.min(first, changesAtMs), Infinity);
+  return atMs === Infinity ? undefined : { requeueAfterMs: Math.max(0, atMs - nowMs) };
 }
 
 function workloadContextOf(workload: KubeObject, context: ReconcileContext): WorkloadContext {
@@ -91,6 +117,15 @@ function workloadContextOf(workload: KubeObject, context: ReconcileContext): Wor
     job,
     nodes,
     haveNetworks: allNodesSupportNetworks(nodes),
-    podFacts: () => (job ? factsOf(job, cache(Task).ownedBy(job), clock.now()) : []),
+    facts: job ? podFacts(job, cache(Task).ownedBy(job), clock.now()) : [],
   };
+}
+
+function podFacts(job: Job, tasks: readonly Task[], nowMs: number): TaskFacts[] {
+  return factsOf(job, tasks, nowMs).map((fact) => {
+    if (!fact.isTerminating) return fact;
+    const { deletionTimestamp: _, ...metadata } = fact.task.metadata;
+    const [{ ready, available } = fact] = factsOf(job, [{ ...fact.task, metadata }], nowMs);
+    return { ...fact, ready, available };
+  });
 }

@@ -14,6 +14,7 @@ import type { Client } from '../../client/client.ts';
 import { assignNodes } from '../../controllers/job/node-assignments.ts';
 import { pinnedToNode } from '../../controllers/job/node-fit.ts';
 import { taskName } from '../../controllers/job/plan.ts';
+import { indexesOf } from '../../controllers/job/plan-replica-sets.ts';
 import { factsOf } from '../../controllers/job/task-facts.ts';
 import { taskDraft, templateHash } from '../../controllers/job/task-template.ts';
 import { decideQueues, settledQueues } from '../../controllers/queue/decide.ts';
@@ -163,6 +164,12 @@ function placesFor(
   nodes: readonly Node[],
 ): ReadonlyMap<number, string | undefined> {
   if (job.spec.type === 'PerNode') return assignNodes(job, factsOf(job, mine, 0), nodes).nodes;
+  if (job.spec.update.replicaSets) {
+    const related = factsOf(job, mine, 0).filter(({ live }) => live);
+    const latest = related.filter((fact) => fact.latest);
+    const indexes = indexesOf(latest, { replicas: desiredTaskCount(job), related });
+    return new Map([...indexes].map((index) => [index, undefined]));
+  }
   return new Map(Array.from({ length: desiredTaskCount(job) }, (_, index) => [index, undefined]));
 }
 

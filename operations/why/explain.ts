@@ -1,9 +1,21 @@
 /**
  * Chooses the explanation that applies to an object's current state. Used by `gantry why` and the dashboard.
  */
-import { HorizontalPodAutoscaler, Job, NodePool, Reservation } from '../../api/kinds/resources.ts';
-import { conditionOf } from '../../api/meta/conditions.ts';
-import { keyOf } from '../../api/meta/object-meta.ts';
+import {
+  BatchJob,
+  DaemonSet,
+  Deployment,
+  HorizontalPodAutoscaler,
+  Job,
+  NodePool,
+  ReplicaSet,
+  ReplicationController,
+  Reservation,
+  type Resource,
+  StatefulSet,
+} from '../../api/kinds/resources.ts';
+import { type Condition, conditionOf } from '../../api/meta/conditions.ts';
+import { type KubeObject, keyOf } from '../../api/meta/object-meta.ts';
 import { autoscalerLines, autoscalersOf } from '../jobs/autoscalers.ts';
 import { scaleLines } from '../jobs/scale-reason.ts';
 import { findTask, isTaskKind, type ObjectReference } from '../objects/task-name.ts';
@@ -22,6 +34,8 @@ interface AutoscalerExplanation {
 interface ReplicaFailureExplanation {
   type: 'ReplicaFailure';
   job: string;
+  /** The kind of the Kubernetes workload that `job` names. Unset for a Gantry Job. */
+  kind?: string;
   message: string;
 }
 
@@ -92,11 +106,37 @@ export async function explain(object: ObjectReference, request: ExplainRequest):
   if (onNote && kind !== undefined && !isTaskKind(kind))
     for (const autoscaler of await autoscalersOf(client, { group, kind, namespace, name }))
       onNote(explainAutoscaler(autoscaler, clock.now()));
+  const refused = await explainRefusedPods(object, request);
+  if (refused) return refused;
   const job = kind === Job.kind ? await findJob(name, request) : undefined;
   const explanation =
     (job && (await explainJob(job, request))) ??
     (await explainTask({ namespace, name: await findTask(object, request, phases) }, request));
   return { ...explanation, replicaFailure: job && replicaFailureOf(job) };
+}
+
+type Workload = KubeObject & { status: { conditions?: Condition[] } };
+const workloads: readonly Resource<Workload>[] = [
+  Deployment,
+  ReplicaSet,
+  ReplicationController,
+  StatefulSet,
+  DaemonSet,
+  BatchJob,
+];
+
+/** Explains a Kubernetes workload whose pods cannot be created. Returns undefined for any other object. */
+async function explainRefusedPods(
+  { group, kind, name }: ObjectReference,
+  { client, namespace }: ExplainRequest,
+): Promise<ReplicaFailureExplanation | undefined> {
+  const resource = workloads.find((one) => one.kind === kind && one.group === group);
+  if (!resource) return undefined;
+  const workload = await client.get(resource, { namespace, name });
+  const cause = replicaFailureOf(workload);
+  if (cause === undefined) return undefined;
+  const message = `cannot create its pods: ${cause}`;
+  return { type: 'ReplicaFailure', job: keyOf(workload), kind: resource.kind, message };
 }
 
 function explainAutoscaler(autoscaler: HorizontalPodAutoscaler, nowMs: number): AutoscalerExplanation {
@@ -141,7 +181,7 @@ async function explainJob(
   return undefined;
 }
 
-function replicaFailureOf(job: Job): string | undefined {
-  const condition = conditionOf(job.status.conditions, 'ReplicaFailure');
+function replicaFailureOf({ status }: Workload): string | undefined {
+  const condition = conditionOf(status.conditions, 'ReplicaFailure');
   return condition?.status === 'True' ? (condition.message ?? condition.reason) : undefined;
 }

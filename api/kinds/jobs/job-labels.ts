@@ -33,6 +33,12 @@ export const promotedTemplateAnnotation = 'gantry.dev/promoted-template';
  */
 export const followedAnnotation = 'gantry.dev/followed-settings';
 
+/**
+ * Annotation on a job that runs the pods of Kubernetes workloads. It lists the workloads that were deleted
+ * with `--cascade=orphan`, separated by commas. The job neither replaces nor deletes their pods.
+ */
+export const orphanedAnnotation = 'gantry.dev/orphaned';
+
 /** Annotation on the jobs of a CronJob and on their tasks: the scheduled time of the run. */
 export const scheduledAtAnnotation = 'gantry.dev/scheduled-at';
 

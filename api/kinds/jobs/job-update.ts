@@ -6,6 +6,7 @@ import {
   count,
   flag,
   intOrPercent,
+  list,
   oneOf,
   optional,
   templateMetadata,
@@ -28,12 +29,26 @@ const keepShape = closedObject(
       'The task index at which the job is partitioned. Tasks with a lower index are created from spec.update.keep.template, typically the previous version. All other tasks are created from spec.template.',
     ),
     template: templateShape,
+    onDelete: optional(
+      flag(
+        'If true, a running task with a lower index is not replaced, whatever its template. It gets keep.template only when it is deleted or replaced for another reason.',
+      ),
+    ),
   },
   {
     description:
       'Partitions an update, similar to the partition of a StatefulSet. Tasks with an index lower than keep.below use keep.template, so changes to spec.template do not affect them.',
   },
 );
+
+const replicaSetShape = closedObject({
+  name: text('The name of the ReplicaSet.'),
+  uid: text('The UID of the ReplicaSet.'),
+  replicas: count('The number of tasks to run for the ReplicaSet.', { maximum: 100_000 }),
+  template: optional(templateShape),
+});
+
+export type JobReplicaSet = Static<typeof replicaSetShape>;
 
 export const updateShape = closedObject(
   {
@@ -88,7 +103,19 @@ export const updateShape = closedObject(
         'The only allowed value is "settings", which starts a rolling update whenever a ConfigMap or Secret that the template references changes. If unset, such changes do not start an update.',
       ),
     ),
+    paused: optional(
+      flag(
+        'If true, a rolling update stops replacing tasks, and its progress deadline does not apply. New tasks still get the current template.',
+      ),
+    ),
     keep: optional(keepShape),
+    replicaSets: optional(
+      list(
+        replicaSetShape,
+        'The ReplicaSets whose pods this job runs, and the number of tasks for each. An entry without a template uses spec.template. The ReplicaSet controller sets this field.',
+        { maxItems: 1000 },
+      ),
+    ),
   },
   { description: 'The rolling update strategy: how tasks are replaced when the template changes.' },
 );
@@ -99,19 +126,27 @@ interface WithTemplates {
 }
 
 /** Returns each task template of a job together with its field path. */
-export function templatesOf({ template, update: { keep } }: WithTemplates) {
-  const own = { template, path: 'spec.template' };
-  return keep ? [own, { template: keep.template, path: 'spec.update.keep.template' }] : [own];
+export function templatesOf({ template, update: { keep, replicaSets = [] } }: WithTemplates) {
+  return [
+    { template, path: 'spec.template' },
+    ...(keep ? [{ template: keep.template, path: 'spec.update.keep.template' }] : []),
+    ...replicaSets.flatMap(({ template }, at) =>
+      template ? [{ template, path: `spec.update.replicaSets[${at}].template` }] : [],
+    ),
+  ];
 }
 
 interface Updated {
   type: string;
   update: Static<typeof updateShape>;
   runPolicy: string;
+  identity?: object;
+  scale?: object;
 }
 
-export function updateCauses({ type, update, runPolicy }: Updated): Cause[] {
-  const causes: Cause[] = [];
+export function updateCauses(spec: Updated): Cause[] {
+  const { type, update, runPolicy } = spec;
+  const causes = replicaSetCauses(spec);
   if (isZero(update.maxUnavailable) && isZero(update.maxSurge)) {
     causes.push({
       field: 'spec.update',
@@ -138,6 +173,21 @@ export function updateCauses({ type, update, runPolicy }: Updated): Cause[] {
     });
   }
   return causes;
+}
+
+function replicaSetCauses({ type, update, runPolicy, identity, scale }: Updated): Cause[] {
+  const { replicaSets, canary, keep, autoRevert } = update;
+  if (!replicaSets) return [];
+  const field = 'spec.update.replicaSets';
+  if (type !== 'Service' || runPolicy === 'AtMostOnce' || identity || scale || canary || keep || autoRevert) {
+    const message =
+      'may be set only in a Service job without identity, scale, runPolicy AtMostOnce, update.canary, update.keep and update.autoRevert';
+    return [{ field, message }];
+  }
+  if (replicaSets.reduce((sum, { replicas }) => sum + replicas, 0) > 200_000)
+    return [{ field, message: 'must not have more than 200000 replicas in total' }];
+  const isUnique = new Set(replicaSets.map(({ name }) => name)).size === replicaSets.length;
+  return isUnique ? [] : [{ field, message: 'must not list a ReplicaSet twice' }];
 }
 
 function isZero(value: number | string): boolean {

@@ -9,6 +9,7 @@ import type { Cause } from '../../meta/api-error.ts';
 import { dnsLabelError } from '../../meta/names.ts';
 import { closedObject, count, list, oneOf, optional, stringMap, text, withDefault } from '../shapes.ts';
 import { claimSpecCauses, claimSpecShape } from '../storage/persistent-volume-claim.ts';
+import { orphanedWorkloads } from './orphaned-pods.ts';
 
 const retention = (when: string) =>
   withDefault(
@@ -91,7 +92,7 @@ const maxNameLength = 57;
 
 interface Identified {
   /** The job's metadata. It is unset when a job template is validated, because the job has no name yet. */
-  metadata?: { name: string };
+  metadata?: { name: string; annotations?: Record<string, string> };
   spec: { identity?: Identity; update: { maxSurge: number | string } };
 }
 
@@ -101,7 +102,11 @@ export function identityCauses({ metadata, spec }: Identified, old?: Identified)
   const add = (field: string, message: string): void => {
     causes.push({ field, message });
   };
-  if (old && !isDeepStrictEqual(immutableFields(identity), immutableFields(old.spec.identity)))
+  // To change the claim templates of a StatefulSet, users delete it with --cascade=orphan and create it again.
+  const isAdopted = old?.metadata !== undefined && orphanedWorkloads({ metadata: old.metadata }).length > 0;
+  const fixed = (one: Identity | undefined): unknown =>
+    one && [one.name, isAdopted ? [] : (one.volumeClaimTemplates ?? [])];
+  if (old && !isDeepStrictEqual(fixed(identity), fixed(old.spec.identity)))
     add(
       'spec.identity',
       'only firstIndex, order and claimRetention may be changed; create a new job to change other fields',
@@ -116,10 +121,6 @@ export function identityCauses({ metadata, spec }: Identified, old?: Identified)
       'must be 0 when spec.identity is set, because a task and its replacement have the same name and cannot exist at the same time',
     );
   return [...causes, ...claimTemplateCauses(identity.volumeClaimTemplates, 'spec.identity')];
-}
-
-function immutableFields(identity: Identity | undefined): unknown {
-  return identity && [identity.name, identity.volumeClaimTemplates ?? []];
 }
 
 export function claimTemplateCauses(templates: Identity['volumeClaimTemplates'] = [], path: string): Cause[] {

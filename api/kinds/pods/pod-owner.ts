@@ -26,7 +26,7 @@ export function workloadAnnotationValue({
 }
 
 export function shownOwners(metadata: Metadata): Pick<Metadata, 'ownerReferences'> {
-  const workload = workloadOf(metadata);
+  const workload = annotatedWorkload(metadata);
   if (!metadata.ownerReferences || !workload) return {};
   return {
     ownerReferences: metadata.ownerReferences.map((owner) =>
@@ -41,7 +41,7 @@ export function shownOwners(metadata: Metadata): Pick<Metadata, 'ownerReferences
  * the workload is replaced with the reference to that Job. `before` is the metadata of the stored task.
  */
 export function storedOwners(metadata: Metadata, before: Metadata = {}): Pick<Metadata, 'ownerReferences'> {
-  const workload = workloadOf(before);
+  const workload = annotatedWorkload(before);
   const job = before.ownerReferences?.find(({ controller }) => controller);
   if (!metadata.ownerReferences || !workload || !job) return {};
   return {
@@ -54,7 +54,9 @@ export function storedOwners(metadata: Metadata, before: Metadata = {}): Pick<Me
  * Any user can write this annotation, so the value may be malformed. In that case the function returns
  * undefined.
  */
-function workloadOf({ annotations }: Metadata): Omit<OwnerReference, 'controller'> | undefined {
+export function annotatedWorkload({
+  annotations,
+}: Pick<Metadata, 'annotations'>): Omit<OwnerReference, 'controller'> | undefined {
   const [apiVersion, kind, name, uid, ...more] = annotations?.[workloadAnnotation]?.split(' ') ?? [];
   return apiVersion && kind && name && uid && more.length === 0 ? { apiVersion, kind, name, uid } : undefined;
 }

@@ -15,6 +15,7 @@ import {
 import type { Job } from '../../../api/kinds/resources.ts';
 import { deleteActiveTasks, remove, removeLost } from '../deletions.ts';
 import { type Action, type DeleteTask, earlier, type Plan } from '../plan.ts';
+import { inOrderOfKeeping } from '../scale-down-order.ts';
 import { dueRetries, emptySlot, nextAttempt, type Slot, slotsOf } from '../slots.ts';
 import type { TaskFacts } from '../task-facts.ts';
 import { type BatchProgress, batchProgress, outcomeOf, retryPolicy } from './batch-progress.ts';
@@ -84,11 +85,8 @@ function leftovers(slots: ReadonlyMap<number, Slot>, isOpen: IndexTest): DeleteT
  * scale-down: the indexes that should be kept come first.
  */
 function runningSlots(slots: ReadonlyMap<number, Slot>, isOpen: IndexTest): Slot[] {
-  const started = ({ live }: Slot): number =>
-    Number(live.some(({ task }) => task.status.phase === 'Running'));
-  return [...slots.values()]
-    .filter(({ index, live }) => live.length > 0 && isOpen(index))
-    .sort((left, right) => started(right) - started(left) || left.index - right.index);
+  const tasks = [...slots.values()].flatMap(({ index, live }) => (isOpen(index) ? live.slice(0, 1) : []));
+  return inOrderOfKeeping(tasks, []).flatMap(({ index }) => slots.get(index) ?? []);
 }
 
 function startable(job: Job, slots: ReadonlyMap<number, Slot>, progress: BatchProgress): Slot[] {

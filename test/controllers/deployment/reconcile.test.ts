@@ -4,25 +4,28 @@
  */
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import {
+  ConfigMap,
   Deployment,
   Job,
+  Namespace,
   ReplicaSet,
   ReplicationController,
   ResourceQuota,
   Task,
 } from '../../../api/kinds/resources.ts';
 import { conditionOf } from '../../../api/meta/conditions.ts';
-import { controllerOf, type KubeObject } from '../../../api/meta/object-meta.ts';
+import { controllerOf, type KubeObject, ownerReference } from '../../../api/meta/object-meta.ts';
 import type { ControllerRuntime } from '../../../client/runtime.ts';
+import { settle } from '../../../client/testing/until.ts';
 import type { TestCluster } from '../../../cluster/testing/test-cluster.ts';
 import { deploymentController } from '../../../controllers/deployment/reconcile.ts';
+import { targetNodeOf } from '../../../controllers/job/node-fit.ts';
 import {
   replicaSetController,
   replicationControllerController,
-} from '../../../controllers/deployment/replica-set.ts';
-import { targetNodeOf } from '../../../controllers/job/node-fit.ts';
+} from '../../../controllers/replica-set/reconcile.ts';
 import { lastWrite } from '../last-write.ts';
-import { WorkloadCluster } from '../workloads/workload-cluster.ts';
+import { WorkloadCluster, workloadCollectors } from '../workloads/workload-cluster.ts';
 
 const namespace = 'default';
 const key = { namespace, name: 'web' };
@@ -38,6 +41,7 @@ beforeEach(async () => {
     deploymentController(),
     replicaSetController(),
     replicationControllerController(),
+    ...workloadCollectors(),
   );
   ({ cluster, runtime } = workloads);
 });
@@ -79,6 +83,19 @@ const settled = (reason: string): Promise<Deployment> =>
     },
     { stepMs: 100, limitMs: 900_000 },
   );
+
+const uids = async () => (await pods()).map(({ metadata }) => metadata.uid);
+const quiet = () => settle(cluster.clock, [runtime], { quietMs: 1000 });
+/** Runs the node agents until nothing changes, and returns the images of the pods. */
+async function steadyImages() {
+  for (let before = ''; ; ) {
+    await quiet();
+    const now = JSON.stringify(await pods());
+    if (now === before) return imagesOf(await pods());
+    before = now;
+    await runPods();
+  }
+}
 
 const versions = async (): Promise<[string, string, number, number][]> =>
   (await cluster.client.list(ReplicaSet, { namespace })).items
@@ -204,16 +221,7 @@ test('a recreated Deployment adopts what an orphaning delete left, and its pods 
   await create();
   await settled('NewReplicaSetAvailable');
   const before = (await pods()).map(({ metadata }) => metadata.uid);
-  const [set] = (await cluster.client.list(ReplicaSet, { namespace })).items;
   await cluster.client.delete(Deployment, key, { propagationPolicy: 'Orphan' });
-  // Remove the owner references and finalizers, as the garbage collector would.
-  const orphaned = {
-    type: 'merge',
-    body: { metadata: { ownerReferences: null, finalizers: null } },
-  } as const;
-  await cluster.client.patch(Job, key, orphaned);
-  await cluster.client.patch(ReplicaSet, { namespace, name: set?.metadata.name ?? '' }, orphaned);
-  await cluster.client.patch(Deployment, key, orphaned).catch(() => {});
   await cluster.until(async () => (await cluster.client.list(Deployment, { namespace })).items.length === 0);
   await create();
   await settled('NewReplicaSetAvailable');
@@ -225,12 +233,7 @@ test.each(['web', 'web.example'])(
   async (name) => {
     await create('v1', {}, name);
     await cluster.until(async () => (await pods()).length === 3);
-    const [set] = (await cluster.client.list(ReplicaSet, { namespace })).items;
-    const [job] = (await cluster.client.list(Job, { namespace })).items;
     await cluster.client.delete(Deployment, { namespace, name }, { propagationPolicy: 'Orphan' });
-    const orphaned = { type: 'merge', body: { metadata: { ownerReferences: null } } } as const;
-    await cluster.client.patch(Job, { namespace, name: job?.metadata.name ?? '' }, orphaned);
-    await cluster.client.patch(ReplicaSet, { namespace, name: set?.metadata.name ?? '' }, orphaned);
     await cluster.settle([runtime]);
     expect(await pods()).toHaveLength(3);
   },
@@ -398,15 +401,14 @@ test('an existing ReplicaSet is adopted as the old revision, and its pods are re
   expect(controllerOf(earlier)).toMatchObject({ kind: 'Deployment', name: 'web' });
 });
 
-test("an existing ReplicaSet with the Deployment's template is deleted once its pods are gone", async () => {
+test("an existing ReplicaSet with the Deployment's template becomes the current one, and keeps its pods", async () => {
   await createExistingReplicaSet('v1', 2);
+  await cluster.until(async () => (await pods()).length === 2);
+  const before = await uids();
   await create('v1', { strategy: { type: 'Recreate' } });
   await settled('NewReplicaSetAvailable');
-  await cluster.until(async () => {
-    await runPods();
-    return (await versions()).length === 1;
-  });
-  expect(imagesOf(await pods())).toEqual(['v1', 'v1', 'v1']);
+  expect(await versions()).toEqual([['1', 'v1', 3, 3]]);
+  expect(await uids()).toEqual(expect.arrayContaining(before));
 });
 
 test('scaling a Deployment during a stuck rollout scales old and new pods proportionally', async () => {
@@ -427,4 +429,129 @@ test('scaling a Deployment during a stuck rollout scales old and new pods propor
     'v1 20',
     'broken 13',
   ]);
+});
+
+const slowly = { strategy: { rollingUpdate: { maxSurge: 1, maxUnavailable: 0 } } };
+
+test('with strategy Recreate, no new pod is created while an old one is terminating', async () => {
+  await create('v1', { strategy: { type: 'Recreate' } });
+  await settled('NewReplicaSetAvailable');
+  await setImage('v2');
+  await quiet();
+  await cluster.endTasks('web-0-0', 'web-1-0');
+  await quiet();
+  expect(imagesOf(await pods())).toEqual(['v1']);
+  expect(await steadyImages()).toEqual(['v2', 'v2', 'v2']);
+});
+
+test('pausing stops a rollout that is under way', async () => {
+  await create('v1', slowly);
+  await settled('NewReplicaSetAvailable');
+  await setImage('v2');
+  await quiet();
+  await patch({ paused: true });
+  expect(await steadyImages()).toEqual(['v1', 'v1', 'v1', 'v2']);
+  await cluster.clock.advance(3_600_000);
+  const job = await cluster.client.get(Job, key);
+  expect(conditionOf(job.status.conditions, 'Progressing')?.status).toBe('True');
+  await patch({ paused: false });
+  expect(await steadyImages()).toEqual(['v2', 'v2', 'v2']);
+});
+
+test('a pod that is deleted during a stuck rollout is replaced by one of the same revision', async () => {
+  await create('v1', slowly);
+  await settled('NewReplicaSetAvailable');
+  await setImage('broken');
+  await quiet();
+  await cluster.client.delete(Task, { namespace, name: 'web-1-0' });
+  expect(await steadyImages()).toEqual(['broken', 'v1', 'v1', 'v1']);
+});
+
+test('a rollout leaves the job with the indexes 0 to replicas-1', async () => {
+  await create();
+  await settled('NewReplicaSetAvailable');
+  await setImage('v2');
+  await steadyImages();
+  expect((await pods()).map(({ spec }) => `${spec.job} ${spec.index}`)).toEqual(['web 0', 'web 1', 'web 2']);
+  const { status } = await cluster.client.get(Job, key);
+  expect(conditionOf(status.conditions, 'Progressing')?.reason).toBe('NewTasksAvailable');
+});
+
+test('a scale-down removes unready pods first, then those with the lowest deletion cost', async () => {
+  const { client } = cluster;
+  await create();
+  await settled('NewReplicaSetAvailable');
+  const status = { conditions: [{ type: 'Ready', status: 'False' }] };
+  const unready = { type: 'merge', body: { status } } as const;
+  await client.patch(Task, { namespace, name: 'web-0-0' }, unready, { subresource: 'status' });
+  const annotations = { 'controller.kubernetes.io/pod-deletion-cost': '100' };
+  await client.patch(
+    Task,
+    { namespace, name: 'web-2-0' },
+    { type: 'merge', body: { metadata: { annotations } } },
+  );
+  const namesAt = async (replicas: number) => {
+    await patch({ replicas });
+    await steadyImages();
+    return (await pods()).map(({ metadata }) => metadata.name);
+  };
+  expect(await namesAt(2)).toEqual(['web-1-0', 'web-2-0']);
+  expect(await namesAt(1)).toEqual(['web-2-0']);
+  expect(await namesAt(2)).toEqual(['web-0-0', 'web-2-0']);
+});
+
+test('a ReplicaSet that another controller owns gets pods, and new pods get its latest template', async () => {
+  const { client } = cluster;
+  const owner = await client.create(ConfigMap, { metadata: { namespace, name: 'rollout' } });
+  const { metadata } = await createExistingReplicaSet('v1', 0);
+  const change = (body: Record<string, unknown>) =>
+    client.patch(ReplicaSet, metadata, { type: 'merge', body });
+  await change({ metadata: { ownerReferences: [ownerReference(owner)] }, spec: { replicas: 2 } });
+  expect(await steadyImages()).toEqual(['v1', 'v1']);
+  await change({
+    spec: { replicas: 3, template: { spec: { containers: [{ name: 'main', image: 'v2' }] } } },
+  });
+  expect(await steadyImages()).toEqual(['v1', 'v1', 'v2']);
+});
+
+test.each([
+  ['Background', false],
+  ['Orphan', true],
+] as const)(
+  'deleting the ReplicaSet of a Deployment (%s) keeps its pods: %s',
+  async (propagationPolicy, keeps) => {
+    await create();
+    await settled('NewReplicaSetAvailable');
+    const before = await uids();
+    const [set] = (await cluster.client.list(ReplicaSet, { namespace })).items;
+    await cluster.client.delete(ReplicaSet, set!.metadata, { propagationPolicy });
+    expect(await steadyImages()).toEqual(['v1', 'v1', 'v1']);
+    expect((await uids()).filter((uid) => before.includes(uid))).toEqual(keeps ? before : []);
+  },
+);
+
+test('a Deployment with another name adopts orphaned ReplicaSets, and deleting it deletes their pods', async () => {
+  await create();
+  await settled('NewReplicaSetAvailable');
+  const before = await uids();
+  await cluster.client.delete(Deployment, key, { propagationPolicy: 'Orphan' });
+  await quiet();
+  await create('v1', {}, 'shop');
+  await steadyImages();
+  expect(await uids()).toEqual(before);
+  await cluster.client.delete(Deployment, { namespace, name: 'shop' });
+  expect(await steadyImages()).toEqual([]);
+  expect((await cluster.client.list(Job, { namespace })).items).toEqual([]);
+});
+
+test('a Deployment leaves the ReplicaSets and pods of another namespace alone', async () => {
+  const { client } = cluster;
+  await client.create(Namespace, { metadata: { name: 'other' } });
+  const { spec } = await createExistingReplicaSet('v1', 0);
+  const metadata = { namespace: 'other', name: 'earlier', labels: { app: 'web' } };
+  await client.create(ReplicaSet, { metadata, spec: { ...spec, replicas: 1 } });
+  await create('v2');
+  expect(await steadyImages()).toEqual(['v2', 'v2', 'v2']);
+  expect(controllerOf(await client.get(ReplicaSet, metadata))).toBeUndefined();
+  expect((await client.list(Task, { namespace: 'other' })).items).toHaveLength(1);
 });

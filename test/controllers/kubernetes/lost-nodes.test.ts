@@ -71,7 +71,6 @@ const scenarios: readonly LossScenario[] = [
   },
   {
     name: 'a DaemonSet leaves its pod there',
-    differs: 'a silent node is wanted here all the same; there it is not, and its pod counts as misscheduled',
     run: async (stage) => {
       await stage.create('DaemonSet', 'web', { spec: { selector, template: template('runs') } });
       await stage.until('DaemonSet', 'web', { numberAvailable: 3 });

@@ -166,6 +166,18 @@ test('a new template is rolled out from the highest ordinal down, and a broken o
   expect(await imagesByName()).toEqual({ 'db-0': 'v1', 'db-1': 'v1', 'db-2': 'v1' });
 });
 
+test('raising the partition does not roll back the pods that are already updated', async () => {
+  await create();
+  await settled();
+  await patch({ updateStrategy: { rollingUpdate: { partition: 2 } } });
+  await setImage('v2');
+  await until((set) => set.status.updatedReplicas === 1 && set.status.readyReplicas === 3);
+  await patch({ updateStrategy: { rollingUpdate: { partition: 3 } } });
+  await cluster.settle([runtime]);
+  await runPods();
+  expect(await imagesByName()).toEqual({ 'db-0': 'v1', 'db-1': 'v1', 'db-2': 'v2' });
+});
+
 test('pods below the partition keep their version, also when they are replaced', async () => {
   await create();
   await settled();

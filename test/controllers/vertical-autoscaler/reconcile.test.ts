@@ -16,6 +16,7 @@ import {
 import { conditionOf } from '../../../api/meta/conditions.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
 import { deploymentController } from '../../../controllers/deployment/reconcile.ts';
+import { replicaSetController } from '../../../controllers/replica-set/reconcile.ts';
 import { verticalAutoscalerController } from '../../../controllers/vertical-autoscaler/reconcile.ts';
 import { WorkloadCluster } from '../workloads/workload-cluster.ts';
 
@@ -23,7 +24,11 @@ const metadata = { namespace: 'default', name: 'web' };
 
 let own: WorkloadCluster;
 beforeEach(async () => {
-  own = await WorkloadCluster.start(verticalAutoscalerController(), deploymentController());
+  own = await WorkloadCluster.start(
+    verticalAutoscalerController(),
+    deploymentController(),
+    replicaSetController(),
+  );
 });
 afterEach(() => own.stop());
 

@@ -3,17 +3,29 @@
  * broken.
  */
 
-import { Node, Task } from '../../../api/kinds/resources.ts';
+import { names } from '../../../api/kinds/names.ts';
+import { Node, resource, Task } from '../../../api/kinds/resources.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
 import type { ControllerDefinition } from '../../../client/controller.ts';
 import { ControllerRuntime } from '../../../client/runtime.ts';
 import { type TestCluster, testCluster } from '../../../cluster/testing/test-cluster.ts';
+import { garbageCollectors } from '../../../controllers/garbage-collector/garbage-collector.ts';
 import { targetNodeOf } from '../../../controllers/job/node-fit.ts';
 import { jobController } from '../../../controllers/job/reconcile.ts';
 import { silentLogger } from '../../../lib/logger.ts';
 
 const namespace = 'default';
-const controllers = { name: 'system:gantry-controllers', groups: ['system:gantry', 'system:authenticated'] };
+export const controllersUser = {
+  name: 'system:gantry-controllers',
+  groups: ['system:gantry', 'system:authenticated'],
+};
+
+/** Garbage collectors for the workload kinds and what they own. */
+export function workloadCollectors(): ControllerDefinition[] {
+  const { Deployment, ReplicaSet, StatefulSet, DaemonSet, BatchJob, ControllerRevision, Job } = names;
+  const kinds = [Deployment, ReplicaSet, StatefulSet, DaemonSet, BatchJob, ControllerRevision, Job];
+  return garbageCollectors([...kinds, names.Task, names.PersistentVolumeClaim].map((kind) => resource(kind)));
+}
 
 export class WorkloadCluster {
   readonly cluster: TestCluster;
@@ -28,7 +40,7 @@ export class WorkloadCluster {
   static async start(...definitions: ControllerDefinition[]): Promise<WorkloadCluster> {
     const cluster = await testCluster();
     const { clock, random } = cluster;
-    const client = cluster.clientAs(controllers);
+    const client = cluster.clientAs(controllersUser);
     const runtime = new ControllerRuntime({ logger: silentLogger, client, clock, random, component: 'test' });
     for (const definition of [...definitions, jobController()]) runtime.add(definition);
     const started = new WorkloadCluster(cluster, runtime);

@@ -1,0 +1,169 @@
+/** Keeps the entry of a ReplicaSet in its Gantry Job up to date: creates, adopts, changes and removes it. */
+import type { JobReplicaSet } from '../../api/kinds/jobs/job-update.ts';
+import { orphanedWorkloads, withOrphaned } from '../../api/kinds/jobs/orphaned-pods.ts';
+import { Deployment, Job, Node, ReplicaSet, type Resource, Task } from '../../api/kinds/resources.ts';
+import { type ApiError, undefinedIfNotFound } from '../../api/meta/api-error.ts';
+import { controllerOf, type KubeObject, ownerReference, splitKey } from '../../api/meta/object-meta.ts';
+import type { ReconcileContext } from '../../client/controller.ts';
+import { currentReplicaSet } from '../deployment/revisions.ts';
+import { ignoringChanges } from '../ignoring-changes.ts';
+import { deleteJob } from '../job/act.ts';
+import { replicaSetNamed, workloadNameOf } from '../job/replica-sets.ts';
+import { factsOf } from '../job/task-facts.ts';
+import { mayAdopt, type Owner } from '../workloads/adoption.ts';
+import { jobNamesOf } from '../workloads/job-of.ts';
+import { syncJob } from '../workloads/owned.ts';
+import { onlyOn } from '../workloads/owner-events.ts';
+import { allNodesSupportNetworks } from '../workloads/related-objects.ts';
+import { adoptedPodsOf } from './adopted-pods.ts';
+import { desiredJobSpec, isUpToDate, templateOf, type Wanted, withoutReplicaSet } from './desired-job.ts';
+import { deploymentOf, indexKeyOf, jobOf, type Replicated, workloadIndex } from './lookup.ts';
+
+interface Sync {
+  resource: Resource<KubeObject>;
+  set: Replicated;
+  job: Job | undefined;
+  /** The number of pods that the job should run for the set. */
+  replicas: number;
+}
+
+export interface Synced {
+  /** Whether the job controller has acted on the set's present spec. */
+  isObserved: boolean;
+  refusal?: ApiError | undefined;
+}
+
+export async function syncEntry(sync: Sync, context: ReconcileContext): Promise<Synced> {
+  const { resource, set, job, replicas } = sync;
+  const { cache, client } = context;
+  const { name } = set.metadata;
+  const deployment = deploymentOf(set, context);
+  const siblings = deployment ? cache(ReplicaSet).ownedBy(deployment) : [];
+  const isCurrent = deployment !== undefined && currentReplicaSet(deployment, siblings) === set;
+  const entries = job ? entriesOf(job, context) : [];
+  const isListed = entries.some((entry) => entry.name === name);
+  const isObserved = job?.status.observedGeneration === job?.metadata.generation;
+  if (!isListed && replicas === 0 && !isCurrent) return { isObserved };
+  const holder = job && controllerOf(job);
+  const owner = holder ? undefined : ownerFor(sync, context);
+  if (!job && !owner) return { isObserved: false };
+  // The pods of a deleted ReplicaSet of the same name must be deleted first, or this one would inherit them.
+  if (job && !isListed && hasLivePods(job, name, context)) return { isObserved: false };
+  const ownerUid = holder?.uid ?? owner?.object.metadata.uid;
+  const isShared = deployment !== undefined && ownerUid === deployment.metadata.uid;
+  const wanted: Wanted = {
+    set,
+    replicas,
+    isCurrent,
+    isOwnJob: ownerUid === set.metadata.uid,
+    deployment: isShared ? { object: deployment, otherPods: podsOutside(job, siblings, context) } : undefined,
+    haveNetworks: allNodesSupportNetworks(cache(Node).list()),
+  };
+  const spec = desiredJobSpec(job, entries, wanted);
+  const isOrphaned = job !== undefined && orphanedWorkloads(job).includes(name);
+  if (job && !owner && !isOrphaned && isUpToDate(job, spec)) return { isObserved };
+  for (const adopter of [owner, isOrphaned ? { resource, object: set } : undefined])
+    if (adopter && !(await mayAdopt(adopter, client))) return { isObserved: false };
+  const adopted = job && owner ? withOwner(job, owner.object) : job;
+  const target = { job: adopted && withOrphaned(adopted, name, false), spec };
+  // The event for a refused job belongs on the ReplicaSet, and on the Deployment that the user created.
+  const events = onlyOn(deployment ? [set, deployment] : [set], context.events);
+  const refusal = await syncJob(job || !owner ? set : owner.object, target, { client, events });
+  // A rebuilt template may differ from the stored one only by defaults. The write then changes nothing and
+  // causes no watch event, so do not wait for one.
+  return { isObserved: refusal !== undefined || wanted.isOwnJob, refusal };
+}
+
+/** Returns the object that should own the set's job, which has no owner or does not exist yet. */
+function ownerFor({ resource, set, job }: Sync, context: ReconcileContext): Owner | undefined {
+  const holder = controllerOf(set);
+  const jobNames: string[] = jobNamesOf({ kind: set.kind, name: set.metadata.name });
+  const isOfDeployment = holder?.kind === Deployment.kind && holder.apiVersion === Deployment.apiVersion;
+  if (job ? jobNames.includes(job.metadata.name) : !isOfDeployment) return { resource, object: set };
+  const deployment = deploymentOf(set, context);
+  if (!deployment || deployment.metadata.deletionTimestamp !== undefined) return undefined;
+  return context.cache(Job).ownedBy(deployment).length === 0
+    ? { resource: Deployment, object: deployment }
+    : undefined;
+}
+
+function withOwner(job: Job, owner: KubeObject): Job {
+  const ownerReferences = [...(job.metadata.ownerReferences ?? []), ownerReference(owner)];
+  return { ...job, metadata: { ...job.metadata, ownerReferences } };
+}
+
+/** Counts the pods of a Deployment's ReplicaSets that do not run in the Deployment's job. */
+function podsOutside(job: Job | undefined, sets: readonly ReplicaSet[], context: ReconcileContext): number {
+  const outside = (set: ReplicaSet): number =>
+    jobOf(set, context) === job
+      ? Math.min(set.spec.replicas, adoptedPodsOf(set, context).length)
+      : set.spec.replicas;
+  return sets.reduce((sum, set) => sum + (set.spec.replicas > 0 ? outside(set) : 0), 0);
+}
+
+function hasLivePods(job: Job, name: string, { cache }: ReconcileContext): boolean {
+  return cache(Task)
+    .ownedBy(job)
+    .some((task) => workloadNameOf(task) === name && task.metadata.deletionTimestamp === undefined);
+}
+
+/**
+ * Returns the job's entries. A job from an earlier release has none, and may be in the middle of a rollout.
+ * Its entries are derived from its pods, so that no pod is replaced.
+ */
+function entriesOf(job: Job, { cache, clock }: ReconcileContext): JobReplicaSet[] {
+  if (job.spec.update.replicaSets) return job.spec.update.replicaSets;
+  const current = workloadNameOf(job.spec.template) ?? '';
+  const counts = new Map([[current, 0]]);
+  for (const { task, live } of factsOf(job, cache(Task).ownedBy(job), clock.now())) {
+    const name = workloadNameOf(task) ?? '';
+    if (live) counts.set(name, (counts.get(name) ?? 0) + 1);
+  }
+  const haveNetworks = allNodesSupportNetworks(cache(Node).list());
+  return [...counts].reverse().flatMap(([name, replicas]): JobReplicaSet[] => {
+    const set = cache(ReplicaSet).get({ namespace: job.metadata.namespace, name });
+    const entry = { name, uid: set?.metadata.uid ?? '', replicas };
+    if (name === current) return [entry];
+    return set ? [{ ...entry, template: templateOf(set, undefined, haveNetworks) }] : [];
+  });
+}
+
+/**
+ * Removes the entries of a deleted ReplicaSet with the key `context.key`, which makes the job delete its pods.
+ * The entry of an orphaned ReplicaSet stays until its last pod is gone. Returns whether there were any.
+ */
+export async function removeDeletedEntries(
+  resource: Resource<KubeObject>,
+  context: ReconcileContext,
+): Promise<boolean> {
+  const { cache, client, key } = context;
+  const { name } = splitKey(key);
+  const cachedUid = cache(resource).get(key)?.metadata.uid;
+  const stale = cache(Job)
+    .by(workloadIndex, indexKeyOf(resource.kind, key))
+    .filter((job) => {
+      const entry = replicaSetNamed(job, name);
+      if (!entry || entry.uid === cachedUid) return false;
+      if (!orphanedWorkloads(job).includes(name)) return true;
+      return (
+        !cachedUid &&
+        !cache(Task)
+          .ownedBy(job)
+          .some((task) => workloadNameOf(task) === name)
+      );
+    });
+  if (stale.length === 0) return false;
+  // The cache may have the job's new entry before it has the new ReplicaSet.
+  const live = await client.get(resource, splitKey(key)).catch(undefinedIfNotFound);
+  for (const job of stale) {
+    if (replicaSetNamed(job, name)?.uid === live?.metadata.uid) continue;
+    const spec = withoutReplicaSet(job, name);
+    const isUnused = spec.update.replicaSets?.length === 0 && controllerOf(job)?.kind !== Deployment.kind;
+    await ignoringChanges(() =>
+      isUnused
+        ? deleteJob(job, client, Job)
+        : client.update(Job, { ...withOrphaned(job, name, false), spec }),
+    );
+  }
+  return true;
+}
