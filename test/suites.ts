@@ -15,7 +15,7 @@ const kitsThatStartPrograms = [
   'test/kit/kubectl.ts',
   'test/kit/registry.ts',
   'test/controllers/ingress/proxy.ts',
-  'test/controllers/kubernetes/compared-cluster.ts',
+  'test/controllers/kubernetes/controller-manager.ts',
 ];
 
 /** These start programs without a kit, or spend many seconds on random inputs, simulations or cryptography. */

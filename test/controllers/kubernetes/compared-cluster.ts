@@ -2,11 +2,6 @@
  * A cluster whose workloads are managed either by Gantry's controllers or by the real
  * kube-controller-manager. The API server, the scheduler and everything else are Gantry's in both cases.
  */
-import { type ChildProcess, spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { Node } from '../../../api/kinds/resources.ts';
 import { openMemoryStore } from '../../../api/store/memory-store.ts';
 import type { Client } from '../../../client/client.ts';
@@ -14,13 +9,13 @@ import { ControllerRuntime } from '../../../client/runtime.ts';
 import { sleep, systemClock } from '../../../lib/clock.ts';
 import { silentLogger } from '../../../lib/logger.ts';
 import { Scheduler } from '../../../scheduler/scheduler.ts';
-import { admin, ControlPlane } from '../control-plane.ts';
+import { ControlPlane } from '../control-plane.ts';
 import { simulatedAgents } from './agents.ts';
+import { startControllerManager } from './controller-manager.ts';
 import { usageOf } from './usage.ts';
 
 export type ControllerImplementation = 'gantry' | 'kubernetes';
 
-const program = 'kube-controller-manager';
 /** Maps the name of each of Gantry's workload controllers to the name of its Kubernetes counterpart. */
 const workloadControllerNames: Record<string, string> = {
   deployment: 'deployment',
@@ -52,13 +47,11 @@ export class ComparedCluster {
   readonly #plane: ControlPlane;
   readonly #abort = new AbortController();
   readonly #ended: Promise<unknown>[] = [];
-  readonly #directory: string;
-  #manager: ChildProcess | undefined;
+  #stopManager: (() => Promise<void>) | undefined;
   readonly #silent = new Set<string>();
 
-  private constructor(plane: ControlPlane, directory: string) {
+  private constructor(plane: ControlPlane) {
     this.#plane = plane;
-    this.#directory = directory;
     this.client = plane.client;
   }
 
@@ -71,24 +64,17 @@ export class ComparedCluster {
   ): Promise<ComparedCluster> {
     let client: Client | undefined;
     const nodeClient = usageOf(() => client);
-    const cluster = new ComparedCluster(
-      await ControlPlane.start(openMemoryStore(), { nodeClient }),
-      await mkdtemp(join(tmpdir(), 'gantry-workloads-')),
-    );
+    const cluster = new ComparedCluster(await ControlPlane.start(openMemoryStore(), { nodeClient }));
     client = cluster.client;
     await cluster.#start(keeper, losesNodes);
     return cluster;
   }
 
   async stop(): Promise<void> {
-    if (this.#manager) {
-      this.#manager.kill('SIGKILL');
-      await once(this.#manager, 'exit');
-    }
+    await this.#stopManager?.();
     this.#abort.abort();
     await Promise.all(this.#ended);
     await this.#plane.stop();
-    await rm(this.#directory, { recursive: true, force: true });
   }
 
   /** Makes a node unreachable: it stops renewing its lease and reporting its pods. */
@@ -134,20 +120,11 @@ export class ComparedCluster {
     if (keeper === 'gantry') return this.#plane.startControllers();
     const theirs = { ...workloadControllerNames, ...(losesNodes ? nodeControllerNames : {}) };
     this.#plane.startControllers(undefined, { isChosen: (name) => !(name in theirs) });
-    const kubeconfig = join(this.#directory, 'kubeconfig');
-    await this.#plane.listen(kubeconfig, admin);
-    const flags = [
-      `--kubeconfig=${kubeconfig}`,
+    this.#stopManager = await startControllerManager(this.#plane, [
       `--controllers=${Object.values(theirs).join(',')}`,
       `--node-monitor-grace-period=${unreachableAfterSeconds}s`,
       '--node-monitor-period=1s',
-      '--use-service-account-credentials=false',
-      '--leader-elect=false',
-      '--secure-port=0',
-      '--kube-api-qps=1000',
-      '--kube-api-burst=1000',
-    ];
-    this.#manager = spawn(program, flags, { stdio: 'ignore', cwd: this.#directory });
+    ]);
   }
 
   async #renew(nodes: readonly string[], signal: AbortSignal): Promise<void> {

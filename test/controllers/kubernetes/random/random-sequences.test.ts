@@ -1,0 +1,158 @@
+/**
+ * A differential test. It runs seeded random sequences of operations on a workload, once with Gantry's
+ * controllers and once with the real kube-controller-manager, and compares the two after every step.
+ *
+ * Gantry's side has a virtual clock, so the test knows when its controllers are done. It then waits for
+ * Kubernetes to reach the same state. GANTRY_SEEDS selects other sequences, such as `0-999` or `17,42`.
+ */
+import { isDeepStrictEqual } from 'node:util';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { parseRanges } from '../../../../api/kinds/jobs/index-ranges.ts';
+import { settle } from '../../../../client/testing/until.ts';
+import { batchJobController } from '../../../../controllers/batch-job/reconcile.ts';
+import { daemonSetController } from '../../../../controllers/daemon-set/reconcile.ts';
+import { deploymentController } from '../../../../controllers/deployment/reconcile.ts';
+import { replicaSetController } from '../../../../controllers/replica-set/reconcile.ts';
+import { statefulSetController } from '../../../../controllers/stateful-set/reconcile.ts';
+import { sleep, systemClock } from '../../../../lib/clock.ts';
+import { patience } from '../../../kit/eventually.ts';
+import { needs, program } from '../../../kit/prerequisites.ts';
+import { ControlPlane } from '../../control-plane.ts';
+import { controllersUser, WorkloadCluster, workloadCollectors } from '../../workloads/workload-cluster.ts';
+import { startControllerManager } from '../controller-manager.ts';
+import { type Operation, sequenceOf } from './sequence.ts';
+import { Side } from './side.ts';
+import { eventsOf, imageOf, isReady, type Loose } from './snapshot.ts';
+
+const seeds = [...parseRanges(process.env['GANTRY_SEEDS'] ?? '0-9', Number.POSITIVE_INFINITY)];
+const timeoutMs = Number(process.env['GANTRY_STEP_TIMEOUT_MS'] ?? patience.timeout);
+
+describe('random sequences of operations', needs(program('kube-controller-manager')), () => {
+  let plane: ControlPlane;
+  let stopManager: () => Promise<void>;
+  beforeAll(async () => {
+    plane = await ControlPlane.start();
+    stopManager = await startControllerManager(plane, [
+      '--controllers=deployment,replicaset,statefulset,daemonset,job,garbagecollector',
+      // Gantry always honours maxUnavailable of a StatefulSet.
+      '--feature-gates=MaxUnavailableStatefulSet=true',
+    ]);
+  });
+  afterAll(async () => {
+    await stopManager();
+    await plane.stop();
+  });
+
+  it.concurrent.each(seeds.map((seed) => [seed, sequenceOf(seed).kind] as const))(
+    'sequence %i leaves a %s as in Kubernetes',
+    async (seed) => {
+      const gantry = await WorkloadCluster.start(
+        deploymentController(),
+        replicaSetController(),
+        statefulSetController(),
+        daemonSetController(),
+        batchJobController,
+        ...workloadCollectors(),
+      );
+      try {
+        await compare(seed, gantry, plane);
+      } finally {
+        await gantry.stop();
+      }
+    },
+    600_000,
+  );
+});
+
+async function compare(
+  seed: number,
+  { cluster, runtime }: WorkloadCluster,
+  plane: ControlPlane,
+): Promise<void> {
+  const { kind, spec, operations } = sequenceOf(seed);
+  const namespace = `s${seed}`;
+  const { client, clock } = cluster;
+  const ours = new Side({ client, system: cluster.clientAs(controllersUser), clock, namespace, kind });
+  const system = plane.controllersClient();
+  const theirs = new Side({ client: plane.client, system, clock: systemClock, namespace, kind });
+  const log = [`${kind} ${JSON.stringify(spec)}`];
+  const surges = kind === 'DaemonSet' && JSON.stringify(spec).includes('maxSurge');
+  const orderedKind = kind === 'Deployment' ? 'ReplicaSet' : surges ? 'Pod' : undefined;
+  let state: string[] = [];
+
+  const step = async (what: string, act: (side: Side) => Promise<unknown>): Promise<boolean> => {
+    const before = state;
+    await act(ours);
+    await settle(clock, [runtime], { quietMs: 1000, stepMs: 50 });
+    state = await ours.snapshot();
+    await act(theirs);
+    const found = await waitFor(state, async () => {
+      if (kind === 'StatefulSet') await replaceBrokenPods(theirs);
+      return theirs.snapshot();
+    });
+    const change = [
+      ...before.filter((line) => !state.includes(line)).map((line) => `    - ${line}`),
+      ...state.filter((line) => !before.includes(line)).map((line) => `    + ${line}`),
+    ];
+    log.push(what, ...change);
+    expect(state, log.join('\n')).toEqual(found);
+    return !isDeepStrictEqual(before, state);
+  };
+  const perform = (operation: Exclude<Operation, { type: 'run' }>) =>
+    step(JSON.stringify(operation), async (side) => {
+      if (side === theirs && orderedKind) await passCreationSecond(theirs, orderedKind);
+      await side.perform(operation);
+    });
+
+  try {
+    await step('create', (side) => side.create(spec));
+    for (const operation of operations) {
+      // Kubernetes picks the nodes for surge pods at random, so they must not differ by terminating pods.
+      if (surges && ['update', 'undo'].includes(operation.type)) await perform({ type: 'stopPods' });
+      if (operation.type !== 'run') await perform(operation);
+      else while ((await perform({ type: 'stopPods' })) || (await perform({ type: 'startPods' })));
+      if (operation.type === 'loseNode') await step('remove the node', (side) => side.removeLostNode());
+    }
+    // Gantry records more events, for example those of a Deployment's pods on the Deployment itself.
+    const events = await eventsOf(client, namespace);
+    const expected = (await eventsOf(plane.client, namespace)).filter((line) => line.startsWith('Normal'));
+    expect(events, log.join('\n')).toEqual(expect.arrayContaining(expected));
+    expect(events.filter((line) => line.startsWith('Warning') && !line.includes('BackoffLimit'))).toEqual([]);
+  } finally {
+    await theirs.destroy();
+  }
+}
+
+/** Polls until `read` returns `wanted` or the timeout expires, and returns the last result. */
+async function waitFor(wanted: string[], read: () => Promise<string[]>): Promise<string[]> {
+  const startMs = systemClock.monotonicMs();
+  for (;;) {
+    const found = await read();
+    const waitedMs = systemClock.monotonicMs() - startMs;
+    if (isDeepStrictEqual(found, wanted) || waitedMs > timeoutMs) return found;
+    await sleep(systemClock, Math.min(500, 30 + waitedMs / 3));
+  }
+}
+
+/** Kubernetes orders objects that were created in the same second by their generated names. Avoid that tie. */
+async function passCreationSecond(side: Side, kind: 'ReplicaSet' | 'Pod'): Promise<void> {
+  const times = (await side.list(kind)).map(({ metadata }) => Date.parse(metadata.creationTimestamp));
+  await sleep(systemClock, Math.max(0, Math.max(0, ...times) + 1000 - systemClock.now()));
+}
+
+/**
+ * A documented difference: during a rolling update of a StatefulSet, Gantry replaces outdated pods that are not
+ * ready. The Kubernetes manual tells users to delete those pods themselves, so do that.
+ */
+async function replaceBrokenPods(side: Side): Promise<void> {
+  const [set] = await side.list('StatefulSet');
+  const { type, rollingUpdate } = set?.spec.updateStrategy ?? {};
+  if (type !== 'RollingUpdate' || set.status.observedGeneration !== set.metadata.generation) return;
+  const isBroken = (pod: Loose) => {
+    const ordinal = Number(pod.metadata.labels['apps.kubernetes.io/pod-index']);
+    const isCovered = ordinal >= rollingUpdate.partition && ordinal < set.spec.replicas;
+    const isKnownUnready = !isReady(pod) && pod.status.phase !== 'Unknown';
+    return isCovered && isKnownUnready && imageOf(pod) !== imageOf(set) && !pod.metadata.deletionTimestamp;
+  };
+  for (const pod of (await side.list('Pod')).filter(isBroken)) await side.deletePod(pod);
+}
