@@ -21,7 +21,7 @@ import { storeKey } from '../objects/keys.ts';
 import { encodeObject } from '../objects/object-bytes.ts';
 import { stampObject } from '../objects/object-lifecycle.ts';
 import { diskResource, type NodeSpace } from '../writes/allocation.ts';
-import { bytesOf, localVolume } from '../writes/local-volume.ts';
+import { bytesOf, localVolume } from '../../kinds/storage/local-volume.ts';
 
 type ClaimBackend = Pick<Backend, 'writes' | 'cache' | 'clock' | 'random'>;
 

@@ -14,7 +14,7 @@ import type { AnyObject } from '../../meta/object-meta.ts';
 import type { CachedObject } from '../objects/cached-object.ts';
 import { kindId } from '../objects/keys.ts';
 import { type Allocation, holdsAllocation, withoutTask, withoutVolume } from './allocation.ts';
-import { nodeThatHolds } from './local-volume.ts';
+import { nodeThatHolds } from '../../kinds/storage/local-volume.ts';
 
 export interface AllocationEdit {
   node: string;

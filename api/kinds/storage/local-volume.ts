@@ -3,10 +3,10 @@
  * first task that uses the claim. This module also reports how much disk space volumes occupy. Pure
  * functions.
  */
-import { apiVersionOf, names } from '../../kinds/names.ts';
-import type { PersistentVolume } from '../../kinds/storage/persistent-volume.ts';
-import type { PersistentVolumeClaim } from '../../kinds/storage/persistent-volume-claim.ts';
-import type { StorageClass } from '../../kinds/storage/storage-class.ts';
+import { apiVersionOf, names } from '../names.ts';
+import type { PersistentVolume } from './persistent-volume.ts';
+import type { PersistentVolumeClaim } from './persistent-volume-claim.ts';
+import type { StorageClass } from './storage-class.ts';
 import {
   affinityTo,
   isProvisioned,
@@ -15,7 +15,7 @@ import {
   nodeOfVolume,
   provisionedByAnnotation,
   volumeProtection,
-} from '../../kinds/storage/volume-names.ts';
+} from './volume-names.ts';
 import { resourceAmounts } from '../../meta/quantity.ts';
 
 /**
