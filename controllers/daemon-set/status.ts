@@ -1,8 +1,10 @@
 /** Computes the status of a DaemonSet from its pods and the cluster's nodes. Pure functions. */
+
+import { nodeFit } from '../../api/kinds/jobs/node-fit.ts';
 import { tolerates } from '../../api/kinds/nodes/node-match.ts';
 import { taints } from '../../api/kinds/nodes/taints.ts';
 import type { DaemonSet, Node } from '../../api/kinds/resources.ts';
-import { nodeFit, targetNodeOf } from '../job/node-fit.ts';
+import { targetNodeOf } from '../job/node-fit.ts';
 import type { TaskFacts } from '../job/task-facts.ts';
 import { revisionLabel } from '../workloads/job-of.ts';
 

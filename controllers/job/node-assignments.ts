@@ -2,9 +2,11 @@
  * Assigns the indexes of a PerNode job to nodes. A node keeps its index while it has tasks, and a new node
  * gets the lowest free index. The result depends only on the given tasks and nodes. Pure functions.
  */
+
+import { nodeFit } from '../../api/kinds/jobs/node-fit.ts';
 import type { Job, Node } from '../../api/kinds/resources.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';
-import { nodeFit, targetNodeOf } from './node-fit.ts';
+import { targetNodeOf } from './node-fit.ts';
 import type { TaskFacts } from './task-facts.ts';
 
 export interface NodeAssignments {

@@ -11,7 +11,7 @@
  * The decisions use an in-memory copy of the cluster, which informers keep up to date. If there are no node
  * pools, the autoscaler keeps no such copy and does nothing.
  */
-import { Node, NodePool, PersistentVolume, Task } from '../../api/kinds/resources.ts';
+import { Job, Node, NodePool, PersistentVolume, Task } from '../../api/kinds/resources.ts';
 import { nodeWithDataOf } from '../../api/kinds/storage/volume-names.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
@@ -144,12 +144,14 @@ export class AutoscalerLoop {
     const nodes = informers.find(({ resource }) => resource.kind === Node.kind)?.cache.list() as Node[];
     const volumes =
       informers.find(({ resource }) => resource.kind === PersistentVolume.kind)?.cache.list() ?? [];
+    const jobs = informers.find(({ resource }) => resource.kind === Job.kind)?.cache.list() as Job[];
     const withData = new Set(
       (volumes as PersistentVolume[]).flatMap((volume) => nodeWithDataOf(volume) ?? []),
     );
     const pools = objects.map((pool) =>
       poolOf(pool, {
         nodes,
+        jobs,
         withData,
         lastDecision: this.#lastDecisions.get(pool.metadata.name),
         nowMs,

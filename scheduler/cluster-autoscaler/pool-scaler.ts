@@ -17,6 +17,7 @@ import type { SchedulingTask } from '../core/snapshot/scheduling-task.ts';
 import type { ClusterCopy } from './cluster-copy.ts';
 import { type Supply, simulatedNode } from './demand.ts';
 import { DrainSimulation } from './drain-simulation.ts';
+import { leftBeside } from './new-machine.ts';
 import { PendingMachines } from './pending-machines.ts';
 import { PlacementSimulation } from './placement-simulation.ts';
 import type { Pool, PoolDecision } from './pool.ts';
@@ -135,25 +136,26 @@ export class PoolScaler {
    * existing and already requested machines count against the pool's maximum size.
    */
   #supplyOf(pool: Pool): Supply {
-    const machine = { ...pool.machine, allocatable: this.#allocatableOf(pool) };
+    const empty = this.#machineOf(pool);
+    const machine = { ...empty, allocatable: leftBeside(pool.perNodeJobs ?? [], empty.allocatable) };
     const all = pool.nodes.length + this.#arrivals.count(pool.name);
     return { pool: pool.name, machine, cost: pool.cost, atMost: Math.max(0, pool.max - all) };
   }
 
   /**
-   * Returns a new machine's allocatable resources. The pool's machine template does not account for resources
+   * Returns a new, empty machine of the pool. The pool's machine template does not account for resources
    * reserved for the system, so each amount is capped at what an existing node of the pool reports.
    */
-  #allocatableOf({ machine, nodes }: Pool): Pool['machine']['allocatable'] {
+  #machineOf({ machine, nodes }: Pool): Pool['machine'] {
     const facts = nodes
       .map(({ name }) => this.#fork.facts(name))
       .find((one) => one?.ready && one.allocatable['cpu']);
-    if (!facts) return machine.allocatable;
+    if (!facts) return machine;
     const real = Object.entries(machine.allocatable).map(([resource, amount]) => [
       resource,
       Math.min(amount, facts.allocatable[resource] ?? 0),
     ]);
-    return Object.fromEntries(real) as typeof machine.allocatable;
+    return { ...machine, allocatable: Object.fromEntries(real), provisionsVolumes: facts.provisionsVolumes };
   }
 
   #decide(

@@ -1,10 +1,10 @@
 /** The autoscaler's view of a node pool: its configured limits and its current nodes. */
 
-import { templateNode } from '../../api/kinds/autoscaling/pool-template.ts';
 import { poolLabel } from '../../api/kinds/nodes/node-labels.ts';
-import type { Node, NodePool } from '../../api/kinds/resources.ts';
+import type { Job, Node, NodePool } from '../../api/kinds/resources.ts';
 import { durationMs } from '../../lib/duration.ts';
 import { type NodeFacts, nodeFacts } from '../core/snapshot/node-facts.ts';
+import { newMachine, perNodeJobsOn } from './new-machine.ts';
 
 export interface Pool {
   name: string;
@@ -13,6 +13,8 @@ export interface Pool {
    * is a placeholder.
    */
   machine: NodeFacts;
+  /** The PerNode jobs that start a task on each new machine, which leaves less for pending tasks. */
+  perNodeJobs?: readonly Job[];
   /** The cost of one machine relative to the machines of other pools. Always positive. */
   cost: number;
   min: number;
@@ -65,6 +67,7 @@ const leastCost = 1e-6;
 
 export interface PoolObservation {
   nodes: readonly Node[];
+  jobs?: readonly Job[];
   /** The names of the nodes that hold the only copy of a volume. */
   withData?: ReadonlySet<string>;
   /** The autoscaler's last decision for this pool. It may not have been written to the API server yet. */
@@ -76,7 +79,7 @@ export interface PoolObservation {
 
 export function poolOf(
   pool: NodePool,
-  { nodes, withData, lastDecision, nowMs, monotonicMs }: PoolObservation,
+  { nodes, jobs = [], withData, lastDecision, nowMs, monotonicMs }: PoolObservation,
 ): Pool {
   const { metadata, spec, status } = pool;
   // Do not remove a node that holds volume data. A volume may have been provisioned on the node after it was
@@ -90,9 +93,11 @@ export function poolOf(
       labels?.[poolLabel] === metadata.name && (leaving.includes(name) || !given.has(name)),
   );
   const outage = outageOf(pool, nowMs);
+  const machine = newMachine(pool, metadata.name);
   return {
     name: metadata.name,
-    machine: nodeFacts(templateNode(pool, metadata.name)),
+    machine: nodeFacts(machine),
+    perNodeJobs: perNodeJobsOn(machine, jobs),
     cost: Math.max(leastCost, spec.cost),
     min: spec.min,
     max: spec.max,

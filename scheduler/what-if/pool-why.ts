@@ -4,9 +4,11 @@
  */
 
 import { desiredNodeCount } from '../../api/kinds/autoscaling/pool-size.ts';
-import { templateNode } from '../../api/kinds/autoscaling/pool-template.ts';
-import type { NodePool, Task } from '../../api/kinds/resources.ts';
+import type { Job, Node, NodePool, Task } from '../../api/kinds/resources.ts';
 import { affectsClusterAutoscaling } from '../../api/kinds/scheduling/priority-bands.ts';
+import { keyOf } from '../../api/meta/object-meta.ts';
+import { resourceAmounts } from '../../api/meta/quantity.ts';
+import { leftBeside, newMachine, perNodeJobsOn } from '../cluster-autoscaler/new-machine.ts';
 import { outageOf } from '../cluster-autoscaler/pool.ts';
 import { formatNameList } from './name-list.ts';
 import { WhatIfCluster } from './what-if-cluster.ts';
@@ -22,7 +24,7 @@ export function whyNoMachine(
   if (task.spec.priority !== undefined && !affectsClusterAutoscaling(task.spec.priority))
     return 'best-effort tasks use only spare capacity and do not trigger a node pool scale-up';
   const helpful = all.filter((pool) => wouldHelp(cluster, task, pool));
-  if (helpful.length === 0) return `no node pool can run this task: ${lacksOf(task, all)}`;
+  if (helpful.length === 0) return `no node pool can run this task: ${lacksOf(cluster, task, all)}`;
   const coming = helpful.find(({ status }) => status.arriving > 0);
   if (coming)
     return `waiting for a new machine from node pool "${coming.metadata.name}"${sinceOf(coming, nowMs)}`;
@@ -30,10 +32,10 @@ export function whyNoMachine(
 }
 
 /** Lists why the task does not fit each pool's machines, grouping pools that have the same reason. */
-function lacksOf(task: Task, pools: readonly NodePool[]): string {
+function lacksOf(cluster: WhatIfCluster, task: Task, pools: readonly NodePool[]): string {
   const byLack = new Map<string, string[]>();
   for (const pool of pools) {
-    const lack = lackOf(task, pool);
+    const lack = lackOf(cluster, task, pool);
     byLack.set(lack, [...(byLack.get(lack) ?? []), pool.metadata.name]);
   }
   return [...byLack].map(([lack, names]) => `${formatNameList(names)} (${lack})`).join('; ');
@@ -59,20 +61,37 @@ function isFull(pool: NodePool): boolean {
   return desiredNodeCount(pool) >= pool.spec.max;
 }
 
-function sampleOf(pool: NodePool) {
-  return templateNode(pool, `machine of pool ${pool.metadata.name}`);
+/** Returns a new machine of the pool: empty, and with only the resources that the PerNode jobs leave. */
+function sampleOf({ objects }: WhatIfCluster, pool: NodePool): { empty: Node; left: Node; jobs: Job[] } {
+  const empty = newMachine(pool, `machine of pool ${pool.metadata.name}`);
+  const jobs = perNodeJobsOn(empty, objects.jobs ?? []);
+  const amounts = Object.entries(leftBeside(jobs, resourceAmounts(empty.status.allocatable)));
+  const allocatable = Object.fromEntries(
+    amounts.map(([name, amount]) => [name, `${amount}${name === 'cpu' ? 'm' : ''}`]),
+  );
+  return { empty, left: { ...empty, status: { ...empty.status, allocatable } }, jobs };
 }
 
 function wouldHelp(cluster: WhatIfCluster, task: Task, pool: NodePool): boolean {
-  return cluster.decide(task, [{ nodes: [sampleOf(pool)] }]).node !== undefined;
+  return cluster.decide(task, [{ nodes: [sampleOf(cluster, pool).left] }]).node !== undefined;
 }
 
-/** Returns the reason why the task cannot run on a new, empty machine of the pool. */
-function lackOf(task: Task, pool: NodePool): string {
-  const decision = new WhatIfCluster([sampleOf(pool)], []).decide(task);
-  if (decision.node !== undefined)
-    return "the task's pod affinity, anti-affinity or topology spread constraints prevent it from running on a new machine";
-  return decision.explanation.rejected.map(({ reason }) => reason).join(', ');
+/** Returns the reason why the task cannot run on a new machine of the pool. */
+function lackOf(cluster: WhatIfCluster, task: Task, pool: NodePool): string {
+  const { claims } = cluster.objects;
+  const lackOn = (node: Node): string | undefined => {
+    const decision = new WhatIfCluster([node], [], claims ? { claims } : {}).decide(task);
+    return decision.node === undefined
+      ? decision.explanation.rejected.map(({ reason }) => reason).join(', ')
+      : undefined;
+  };
+  const { empty, left, jobs } = sampleOf(cluster, pool);
+  const own = lackOn(empty);
+  if (own !== undefined) return own;
+  const beside = lackOn(left);
+  return beside === undefined
+    ? "the task's pod affinity, anti-affinity or topology spread constraints prevent it from running on a new machine"
+    : `${beside} beside the DaemonSets and PerNode jobs on each machine: ${formatNameList(jobs.map(keyOf))}`;
 }
 
 function sinceOf({ status: { machines = [] } }: NodePool, nowMs: number): string {

@@ -41,6 +41,8 @@ export class WhatIfCluster {
   readonly tasks: readonly Task[];
   /** The tasks that have terminated. */
   readonly finished: readonly Task[];
+  /** The cluster's objects other than nodes and tasks. */
+  readonly objects: Omit<ClusterObjects, 'nodes'>;
   readonly #state = new ClusterState(() => {});
   readonly #nodesByName: ReadonlyMap<string, Node>;
   readonly #profile: Profile;
@@ -51,6 +53,7 @@ export class WhatIfCluster {
     { profile = new Profile(), ...objects }: Omit<ClusterObjects, 'nodes'> & { profile?: Profile } = {},
   ) {
     this.nodes = nodes;
+    this.objects = objects;
     this.tasks = tasks.filter(({ spec, status }) => spec.nodeName !== undefined && !isTerminal(status.phase));
     this.finished = tasks.filter(({ status }) => isTerminal(status.phase));
     this.#nodesByName = new Map(nodes.map((node) => [node.metadata.name, node]));

@@ -27,7 +27,7 @@ const templateShape = closedObject(
     memory: quantity('The allocatable memory of each machine.'),
     resources: withDefault(
       quantities(
-        'Other allocatable resources of each machine, such as ephemeral-storage or nvidia.com/gpu. The pods resource defaults to 110.',
+        'Other allocatable resources of each machine, such as ephemeral-storage or nvidia.com/gpu. The pods resource defaults to 110. Without ephemeral-storage, the autoscaler assumes that the disk is large enough.',
       ),
       {},
     ),

@@ -25,7 +25,7 @@ export function templateNode(pool: NodePool, machine: string): Node {
     kind: names.Node.kind,
     metadata: {
       name: machine,
-      labels: { [hostnameLabel]: machine, ...templateLabels(pool, machine) },
+      labels: { [hostnameLabel]: machine, 'kubernetes.io/os': 'linux', ...templateLabels(pool, machine) },
     },
     spec: { taints: [...pool.spec.template.taints] },
     status: {

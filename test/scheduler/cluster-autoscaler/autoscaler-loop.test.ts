@@ -3,7 +3,7 @@
  * machines.
  */
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { Event, NodePool } from '../../../api/kinds/resources.ts';
+import { Event, NodePool, PersistentVolumeClaim } from '../../../api/kinds/resources.ts';
 import { SchedulerCluster } from '../scheduler-cluster.ts';
 
 let cell: SchedulerCluster;
@@ -58,4 +58,35 @@ it("the autoscaler evaluates a cluster's first pool within seconds, without wait
   await createPool('big', { template: { cpu: '64', memory: '8Gi', resources: {}, labels: {}, taints: [] } });
   await statusBecomes('big', { wanted: 1 });
   expect(clock.monotonicMs() - madeMs).toBeLessThan(3000);
+});
+
+it('a task with a new claim scales up a pool whose template states no disk', async () => {
+  cell.startScheduler();
+  await cell.cluster.client.create(PersistentVolumeClaim, {
+    metadata: { namespace: 'default', name: 'data' },
+    spec: { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '10Gi' } } },
+  });
+  await cell.createTask('db', {
+    volumes: [{ name: 'data', persistentVolumeClaim: { claimName: 'data' } }],
+    priorityClassName: 'batch',
+  });
+  await createPool('big');
+  await statusBecomes('big', { wanted: 1 });
+});
+
+it('a pool is not scaled up for a task that does not fit beside the PerNode jobs', async () => {
+  cell.startScheduler();
+  const containers = [{ name: 'main', command: ['true'], resources: { requests: { cpu: '2' } } }];
+  const nodeSelector = { 'kubernetes.io/os': 'linux' };
+  await cell.createJob('agent', { type: 'PerNode', template: { spec: { nodeSelector, containers } } });
+  for (const [name, cpu] of Object.entries({ large: '3', left: '2', right: '2' }))
+    await cell.createTask(name, { requests: { cpu }, priorityClassName: 'batch' });
+  await createPool('big');
+  await statusBecomes('big', { wanted: 2 });
+  const awaiting = async (): Promise<unknown[]> =>
+    (await cell.cluster.client.list(Event)).items.flatMap(({ reason, involvedObject }) =>
+      reason === 'MachineAwaited' ? involvedObject.name : [],
+    );
+  await cell.cluster.until(async () => (await awaiting()).length >= 2);
+  expect((await awaiting()).sort()).toEqual(['left', 'right']);
 });

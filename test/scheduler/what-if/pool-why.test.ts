@@ -1,6 +1,6 @@
 /** Tests the explanation of what node pools can do for an unschedulable task. */
 import { describe, expect, it } from 'vitest';
-import type { NodePool } from '../../../api/kinds/resources.ts';
+import type { Job, NodePool, PersistentVolumeClaim, StorageClass } from '../../../api/kinds/resources.ts';
 import { whyNoMachine } from '../../../scheduler/what-if/pool-why.ts';
 import { WhatIfCluster } from '../../../scheduler/what-if/what-if-cluster.ts';
 import { nodeOf, taskOf } from '../core-cluster.ts';
@@ -53,6 +53,42 @@ describe('the explanation for an unschedulable task', () => {
     );
     expect(why('8', pools)).toMatch(
       /^node pool "p7" can run this task and will start provisioning[^;]*(;[^;]*; raise spec\.max){2}; 97 more node pools could run this task$/,
+    );
+  });
+
+  it('names the PerNode jobs that leave too little of a new machine', () => {
+    const perNode = (name: string, nodeSelector = {}) => {
+      const template = { spec: taskOf(name, { requests: { cpu: '600m' }, nodeSelector }).spec };
+      return {
+        metadata: { namespace: 'default', name },
+        spec: { type: 'PerNode', template },
+      } as unknown as Job;
+    };
+    const cell = new WhatIfCluster([], [], { jobs: [perNode('agent'), perNode('gpu', { gpu: 'yes' })] });
+    const of = (cpu: string) =>
+      whyNoMachine(cell, taskOf('t', { requests: { cpu } }), { pools: [poolOf('small', '1')], nowMs });
+    expect(of('400m')).toMatch(/^node pool "small" can run this task/);
+    expect(of('401m')).toBe(
+      'no node pool can run this task: small (insufficient cpu beside the DaemonSets and PerNode jobs on each machine: default/agent)',
+    );
+  });
+
+  it("counts a new claim against the disk in the pool's template", () => {
+    const spec = { accessModes: [], resources: { requests: { storage: '2Gi' } }, storageClassName: 'local' };
+    const claim = { kind: 'PersistentVolumeClaim', metadata: { namespace: 'default', name: 'data' }, spec };
+    const local = { kind: 'StorageClass', metadata: { name: 'local' }, provisioner: 'gantry.dev/local' };
+    const claims = {
+      claims: [claim as unknown as PersistentVolumeClaim],
+      volumes: [],
+      classes: [local as StorageClass],
+    };
+    const task = taskOf('t', { volumes: [{ name: 'data', persistentVolumeClaim: { claimName: 'data' } }] });
+    const pool = poolOf('small', '1');
+    const answer = () => whyNoMachine(new WhatIfCluster([], [], { claims }), task, { pools: [pool], nowMs });
+    expect(answer()).toMatch(/^node pool "small" can run this task/);
+    pool.spec.template.resources = { 'ephemeral-storage': '1Gi' };
+    expect(answer()).toBe(
+      'no node pool can run this task: small (insufficient ephemeral-storage for volumes)',
     );
   });
 
