@@ -15,29 +15,29 @@ interface ClaimListeners {
 }
 
 export class ClusterClaims {
-  readonly #table: ClaimTable;
+  readonly table: ClaimTable;
   readonly #listeners: ClaimListeners;
 
   constructor(table: ClaimTable, listeners: ClaimListeners) {
-    this.#table = table;
+    this.table = table;
     this.#listeners = listeners;
   }
 
   setClaim(claim: PersistentVolumeClaim, isDeleted = false): void {
-    if (isDeleted) this.#table.removeClaim(claim);
-    else this.#table.setClaim(claim);
+    if (isDeleted) this.table.removeClaim(claim);
+    else this.table.setClaim(claim);
     this.#listeners.onEvent({ type: 'ClaimChanged', claim: keyOf(claim) });
   }
 
   setVolume(volume: PersistentVolume, isDeleted = false): void {
-    const claim = isDeleted ? this.#table.removeVolume(volume) : this.#table.setVolume(volume);
+    const claim = isDeleted ? this.table.removeVolume(volume) : this.table.setVolume(volume);
     if (claim !== undefined) this.#listeners.onEvent({ type: 'ClaimChanged', claim });
     if (isDeleted) this.#listeners.onFree(nodeOfVolume(volume) ?? '');
   }
 
   setStorageClass(storageClass: StorageClass, isDeleted = false): void {
-    if (isDeleted) this.#table.removeClass(storageClass);
-    else this.#table.setClass(storageClass);
+    if (isDeleted) this.table.removeClass(storageClass);
+    else this.table.setClass(storageClass);
     this.#listeners.onEvent({ type: 'ClaimChanged', claim: undefined });
   }
 }

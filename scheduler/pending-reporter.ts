@@ -146,7 +146,8 @@ export class PendingReporter {
     // Do not record an event for a task that has a scheduling gate, because the task is being held back on
     // purpose.
     if (reason === 'SchedulingGated') return;
-    if (reason === 'Preempting') events.record(task, { type: 'Normal', reason, message });
+    if (reason === 'Preempting' || reason === 'WaitingForVolume')
+      events.record(task, { type: 'Normal', reason, message });
     else events.record(task, { type: 'Warning', reason: 'FailedScheduling', message });
   }
 

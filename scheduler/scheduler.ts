@@ -34,6 +34,7 @@ import { recorded } from './recording.ts';
 import { SchedulerCore } from './scheduler-core.ts';
 import type { PluginFailure } from './user-plugins/isolated-plugin.ts';
 import type { UserPlugins } from './user-plugins/load-plugins.ts';
+import { provisioningMessage, VolumeProvisioning } from './volume-provisioning.ts';
 
 const component = 'gantry-scheduler';
 
@@ -109,6 +110,7 @@ interface Term {
   reporter: PendingReporter;
   loop: Loop;
   committer: PlanCommitter;
+  volumes: VolumeProvisioning;
   /**
    * The cluster autoscaler. Only the default scheduler runs it, so that each node pool has a single decision
    * maker.
@@ -243,6 +245,7 @@ export class Scheduler {
     await ended;
     this.#term = undefined;
     await Promise.all([term.loop.stop(), term.pools?.stop()]);
+    await term.volumes.stop();
     await term.committer.whenIdle();
     await term.reporter.stop();
     await Promise.all([term.events.stop(), term.warnings.stop()]);
@@ -268,6 +271,15 @@ export class Scheduler {
           onEvicted: ({ queued, preemption }) => reporter.nominated(queued.task.key, preemption.node),
           onEvictionFailed: (displacement, error) => this.#evictionFailed(term, displacement, error),
         },
+      }),
+      volumes: new VolumeProvisioning({
+        client,
+        clock,
+        claims: this.#core.state.claims.table,
+        tasks: this.#tasks.cache,
+        onWaiting: (placed, claims) => this.#waitsForVolume(term, placed, claims),
+        onReady: (placed) => term.committer.commit(placed, []),
+        onFailed: (placed, error) => this.#bindFailed(term, placed, error),
       }),
       loop: new Loop({
         name: 'scheduler',
@@ -306,8 +318,18 @@ export class Scheduler {
         'scheduler plugin failed; the task will be retried',
       );
     if (refused.length > 0) term.pools?.runSoon();
-    term.committer.commit(placed, displacements);
+    term.committer.commit(term.volumes.holdBack(placed), displacements);
+    term.volumes.preempt(displacements);
     return this.#core.idleMs(flushMs);
+  }
+
+  #waitsForVolume({ reporter }: Term, { queued: { task }, node }: Placed, claims: readonly string[]): void {
+    reporter.report(task.key, task.uid, {
+      reason: 'WaitingForVolume',
+      message: provisioningMessage(claims, node),
+      total: this.#core.state.snapshot.nodeCount,
+      rejected: [],
+    });
   }
 
   #bound({ events, reporter }: Term, placed: Placed): void {

@@ -9,12 +9,16 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { PersistentVolume, PersistentVolumeClaim } from '../../api/kinds/resources.ts';
 import {
+  bindCompletedAnnotation,
   claimProtection,
   isDataMissing,
+  isExternalProvisioner,
   localVolumeFinalizer,
   nodeOfVolume,
+  provisionedByAnnotation,
   volumeProtection,
 } from '../../api/kinds/storage/volume-names.ts';
+import { decideProvisioning, type ProvisioningAction, type ProvisioningFacts } from './provisioning.ts';
 
 export type ClaimAction =
   | { do: 'release' }
@@ -24,9 +28,9 @@ export type ClaimAction =
    * by name, or if the volume refers to the claim.
    */
   | { do: 'bind'; volume: PersistentVolume }
-  | { do: 'tell'; reason: string; message: string; type: 'Normal' | 'Warning' };
+  | ProvisioningAction;
 
-export interface ClaimFacts {
+export interface ClaimFacts extends ProvisioningFacts {
   /** The volume named in the claim's spec.volumeName. */
   volume: PersistentVolume | undefined;
   /** Whether the claim's volume was provisioned on a node that no longer exists. */
@@ -35,16 +39,11 @@ export interface ClaimFacts {
   reserved: readonly PersistentVolume[];
   /** Whether the claim is mounted by an active task that has been bound to a node. */
   isUsed: boolean;
-  /**
-   * Whether the claim's StorageClass provisions a volume only when a task is scheduled
-   * (WaitForFirstConsumer).
-   */
-  waitsForConsumer: boolean;
 }
 
 export function decideClaim(
   claim: PersistentVolumeClaim,
-  { volume, isNodeGone, reserved, isUsed, waitsForConsumer }: ClaimFacts,
+  { volume, isNodeGone, reserved, isUsed, ...provisioning }: ClaimFacts,
 ): ClaimAction[] {
   const { metadata, spec } = claim;
   if (metadata.deletionTimestamp !== undefined && metadata.finalizers?.includes(claimProtection))
@@ -57,25 +56,15 @@ export function decideClaim(
     const isNew = wanted.phase !== claim.status.phase;
     return [{ do: 'setStatus', status: wanted }, ...(isNew ? phaseEvents(claim, wanted.phase, loss) : [])];
   }
-  if (own) return [];
+  if (own)
+    return metadata.annotations?.[bindCompletedAnnotation] === undefined
+      ? [{ do: 'annotate', annotations: { [bindCompletedAnnotation]: 'yes' } }]
+      : [];
   const free = spec.volumeName === undefined ? reserved : volume ? [volume] : [];
   const [candidate] = free.filter((one) => isFreeFor(one, claim));
   if (candidate) return [{ do: 'bind', volume: candidate }];
   if (wanted.phase === 'Lost' || spec.volumeName !== undefined) return [];
-  return [waitsForConsumer ? waitsForTask : noProvisionerEvent(claim)];
-}
-
-const waitsForTask: ClaimAction = {
-  do: 'tell',
-  type: 'Normal',
-  reason: 'WaitForFirstConsumer',
-  message: 'waiting for first consumer to be created before binding',
-};
-
-function noProvisionerEvent({ spec }: PersistentVolumeClaim): ClaimAction {
-  const named = JSON.stringify(spec.storageClassName ?? '');
-  const message = `storage class ${named} does not provision volumes, and no PersistentVolume names this claim in spec.claimRef; to bind an existing volume, set its spec.claimRef or the claim's spec.volumeName`;
-  return { do: 'tell', type: 'Normal', reason: 'FailedBinding', message };
+  return metadata.deletionTimestamp === undefined ? decideProvisioning(claim, provisioning) : [];
 }
 
 /**
@@ -172,6 +161,8 @@ export function decideVolume(
       return [{ do: 'drop', finalizer: localVolumeFinalizer }];
   }
   if (phase !== status.phase) return [{ do: 'setPhase', phase }];
+  // An external provisioner deletes the data first, and then the volume. Without the volume, it would leak.
+  if (isExternalProvisioner(metadata.annotations?.[provisionedByAnnotation])) return [];
   const isOver = phase === 'Released' && deletionTimestamp === undefined;
   return isOver && spec.persistentVolumeReclaimPolicy === 'Delete' ? [{ do: 'delete' }] : [];
 }

@@ -1,6 +1,6 @@
 /**
  * The PersistentVolume and PersistentVolumeClaim controllers. They update phases, protect claims and volumes
- * that are in use, and reclaim volumes whose claims were deleted. Every release or deletion is confirmed with
+ * that are in use, start provisioning, and reclaim volumes whose claims were deleted. Every release or deletion is confirmed with
  * a live read, not just the cache.
  */
 import {
@@ -13,17 +13,20 @@ import {
 import {
   claimProtection,
   isProvisioned,
-  localProvisioner,
   nodeOfVolume,
+  selectedNodeOf,
 } from '../../api/kinds/storage/volume-names.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { claimKeysOf } from '../../api/kinds/tasks/task-references.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
+import { dnsSubdomainError } from '../../api/meta/names.ts';
 import { type KubeObject, keyOf, timestamp } from '../../api/meta/object-meta.ts';
 import { type Caches, controller, type Predicate, type ReconcileContext } from '../../client/controller.ts';
+import { messageOf } from '../../lib/errors.ts';
 import { withoutFinalizer } from '../garbage-collector/decide.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
 import { type ClaimAction, decideClaim, decideVolume, type VolumeAction } from './decide.ts';
+import { deselect } from './provisioning.ts';
 
 /**
  * An event filter for tasks that have PersistentVolumeClaims. It accepts an event only if the task starts or
@@ -38,6 +41,7 @@ const whenItComesOrGoes: Predicate<Node> = ({ type }) => type !== 'updated';
 export const claimController = controller(PersistentVolumeClaim)
   .watches(PersistentVolume, claimKeyOf)
   .watches(Node, (node, caches) => volumesOn(node, caches).flatMap(claimKeyOf), whenItComesOrGoes)
+  .watches(Node, claimsThatSelect, ({ type }) => type === 'deleted')
   .watches(Task, claimKeysOf, whenItStopsUsing)
   .watches(StorageClass, (_class, caches) =>
     caches
@@ -65,6 +69,13 @@ function volumesOn({ metadata }: Node, { cache }: Caches): PersistentVolume[] {
     .filter((volume) => nodeOfVolume(volume) === metadata.name);
 }
 
+function claimsThatSelect({ metadata }: Node, { cache }: Caches): string[] {
+  return cache(PersistentVolumeClaim)
+    .list()
+    .filter((claim) => selectedNodeOf(claim) === metadata.name)
+    .map(keyOf);
+}
+
 type Context = Pick<ReconcileContext, 'cache' | 'client' | 'events' | 'clock'>;
 
 async function reconcileClaim(claim: PersistentVolumeClaim, context: Context): Promise<undefined> {
@@ -83,7 +94,8 @@ async function reconcileClaim(claim: PersistentVolumeClaim, context: Context): P
     isNodeGone: volume !== undefined && isProvisioned(volume) && !(await hasNode(volume, context)),
     reserved: volumeName === undefined ? volumes.list().filter(isKept) : [],
     isUsed: claim.metadata.deletionTimestamp !== undefined && (await isUsed(key, claim, context)),
-    waitsForConsumer: cache(StorageClass).get(storageClassName)?.provisioner === localProvisioner,
+    storageClass: cache(StorageClass).get(storageClassName),
+    selectedNode: volumeName === undefined ? await nodeNamed(selectedNodeOf(claim), context) : undefined,
   });
   await ignoringChanges(async () => {
     for (const action of actions) await actOnClaim(action, claim, context);
@@ -116,9 +128,10 @@ function isUsing({ spec, status }: Task): boolean {
 async function actOnClaim(
   action: ClaimAction,
   claim: PersistentVolumeClaim,
-  { client, events }: Context,
+  context: Context,
 ): Promise<void> {
-  const { name, uid, namespace = '' } = claim.metadata;
+  const { client, events } = context;
+  const { name, uid, namespace = '', resourceVersion } = claim.metadata;
   switch (action.do) {
     case 'release':
       await client.update(PersistentVolumeClaim, withoutFinalizer(claim, claimProtection));
@@ -140,8 +153,31 @@ async function actOnClaim(
       if (claim.spec.volumeName === undefined) await client.update(PersistentVolumeClaim, { ...claim, spec });
       return;
     }
+    case 'annotate': {
+      const body = { metadata: { resourceVersion, annotations: action.annotations } };
+      await client.patch(PersistentVolumeClaim, { namespace, name }, { type: 'merge', body });
+      return;
+    }
+    case 'provision':
+      return provision(action.volume, claim, context);
     case 'tell':
       events.record(claim, { type: action.type, reason: action.reason, message: action.message });
+  }
+}
+
+/** Creates a local volume that names the claim. The next reconcile binds the two. */
+async function provision(
+  volume: PersistentVolume,
+  claim: PersistentVolumeClaim,
+  context: Context,
+): Promise<void> {
+  try {
+    await context.client.create(PersistentVolume, volume);
+  } catch (error) {
+    if (hasReason(error, 'AlreadyExists')) return;
+    // The API server answers Conflict if the node's disk has no room for the volume.
+    if (!hasReason(error, 'Conflict', 'NotFound')) throw error;
+    for (const action of deselect(messageOf(error))) await actOnClaim(action, claim, context);
   }
 }
 
@@ -155,10 +191,15 @@ async function reconcileVolume(volume: PersistentVolume, context: Context): Prom
   });
 }
 
-async function hasNode(volume: PersistentVolume, { cache, client }: Context): Promise<boolean> {
+async function hasNode(volume: PersistentVolume, context: Context): Promise<boolean> {
   const name = nodeOfVolume(volume);
-  if (name === undefined || cache(Node).get(name) !== undefined) return true;
-  return (await found(() => client.get(Node, { name }))) !== undefined;
+  return name === undefined || (await nodeNamed(name, context)) !== undefined;
+}
+
+async function nodeNamed(name: string | undefined, { cache, client }: Context): Promise<Node | undefined> {
+  // The name can come from an annotation that a user wrote, and becomes part of a URL.
+  if (name === undefined || dnsSubdomainError(name) !== undefined) return undefined;
+  return cache(Node).get(name) ?? (await found(() => client.get(Node, { name })));
 }
 
 /**

@@ -9,7 +9,13 @@
 import { chmod, mkdir, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { PersistentVolume } from '../../api/kinds/resources.ts';
-import { dataMissingAnnotation, hasData, hasDataAnnotation } from '../../api/kinds/storage/volume-names.ts';
+import {
+  dataMissingAnnotation,
+  hasData,
+  hasDataAnnotation,
+  pathOfVolume,
+} from '../../api/kinds/storage/volume-names.ts';
+import type { HostPathType } from '../../api/kinds/tasks/task-volumes.ts';
 import type { Client } from '../../client/client.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { withApiTimeout } from './api-timeout.ts';
@@ -44,10 +50,8 @@ export class ClaimDirectories {
   async open(path: string): Promise<string | undefined> {
     if (!this.#isOwn(path)) return undefined;
     if (await isThere(path)) return path;
-    const { node, client, clock } = this.#options;
-    const found = client.list(PersistentVolume, { fieldSelector: `spec.nodeName=${node}` });
-    const { items } = await withApiTimeout(clock, found);
-    const volume = items.find(({ spec }) => spec.local?.path === path);
+    const { node, clock } = this.#options;
+    const volume = await this.#volumeAt(path);
     if (volume && hasData(volume)) throw new Error(lossOf(volume, node));
     const made = await mkdir(path, { recursive: true, mode: 0o711 });
     // Set the directory's permissions only if it was just created, because tasks may change them later.
@@ -56,6 +60,22 @@ export class ClaimDirectories {
     // background loop in LocalVolumes retries later.
     if (volume) await withApiTimeout(clock, this.note(volume)).catch(() => {});
     return path;
+  }
+
+  /**
+   * Returns the hostPath type with which to mount a volume outside this node's volume directory. It asks the
+   * API server only if the path is not a directory, so that most tasks can start without the control plane.
+   */
+  async typeOf(path: string): Promise<HostPathType> {
+    if ((await stat(path).catch(() => undefined))?.isDirectory()) return 'Directory';
+    const hostPath = (await this.#volumeAt(path))?.spec.hostPath as { type?: HostPathType } | undefined;
+    return hostPath ? (hostPath.type ?? '') : 'Directory';
+  }
+
+  async #volumeAt(path: string): Promise<PersistentVolume | undefined> {
+    const { node, client, clock } = this.#options;
+    const found = client.list(PersistentVolume, { fieldSelector: `spec.nodeName=${node}` });
+    return (await withApiTimeout(clock, found)).items.find((volume) => pathOfVolume(volume) === path);
   }
 
   /** Annotates the PersistentVolume when its directory is created, goes missing or reappears. */

@@ -105,7 +105,8 @@ export class TaskVolumes {
     const { persistentVolumeClaim: claim } = volume;
     const path = claim && this.#claimPath(claim.claimName);
     const own = path === undefined ? undefined : await this.#node.claims?.open(path);
-    if (path !== undefined && own === undefined) return fromNode({ path, type: 'Directory' });
+    if (path !== undefined && own === undefined)
+      return fromNode({ path, type: (await this.#node.claims?.typeOf(path)) ?? 'Directory' });
     const directory = await this.#make(volume, own);
     if (!subPath) return directory;
     if (volume.emptyDir || own)

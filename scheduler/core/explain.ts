@@ -14,10 +14,18 @@ export interface Explanation {
    * Why the task is pending. Some of the values need explaining:
    * - Preempting: capacity is being freed on a node.
    * - WaitingForGang: too few members of the task's gang exist.
+   * - WaitingForVolume: a node was chosen, and an external provisioner must create a volume there.
    * - BindFailed: a node was chosen, but the API server could not store the binding.
    * - SchedulingGated: a scheduling gate blocks the task.
    */
-  reason: 'Unschedulable' | 'SchedulingGated' | 'NoNodes' | 'Preempting' | 'WaitingForGang' | 'BindFailed';
+  reason:
+    | 'Unschedulable'
+    | 'SchedulingGated'
+    | 'NoNodes'
+    | 'Preempting'
+    | 'WaitingForGang'
+    | 'WaitingForVolume'
+    | 'BindFailed';
   message: string;
   total: number;
   /**

@@ -25,9 +25,10 @@ import {
   withDefault,
 } from '../shapes.ts';
 import { nodeSelectorTermsShape } from '../tasks/task-affinity.ts';
+import { hostPathTypes } from '../tasks/task-volumes.ts';
 import { unsupportedVolumeTypes } from '../tasks/unsupported-volumes.ts';
 import { accessModesShape, shortModes, storageCauses, volumeModeShape } from './persistent-volume-claim.ts';
-import { nodeOfVolume, volumeProtection } from './volume-names.ts';
+import { nodeOfVolume, nodeThatMounts, pathOfVolume, volumeProtection } from './volume-names.ts';
 
 export const reclaimPolicyShape = oneOf(
   ['Delete', 'Retain', 'Recycle'],
@@ -36,7 +37,7 @@ export const reclaimPolicyShape = oneOf(
 
 /** Volume sources that the API accepts but that tasks cannot mount. */
 const foreignSources = Object.fromEntries(
-  ['hostPath', ...unsupportedVolumeTypes].map((source) => [
+  unsupportedVolumeTypes.map((source) => [
     source,
     optional(
       opaqueObject(
@@ -45,7 +46,7 @@ const foreignSources = Object.fromEntries(
     ),
   ]),
 ) as Record<ForeignSource, ReturnType<typeof optional<ReturnType<typeof opaqueObject>>>>;
-type ForeignSource = 'hostPath' | (typeof unsupportedVolumeTypes)[number];
+type ForeignSource = (typeof unsupportedVolumeTypes)[number];
 
 const volumeShape = objectShape(
   names.PersistentVolume,
@@ -60,6 +61,11 @@ const volumeShape = objectShape(
             text('The filesystem type of the volume. Gantry stores this field but does not use it.'),
           ),
         }),
+      ),
+      hostPath: optional(
+        opaqueObject(
+          'A path on the node, with the fields path and type of a hostPath volume. Tasks can mount it if nodeAffinity selects one node, and that node allows the path.',
+        ),
       ),
       ...foreignSources,
       mountOptions: optional(list(text('A mount option.'), 'Mount options. Stored but not used by Gantry.')),
@@ -160,12 +166,15 @@ export const persistentVolumeKind = defineKind<PersistentVolume>({
   ],
   strategy: {
     applyDefaults: ({ metadata }) => keepFinalizer(metadata, volumeProtection),
-    validate: (volume, old) => [...validateVolume(volume), ...fixedCauses(volume, old)],
+    validate: (volume, old) => [
+      ...validateVolume(volume),
+      ...(old ? fixedCauses(volume, old) : hostPathCauses(volume)),
+    ],
     warnings: (volume) => [
-      ...(volume.spec.local && nodeOfVolume(volume) !== undefined
+      ...(nodeThatMounts(volume) !== undefined
         ? []
         : [
-            "spec: tasks cannot mount this volume; it must be a local volume whose nodeAffinity selects the volume's node by kubernetes.io/hostname",
+            "spec: tasks cannot mount this volume; it must be a local or hostPath volume whose nodeAffinity selects the volume's node by kubernetes.io/hostname",
           ]),
       ...(volume.spec.persistentVolumeReclaimPolicy === 'Recycle'
         ? ['spec.persistentVolumeReclaimPolicy: Recycle is not supported and is treated as Retain']
@@ -183,7 +192,7 @@ function validateVolume(volume: PersistentVolume): Cause[] {
   const causes = storageCauses(spec.capacity['storage'], 'spec.capacity.storage');
   if (spec.local && spec.volumeMode === 'Block')
     causes.push(forbidden('spec.volumeMode', 'local volumes do not support Block mode'));
-  const sources = ['local', ...Object.keys(foreignSources)].filter((source) => source in spec);
+  const sources = ['local', 'hostPath', ...Object.keys(foreignSources)].filter((source) => source in spec);
   if (sources.length !== 1)
     causes.push({
       field: 'spec',
@@ -200,10 +209,29 @@ function validateVolume(volume: PersistentVolume): Cause[] {
   return causes;
 }
 
-function fixedCauses({ spec }: PersistentVolume, old: PersistentVolume | undefined): Cause[] {
-  if (!old) return [];
-  return (['local', 'nodeAffinity', 'volumeMode'] as const)
-    .filter((field) => !isDeepStrictEqual(spec[field], old.spec[field]))
+/** Applies only to new volumes, so that a stored volume that fails these checks can still be deleted. */
+function hostPathCauses(volume: PersistentVolume): Cause[] {
+  const { hostPath, volumeMode } = volume.spec;
+  if (!hostPath) return [];
+  const { type = '' } = hostPath as { type?: unknown };
+  const causes: Cause[] = [];
+  if (pathOfVolume(volume) === undefined)
+    causes.push({ field: 'spec.hostPath.path', message: 'must be an absolute path below / without ..' });
+  if (!hostPathTypes.some((known) => known === type))
+    causes.push({
+      field: 'spec.hostPath.type',
+      message: `must be one of ${hostPathTypes.filter(Boolean).join(', ')}`,
+    });
+  if (volumeMode === 'Block')
+    causes.push(forbidden('spec.volumeMode', 'hostPath volumes do not support Block mode'));
+  return causes;
+}
+
+function fixedCauses({ spec }: PersistentVolume, old: PersistentVolume): Cause[] {
+  // An empty hostPath type equals an unset one, and protobuf clients send only the latter.
+  const [next, before] = [spec, old.spec].map((one) => ({ ...one, hostPath: { type: '', ...one.hostPath } }));
+  return (['local', 'hostPath', 'nodeAffinity', 'volumeMode'] as const)
+    .filter((field) => !isDeepStrictEqual(next![field], before![field]))
     .map((field) => ({
       field: `spec.${field}`,
       message: 'Forbidden: is immutable after creation',

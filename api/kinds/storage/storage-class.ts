@@ -22,7 +22,7 @@ const storageClassShape = objectShape(
   names.StorageClass,
   {
     provisioner: text(
-      `The volume provisioner. ${localProvisioner} creates a directory on the node of the first task that uses the claim. Gantry implements no other provisioner.`,
+      `The volume provisioner. ${localProvisioner} creates a directory on the node of the first task that uses the claim. Any other name needs an external provisioner that runs in the cluster.`,
       { minLength: 1 },
     ),
     parameters: optional(stringMap('Provisioner-specific parameters.')),
@@ -43,7 +43,7 @@ const storageClassShape = objectShape(
     allowedTopologies: optional(
       list(
         opaqueObject('A node label selector for the nodes on which volumes may be provisioned.'),
-        'The topologies in which volumes may be provisioned. Stored for external provisioners.',
+        'The topologies in which volumes may be provisioned by an external provisioner.',
       ),
     ),
     allowVolumeExpansion: optional(flag('Stored but ignored: Gantry does not expand volumes.')),

@@ -1,4 +1,5 @@
-/** Names, annotations and helpers for local volumes, which clients can use without loading the schemas. */
+/** Names, annotations and helpers for volumes, which clients can use without loading the schemas. */
+import { isPlainPath } from '../../meta/names.ts';
 import type { ObjectMeta } from '../../meta/object-meta.ts';
 import { hostnameLabel } from '../names.ts';
 import type { NodeSelectorTerm } from '../tasks/task-affinity.ts';
@@ -14,6 +15,37 @@ export const localClassName = 'local';
 export const defaultClassAnnotation = 'storageclass.kubernetes.io/is-default-class';
 /** The annotation on a PersistentVolume that names the volume's provisioner. */
 export const provisionedByAnnotation = 'pv.kubernetes.io/provisioned-by';
+/** The annotations on a claim that tell an external provisioner to create its volume. Older ones read the second. */
+export const provisionerAnnotations = [
+  'volume.kubernetes.io/storage-provisioner',
+  'volume.beta.kubernetes.io/storage-provisioner',
+];
+/** The annotation on a claim that names the node that a scheduler has chosen for the claim's first task. */
+export const selectedNodeAnnotation = 'volume.kubernetes.io/selected-node';
+/** The annotation on a bound claim. kube-scheduler treats a claim without it as unbound. */
+export const bindCompletedAnnotation = 'pv.kubernetes.io/bind-completed';
+
+export function selectedNodeOf({ metadata }: { metadata: ObjectMeta }): string | undefined {
+  return metadata.annotations?.[selectedNodeAnnotation] || undefined;
+}
+
+/**
+ * Reports whether a program outside Gantry implements the provisioner. Names under `kubernetes.io/` are built
+ * into Kubernetes, or mean that there is no provisioner.
+ */
+export function isExternalProvisioner(provisioner = ''): boolean {
+  return provisioner !== '' && provisioner !== localProvisioner && !provisioner.startsWith('kubernetes.io/');
+}
+
+/** Returns the path of a `local` or `hostPath` volume on its node, or undefined for any other volume. */
+export function pathOfVolume({
+  spec,
+}: {
+  spec: { local?: { path: string }; hostPath?: object };
+}): string | undefined {
+  const { path } = (spec.local ?? spec.hostPath ?? {}) as { path?: unknown };
+  return typeof path === 'string' && isPlainPath(path) ? path : undefined;
+}
 
 /**
  * The finalizer that blocks the deletion of a PersistentVolumeClaim while a task uses it. The next finalizer
@@ -53,9 +85,17 @@ export function affinityTo(node: string): VolumeAffinity {
 export function nodeOfVolume({ spec }: { spec: { nodeAffinity?: VolumeAffinity } }): string | undefined {
   const terms = spec.nodeAffinity?.required?.nodeSelectorTerms ?? [];
   const [{ matchExpressions = [], matchFields = [] } = {}] = terms;
-  const [{ key, operator, values = [] } = { key: '', operator: '' }] = matchExpressions;
-  const isOne = terms.length === 1 && matchExpressions.length === 1 && matchFields.length === 0;
-  return isOne && key === hostnameLabel && operator === 'In' && values.length === 1 ? values[0] : undefined;
+  const requirements = [...matchExpressions, ...matchFields];
+  const [{ key, operator, values = [] } = { key: '', operator: '' }] = requirements;
+  const isOne = terms.length === 1 && requirements.length === 1 && operator === 'In' && values.length === 1;
+  return isOne && key === (matchFields.length > 0 ? 'metadata.name' : hostnameLabel) ? values[0] : undefined;
+}
+
+/** Returns the node on which tasks can mount the volume, or undefined if no node can mount it. */
+export function nodeThatMounts(
+  volume: Parameters<typeof nodeOfVolume>[0] & Parameters<typeof pathOfVolume>[0],
+): string | undefined {
+  return pathOfVolume(volume) === undefined ? undefined : nodeOfVolume(volume);
 }
 
 /**

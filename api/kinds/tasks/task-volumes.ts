@@ -44,7 +44,7 @@ const optionalField = {
 };
 const projectionFields = { ...itemsField, ...modeField, ...optionalField };
 
-const hostPathTypes = [
+export const hostPathTypes = [
   '',
   'Directory',
   'DirectoryOrCreate',

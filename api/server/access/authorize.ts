@@ -118,7 +118,7 @@ const controllerRules: readonly Rule[] = [
   {
     verbs: ['create'],
     group: '',
-    resources: ['configmaps', 'persistentvolumeclaims', 'secrets', 'serviceaccounts'],
+    resources: ['configmaps', 'persistentvolumeclaims', 'persistentvolumes', 'secrets', 'serviceaccounts'],
   },
   // Allow the controllers to create Services in kube-system, because they expose each Gateway through a
   // Service there.
@@ -134,6 +134,8 @@ const schedulerRules: readonly Rule[] = [
     group: '',
     resources: ['nodes', 'namespaces', 'persistentvolumeclaims', 'persistentvolumes'],
   },
+  // The scheduler writes the chosen node to claims that wait for an external provisioner.
+  { verbs: ['patch'], group: '', resources: ['persistentvolumeclaims'] },
   { verbs: read, group: 'storage.k8s.io', resources: ['storageclasses'] },
   { verbs: read, group: 'scheduling.k8s.io', resources: ['priorityclasses'] },
   { verbs: read, group: 'policy', resources: ['poddisruptionbudgets'] },
@@ -229,6 +231,9 @@ function nodeRules(name: string): readonly Rule[] {
     { verbs: ['get'], group: '', resources: ['nodes/imagepeers'], name },
     // A node may remove itself from the cluster. It then needs a new bootstrap token to rejoin.
     { verbs: ['create'], group: '', resources: ['nodes/removal'], name },
+    // Lets the node check the bearer tokens of those who scrape its metrics.
+    { verbs: ['create'], group: 'authentication.k8s.io', resources: ['tokenreviews'] },
+    { verbs: ['create'], group: 'authorization.k8s.io', resources: ['subjectaccessreviews'] },
     // Lets a node renew its own certificates.
     { ...bootstrapRule, verbs: ['get', 'create'] },
     // A node may read the kube-system Namespace, because its UID identifies the cluster. The node may read

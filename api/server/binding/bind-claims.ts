@@ -8,10 +8,17 @@
  * - `ClaimPlan` holds the changes that one attempt of the transaction makes to those claims and volumes.
  */
 import { names } from '../../kinds/names.ts';
+import { bytesOf, localVolume } from '../../kinds/storage/local-volume.ts';
 import type { PersistentVolume } from '../../kinds/storage/persistent-volume.ts';
 import type { PersistentVolumeClaim } from '../../kinds/storage/persistent-volume-claim.ts';
 import type { StorageClass } from '../../kinds/storage/storage-class.ts';
-import { localProvisioner, nodeOfVolume, unsupportedClaimReason } from '../../kinds/storage/volume-names.ts';
+import {
+  isExternalProvisioner,
+  localProvisioner,
+  nodeThatMounts,
+  pathOfVolume,
+  unsupportedClaimReason,
+} from '../../kinds/storage/volume-names.ts';
 import type { Task } from '../../kinds/tasks/task.ts';
 import { claimKeysOf } from '../../kinds/tasks/task-references.ts';
 import type { Compare, KeyValue, Operation } from '../../store/store.ts';
@@ -21,7 +28,6 @@ import { storeKey } from '../objects/keys.ts';
 import { encodeObject } from '../objects/object-bytes.ts';
 import { stampObject } from '../objects/object-lifecycle.ts';
 import { diskResource, type NodeSpace } from '../writes/allocation.ts';
-import { bytesOf, localVolume } from '../../kinds/storage/local-volume.ts';
 
 type ClaimBackend = Pick<Backend, 'writes' | 'cache' | 'clock' | 'random'>;
 
@@ -138,7 +144,7 @@ export class ClaimPlan {
       const problem = typeof volume === 'string' ? volume : claimProblem(claim, volume, { node, key, space });
       if (typeof volume === 'string' || problem !== undefined)
         return `persistentvolumeclaim ${JSON.stringify(name)} ${problem}`;
-      resolved.paths[name] = volume.spec.local!.path;
+      resolved.paths[name] = pathOfVolume(volume)!;
       if (known) continue;
       resolved.newVolumes.set(key, volume);
       resolved.bytes += bytesOf(volume);
@@ -206,6 +212,8 @@ export class ClaimPlan {
     if (more !== undefined) return more;
     const found = cache.kind(names.StorageClass).get(storageClassName);
     const storageClass = found?.parse<StorageClass>();
+    if (isExternalProvisioner(storageClass?.provisioner))
+      return `has no volume yet; its external provisioner ${storageClass?.provisioner} must create one first`;
     if (storageClass?.provisioner !== localProvisioner)
       return `has no volume, and StorageClass ${JSON.stringify(storageClassName)} does not provision volumes; create a PersistentVolume for the claim, or use a StorageClass with the provisioner ${localProvisioner}`;
     if (accessModes.some((mode) => mode === 'ReadWriteMany' || mode === 'ReadOnlyMany'))
@@ -229,9 +237,9 @@ function claimProblem(
 ): string | undefined {
   if (metadata.deletionTimestamp !== undefined) return 'is being deleted';
   if (volume.spec.claimRef?.uid !== metadata.uid) return `is waiting for volume ${volume.metadata.name}`;
-  const place = volume.spec.local && nodeOfVolume(volume);
+  const place = nodeThatMounts(volume);
   if (place === undefined)
-    return `is bound to volume ${volume.metadata.name}, which no node can mount; only local volumes with a nodeAffinity for exactly one node are supported`;
+    return `is bound to volume ${volume.metadata.name}, which no node can mount; only local and hostPath volumes with a nodeAffinity for exactly one node are supported`;
   if (place !== node) return `is on node ${place}`;
   if (!spec.accessModes.includes('ReadWriteOncePod')) return undefined;
   const holder = Object.entries(space.allocation.tasks).find(([, { claims = [] }]) => claims.includes(key));

@@ -1,11 +1,13 @@
 /**
  * Restricts a task to the node that holds the volumes of its PersistentVolumeClaims. If a claim is still
  * unbound, the task needs a node with enough disk space. The API server provisions the volume on that node
- * when it binds the task.
+ * when it binds the task. The volume of an external provisioner takes no disk space that Gantry accounts for.
  * This corresponds to two kube-scheduler plugins: VolumeBinding for WaitForFirstConsumer volumes, and the
  * ReadWriteOncePod check of VolumeRestrictions.
  */
 
+import { matchesNodeTerms } from '../../../api/kinds/nodes/node-match.ts';
+import type { NodeSelectorTerm } from '../../../api/kinds/tasks/task-affinity.ts';
 import { feasible, type Plugin, type Rejection } from '../plugin.ts';
 import type { SchedulingTask } from '../snapshot/scheduling-task.ts';
 import type { ResourceColumns, Snapshot } from '../snapshot/snapshot.ts';
@@ -18,7 +20,9 @@ interface FilterState {
    * PersistentVolumeClaim.
    */
   places: readonly { node: string; claim: string }[];
-  /** Whether any of the task's PersistentVolumeClaims needs a new volume. */
+  /** The nodes on which external provisioners may create the volumes of the task's claims. */
+  topologies: readonly { terms: readonly NodeSelectorTerm[]; claim: string }[];
+  /** Whether any of the task's PersistentVolumeClaims needs a new local volume. */
   needsProvisioning: boolean;
   bytes: number;
   /**
@@ -76,6 +80,7 @@ function stateOf(task: SchedulingTask, snapshot: Snapshot): FilterState | undefi
   return {
     problem: bad && `PersistentVolumeClaim "${bad.claim}" ${bad.problem}`,
     places: states.flatMap(({ claim, node }) => (node === undefined ? [] : [{ claim, node }])),
+    topologies: states.flatMap(({ claim, topologies: terms }) => (terms ? [{ claim, terms }] : [])),
     needsProvisioning: states.some((state) => state.bytes !== undefined),
     bytes: bytesToProvision(task, snapshot),
     requested: requests[diskResource] ?? 0,
@@ -89,13 +94,15 @@ export function bytesToProvision({ claims = [] }: SchedulingTask, snapshot: Snap
 }
 
 function rejectionOf(
-  { problem, places, needsProvisioning, bytes, requested, disk }: FilterState,
-  { names, provisionsVolumes }: Snapshot,
+  { problem, places, topologies, needsProvisioning, bytes, requested, disk }: FilterState,
+  { names, labels, provisionsVolumes }: Snapshot,
   slot: number,
 ): Rejection | undefined {
   if (problem !== undefined) return { reason: `excluded (${problem})` };
   const elsewhere = places.find(({ node }) => node !== names[slot]);
   if (elsewhere) return { reason: `without the volume of PersistentVolumeClaim "${elsewhere.claim}"` };
+  const outside = topologies.find(({ terms }) => !matchesNodeTerms(terms, names[slot] ?? '', labels[slot]));
+  if (outside) return { reason: `outside the allowedTopologies of PersistentVolumeClaim "${outside.claim}"` };
   if (!needsProvisioning) return undefined;
   if (provisionsVolumes[slot] !== 1)
     return { reason: 'without a volume directory in which to provision local volumes' };

@@ -8,11 +8,15 @@
  */
 import type { PersistentVolume, PersistentVolumeClaim, StorageClass } from '../../../api/kinds/resources.ts';
 import {
+  isExternalProvisioner,
   isProvisioned,
   localProvisioner,
   nodeOfVolume,
+  nodeThatMounts,
+  selectedNodeOf,
   unsupportedClaimReason,
 } from '../../../api/kinds/storage/volume-names.ts';
+import type { NodeSelectorTerm } from '../../../api/kinds/tasks/task-affinity.ts';
 import { keyOf } from '../../../api/meta/object-meta.ts';
 import { resourceAmounts } from '../../../api/meta/quantity.ts';
 
@@ -25,6 +29,8 @@ export interface ClaimState {
   node?: string;
   /** The disk space, in bytes, needed to provision a volume for the claim. */
   bytes?: number;
+  /** The `allowedTopologies` of an external provisioner's class. The node must match one of them. */
+  topologies?: NodeSelectorTerm[];
   /**
    * The reason why no task can currently use the PersistentVolumeClaim. In messages, this text follows the
    * claim's name, so it is a phrase such as `is being deleted`.
@@ -56,7 +62,7 @@ export class ClaimTable {
    * claim's name.
    */
   readonly #bound = new Map<string, PersistentVolume>();
-  readonly #provisioners = new Map<string, string>();
+  readonly #classes = new Map<string, StorageClass>();
   /**
    * The PersistentVolumeClaims that placed tasks mount, keyed by `namespace/name`. Each value records the
    * node on which the PersistentVolumeClaim is used, and how many tasks use it.
@@ -76,22 +82,48 @@ export class ClaimTable {
     if (use && spec.accessModes.includes('ReadWriteOncePod'))
       return { problem: 'is ReadWriteOncePod and already in use by another task' };
     const volume = this.#bound.get(boundKey(key, metadata.uid));
-    const node = volume ? placeOf(volume) : use?.node;
+    const storageClass = this.#classOf(claim);
+    const isExternal = isExternalProvisioner(storageClass?.provisioner);
+    const selected = spec.volumeName === undefined ? selectedNodeOf(claim) : undefined;
+    // The API server binds a task only once the claim names its volume, which the volume controller does next.
+    if (volume && isExternal && spec.volumeName === undefined)
+      return { problem: 'is being bound to its volume' };
+    const node = volume ? nodeThatMounts(volume) : ((isExternal ? selected : undefined) ?? use?.node);
     if (node !== undefined) return { node };
     if (volume)
       return {
         problem:
-          'is bound to a volume that no node can mount; only local PersistentVolumes on a single node are supported',
+          'is bound to a volume that no node can mount; only local and hostPath PersistentVolumes on a single node are supported',
       };
     if (spec.volumeName !== undefined)
       return { problem: 'is waiting to be bound to the volume in spec.volumeName' };
+    if (storageClass && isExternal) return externalState(storageClass);
+    if (selected !== undefined) return { problem: 'is being provisioned for the task of another scheduler' };
     const more = unsupportedClaimReason(claim);
     if (more !== undefined) return { problem: more };
-    if (this.#provisioners.get(spec.storageClassName ?? '') !== localProvisioner)
+    if (storageClass?.provisioner !== localProvisioner)
       return { problem: 'is unbound and has no StorageClass that provisions local volumes' };
     if (spec.accessModes.some((mode) => mode === 'ReadWriteMany' || mode === 'ReadOnlyMany'))
       return { problem: 'requests ReadWriteMany or ReadOnlyMany, which local volumes do not support' };
     return { bytes: bytesOf(spec.resources.requests) };
+  }
+
+  claim(key: string): PersistentVolumeClaim | undefined {
+    return this.#claims.get(key);
+  }
+
+  /** Reports whether the claim still needs a volume from an external provisioner. */
+  isProvisionedExternally(key: string): boolean {
+    const claim = this.#claims.get(key);
+    return (
+      !!claim &&
+      claim.spec.volumeName === undefined &&
+      isExternalProvisioner(this.#classOf(claim)?.provisioner)
+    );
+  }
+
+  #classOf({ spec }: PersistentVolumeClaim): StorageClass | undefined {
+    return this.#classes.get(spec.storageClassName ?? '');
   }
 
   setClaim(claim: PersistentVolumeClaim): void {
@@ -102,12 +134,12 @@ export class ClaimTable {
     this.#claims.delete(keyOf(claim));
   }
 
-  setClass({ metadata, provisioner }: StorageClass): void {
-    this.#provisioners.set(metadata.name, provisioner);
+  setClass(storageClass: StorageClass): void {
+    this.#classes.set(storageClass.metadata.name, storageClass);
   }
 
   removeClass({ metadata }: StorageClass): void {
-    this.#provisioners.delete(metadata.name);
+    this.#classes.delete(metadata.name);
   }
 
   /**
@@ -182,8 +214,22 @@ function boundKey(claim: string, uid: string | undefined): string {
   return `${claim}/${uid}`;
 }
 
-function placeOf(volume: PersistentVolume): string | undefined {
-  return volume.spec.local && nodeOfVolume(volume);
+/** Returns the state of a claim for which an external provisioner has not been given a node. */
+function externalState({ provisioner, volumeBindingMode, allowedTopologies = [] }: StorageClass): ClaimState {
+  if (volumeBindingMode === 'Immediate')
+    return { problem: `is waiting for the external provisioner ${provisioner} to create its volume` };
+  if (allowedTopologies.length === 0) return {};
+  const topologies = allowedTopologies.map((term) => {
+    // The API server stores the terms without checking their shape. A malformed one matches no node.
+    const { matchLabelExpressions: all } = term as { matchLabelExpressions?: unknown };
+    const matchExpressions = (Array.isArray(all) ? all : []).map((one) => ({
+      key: String(one?.key),
+      operator: 'In' as const,
+      values: Array.isArray(one?.values) ? one.values : [],
+    }));
+    return { matchExpressions };
+  });
+  return { topologies };
 }
 
 function bytesOf(list: Record<string, string>): number {

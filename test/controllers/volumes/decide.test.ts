@@ -1,7 +1,7 @@
 /** Tests the phases, protection finalizers and reclaim policies of claims and volumes. */
 import { describe, expect, it } from 'vitest';
-import type { PersistentVolume, PersistentVolumeClaim } from '../../../api/kinds/resources.ts';
-import { affinityTo } from '../../../api/kinds/storage/volume-names.ts';
+import type { PersistentVolume, PersistentVolumeClaim, StorageClass } from '../../../api/kinds/resources.ts';
+import { affinityTo, localProvisioner } from '../../../api/kinds/storage/volume-names.ts';
 import { type ClaimFacts, decideClaim, decideVolume } from '../../../controllers/volumes/decide.ts';
 
 const protection = ['kubernetes.io/pvc-protection'];
@@ -52,7 +52,8 @@ const nothing: ClaimFacts = {
   isNodeGone: false,
   reserved: [],
   isUsed: false,
-  waitsForConsumer: true,
+  storageClass: { provisioner: localProvisioner, volumeBindingMode: 'WaitForFirstConsumer' } as StorageClass,
+  selectedNode: undefined,
 };
 const claimRef = { namespace: 'default', name: 'data', uid: 'u1' };
 const actionTypes = (actions: readonly { do: string }[]): string[] => actions.map((action) => action.do);
@@ -60,7 +61,7 @@ const actionTypes = (actions: readonly { do: string }[]): string[] => actions.ma
 describe('a claim', () => {
   it('reports that it is waiting for its first task', () => {
     expect(decideClaim(claimOf(), nothing)).toMatchObject([{ do: 'tell', reason: 'WaitForFirstConsumer' }]);
-    expect(decideClaim(claimOf(), { ...nothing, waitsForConsumer: false })).toMatchObject([
+    expect(decideClaim(claimOf(), { ...nothing, storageClass: undefined })).toMatchObject([
       { do: 'tell', reason: 'FailedBinding' },
     ]);
   });
@@ -73,6 +74,9 @@ describe('a claim', () => {
     const [first, event] = decideClaim(claimOf({ volumeName: 'v1' }), { ...nothing, volume });
     expect(first).toEqual({ do: 'setStatus', status });
     expect(event).toMatchObject({ do: 'tell', reason: 'Bound' });
+    const annotations = { 'pv.kubernetes.io/bind-completed': 'yes' };
+    expect(decideClaim(settled, { ...nothing, volume })).toEqual([{ do: 'annotate', annotations }]);
+    settled.metadata.annotations = annotations;
     expect(decideClaim(settled, { ...nothing, volume })).toEqual([]);
   });
 

@@ -191,6 +191,12 @@ describe('a volume', () => {
   it.each([
     ['of no node', { nodeAffinity: undefined }, 'spec.nodeAffinity.required'],
     ['that leads upwards', { local: { path: '/data/../etc' } }, 'spec.local.path'],
+    ['with a relative hostPath', { local: undefined, hostPath: { path: 'data' } }, 'spec.hostPath.path'],
+    [
+      'with an unknown hostPath type',
+      { local: undefined, hostPath: { path: '/data', type: 'Disk' } },
+      'spec.hostPath.type',
+    ],
     ['that is a device', { volumeMode: 'Block' }, 'spec.volumeMode'],
     ['without a size', { capacity: {} }, 'spec.capacity.storage'],
   ])('%s is refused', async (_case, change, field) => {
