@@ -24,6 +24,7 @@ import { type Action, decideNode } from './decide-node.ts';
 import { ImagePuller } from './images/image-puller.ts';
 import type { KnownCluster } from './known-cluster.ts';
 import type { Runtime } from './runtime/runtime.ts';
+import type { TaskProbeCounts } from './stats/probe-metrics.ts';
 import { shouldReportUsage } from './stats/usage-report.ts';
 import { allDone } from './task/all-done.ts';
 import { type Eviction, liveCid, newRecord, type TaskRecord } from './task/task-record.ts';
@@ -172,6 +173,10 @@ export class NodeAgent {
 
   get records(): TaskRecord[] {
     return [...this.#runners.values()].map(({ record }) => record);
+  }
+
+  probeCounts(): TaskProbeCounts[] {
+    return [...this.#runners.values()].map(({ record, probeCounts }) => ({ record, counts: probeCounts }));
   }
 
   /** Stops a task because the node is short of a resource; it fails with reason Evicted. */

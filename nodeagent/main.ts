@@ -45,6 +45,7 @@ import { securityConditions } from './node/security-conditions.ts';
 import { ReleaseRequests } from './release-requests.ts';
 import type { Runtime } from './runtime/runtime.ts';
 import { AgentServer } from './server.ts';
+import { ScrapeAccess } from './stats/scrape-access.ts';
 import { StatsServer } from './stats/stats-server.ts';
 import { StreamServer } from './streams/stream-server.ts';
 import { TaskRecords } from './task/task-records.ts';
@@ -199,10 +200,11 @@ async function createComponents(base: Omit<AgentContext, 'records'>) {
   const logCopies = logDestinations(context, archive).map(
     (destination) => keptLogs && new LogCopier({ ...copying, destination, keptLogs }).loop(),
   );
+  const probeCounts = () => agent.probeCounts();
   const server = createServer(context, {
     runtime,
     images,
-    resources,
+    stats: new StatsServer({ flags, usage: resources.usage, cgroups, claims: volumes?.usage, probeCounts }),
     executors,
     keptLogs,
     archive,
@@ -237,17 +239,17 @@ function logDestinations({ flags, logger }: AgentContext, archive: LogArchive | 
 interface ServerParts {
   runtime: Runtime;
   images: NodeImages;
-  resources: NodeResources;
+  stats: StatsServer;
   executors: Executors;
   keptLogs: RetainedLogs | undefined;
   archive: LogArchive | undefined;
 }
 
 function createServer(
-  { flags, records, serving, logger }: AgentContext,
-  { runtime, images, resources, executors, keptLogs, archive }: ServerParts,
+  { flags, client, records, serving, logger }: AgentContext,
+  { runtime, images, stats, executors, keptLogs, archive }: ServerParts,
 ): AgentServer {
-  const { name, rootDirectory, logDirectory } = flags;
+  const { name, logDirectory } = flags;
   const limits = { perTask: flags.streamsPerTask, perNode: flags.streamsPerNode };
   return new AgentServer({
     nodeName: name,
@@ -265,7 +267,8 @@ function createServer(
     ],
     tls: serving.files,
     streams: new StreamServer({ records, runtime, logDirectory, logger, limits }),
-    stats: new StatsServer(name, resources.usage, rootDirectory),
+    stats,
+    scrapers: new ScrapeAccess({ client, node: name, clock: systemClock, logger }),
   });
 }
 

@@ -1,9 +1,10 @@
 /**
- * The agent's HTTPS server, for the API server and administrators. It uses mutual TLS and checks the caller's
- * certificate before handling any request. The API server may not use /images or /release, because it
- * forwards requests from ordinary users.
+ * The agent's HTTPS server. It checks the caller before handling any request. The API server, administrators
+ * and other nodes present a client certificate. The API server may not use /images or /release, because it
+ * forwards requests from ordinary users. A caller without a certificate can only read metrics, with a bearer
+ * token (stats/scrape-access.ts).
  *
- *   GET /healthz, /metrics
+ *   GET /healthz, /metrics, /metrics/probes
  *   GET /stats/summary, /metrics/resource, /metrics/cadvisor   resource usage (stats/usage-sampler.ts)
  *   GET /logs/{namespace}/{task}/{container}                   logs (logs/log-requests.ts)
  *   GET|PUT|POST /images…                                      images (images/image-requests.ts)
@@ -25,6 +26,7 @@ import { type HttpServer, httpServer, listenOn, onUpgrade } from '../client/tran
 import type { Logger } from '../lib/logger.ts';
 import { LogRequests, type LogRequestsOptions } from './logs/log-requests.ts';
 import { agentMetrics } from './stats/agent-metrics.ts';
+import type { ScrapeAccess } from './stats/scrape-access.ts';
 import type { StatsServer } from './stats/stats-server.ts';
 import type { StreamServer } from './streams/stream-server.ts';
 
@@ -34,7 +36,9 @@ export interface AgentServerOptions extends LogRequestsOptions {
   /** The agent components that register their own routes on the agent's HTTP server. */
   parts: readonly { serve(server: HttpServer): void }[];
   /** Serves resource usage. If unset, the usage routes return NotFound. */
-  stats?: Pick<StatsServer, 'summary' | 'resourceMetrics' | 'containerMetrics'>;
+  stats?: Pick<StatsServer, keyof StatsServer>;
+  /** Checks callers that have no client certificate. If unset, the TLS handshake refuses them. */
+  scrapers?: Pick<ScrapeAccess, 'admit'>;
   /** Serves exec, attach and port-forward. If unset, those routes do not exist. */
   streams?: StreamServer;
   logger: Logger;
@@ -56,11 +60,20 @@ export class AgentServer {
   constructor(options: AgentServerOptions) {
     this.#options = options;
     this.#connections = new ClientConnections(options.tls.ca);
-    const { parts, streams, logger } = options;
-    const tls = { ...options.tls, requestCert: true, rejectUnauthorized: true, minVersion };
+    const { parts, streams, scrapers, logger } = options;
+    const tls = { ...options.tls, requestCert: true, rejectUnauthorized: !scrapers, minVersion };
     // No request timeout, because uploading an image archive can take arbitrarily long.
     this.#server = httpServer({ admit: (request) => this.#admit(request), tls, requestTimeoutMs: 0, logger });
     this.#connections.track(this.#server.server as Server);
+    (this.#server.server as Server).prependListener('secureConnection', (socket: TLSSocket) => {
+      if (!socket.authorized && hasCertificate(socket)) socket.destroy();
+    });
+    this.#server.addHook('onSend', (request, reply, _payload, done) => {
+      // Requests have no timeout, so a refused caller could otherwise hold its connection with an endless body.
+      if (reply.statusCode >= 400 && !certificateOf(request.raw.socket as TLSSocket))
+        reply.header('connection', 'close');
+      done();
+    });
     // Do not parse request bodies. Route handlers stream them.
     this.#server.removeAllContentTypeParsers();
     this.#server.addContentTypeParser('*', (_request, _payload, done) => done(null));
@@ -105,7 +118,9 @@ export class AgentServer {
     await this.#server.close();
   }
 
-  #admit(request: IncomingMessage): void {
+  async #admit(request: IncomingMessage): Promise<void> {
+    const { scrapers } = this.#options;
+    if (scrapers && !certificateOf(request.socket as TLSSocket)) return scrapers.admit(request);
     const refusal = this.#refusalIfRevoked(request);
     if (refusal) throw refusal;
     admit(request);
@@ -118,7 +133,7 @@ export class AgentServer {
   }
 
   #serveMetrics(): void {
-    const { nodeName, records } = this.#options;
+    const { nodeName, records, stats } = this.#options;
     const text = (path: string, textOf: () => string | Promise<string>) =>
       this.#server.get(path, async (_request, reply) => {
         const body = await textOf();
@@ -128,7 +143,9 @@ export class AgentServer {
     this.#server.get('/stats/summary', () => this.#stats().summary());
     text('/metrics/resource', () => this.#stats().resourceMetrics());
     text('/metrics/cadvisor', () => this.#stats().containerMetrics());
-    for (const path of ['/metrics', '/metrics/*']) text(path, () => agentMetrics(nodeName, records()));
+    text('/metrics/probes', () => this.#stats().probeMetrics());
+    for (const path of ['/metrics', '/metrics/*'])
+      text(path, async () => agentMetrics(nodeName, records()) + ((await stats?.claimMetrics()) ?? ''));
   }
 
   #stats(): NonNullable<AgentServerOptions['stats']> {
@@ -154,11 +171,15 @@ function admit(request: IncomingMessage): void {
 
 function upgrade(streams: StreamServer, request: IncomingMessage, socket: Duplex, head: Buffer): void {
   if (isTrusted(request.socket as TLSSocket)) streams.accept(request, socket, head);
-  else socket.end(upgradeErrorResponse(untrusted()));
+  else socket.end(upgradeErrorResponse(untrusted()), () => socket.destroy());
 }
 
 function untrusted(): ApiError {
   return new ApiError('Forbidden', 'only the API server and administrators may call a node agent');
+}
+
+function hasCertificate(socket: TLSSocket): boolean {
+  return socket.getPeerCertificate()?.raw !== undefined;
 }
 
 function isTrusted(socket: TLSSocket): boolean {

@@ -18,7 +18,7 @@ export type { FastifyReply as HttpReply, FastifyRequest as HttpRequest } from 'f
 
 export interface HttpServerOptions {
   /** Authenticates and authorizes a request. Throws ApiError to reject it. */
-  admit?: (request: IncomingMessage) => void;
+  admit?: (request: IncomingMessage) => void | Promise<void>;
   /** Headers to set on every response, including errors. */
   headers?: Readonly<Record<string, string>>;
   /** The TLS configuration. If unset, the server uses plain HTTP. */
@@ -71,9 +71,9 @@ export function httpServer({
     if (problem.reason === 'InternalError') logger?.warn({ err: error }, 'request failed');
     void reply.code(problem.status).headers(headers).send(problem.toStatus());
   };
-  const refusal = (request: IncomingMessage): ApiError | undefined => {
+  const refusal = async (request: IncomingMessage): Promise<ApiError | undefined> => {
     try {
-      admit?.(request);
+      await admit?.(request);
       return undefined;
     } catch (error) {
       return asApiError(error);
@@ -97,16 +97,17 @@ export function httpServer({
     schemaController: { compilersFactory: { buildValidator: noCompiler, buildSerializer: noCompiler } },
     // Fastify does not run its request hooks for a request with an invalid path, so authenticate such a
     // request here.
-    frameworkErrors: (_error, { raw }, reply) =>
+    frameworkErrors: async (_error, { raw }, reply) =>
       answer(
-        refusal(raw) ??
+        (await refusal(raw)) ??
           new ApiError('BadRequest', `the path contains an invalid percent-encoding: ${raw.url}`),
-        reply as FastifyReply,
+        reply.header('connection', 'close') as FastifyReply,
       ),
   });
   server.addHook('onRequest', ({ raw }, reply, next) => {
     reply.headers(headers);
-    next(refusal(raw));
+    if (admit) void refusal(raw).then(next);
+    else next();
   });
   server.setErrorHandler((error, _request, reply) => answer(error, reply));
   // Set headersTimeout to the same value as requestTimeout. If the two differed, Node.js would apply the

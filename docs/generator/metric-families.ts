@@ -6,7 +6,9 @@ import { Metrics } from '../../api/server/metrics.ts';
 import { kindMetrics, objectLabels } from '../../api/server/state-metrics/state-metrics.ts';
 import { routeCounters, routeLabels } from '../../controllers/ingress/proxy/metrics.ts';
 import { agentMetrics } from '../../nodeagent/stats/agent-metrics.ts';
-import { containerMetrics } from '../../nodeagent/stats/container-metrics.ts';
+import { type ClaimStats, claimMetrics } from '../../nodeagent/stats/claim-usage.ts';
+import { containerMetrics, type Machine } from '../../nodeagent/stats/container-metrics.ts';
+import { probeMetrics } from '../../nodeagent/stats/probe-metrics.ts';
 import { resourceMetrics } from '../../nodeagent/stats/resource-metrics.ts';
 import type { NodeUsage, TaskUsage } from '../../nodeagent/stats/usage-sampler.ts';
 import { type DebugSource, metricsText } from '../../scheduler/debug-server.ts';
@@ -43,13 +45,28 @@ const sampleObject = {
 
 /** Stands in for a record of counters: every property is 1. */
 const ones = new Proxy({}, { get: () => 1 });
-const measured = { usage: ones };
+const measured = { usage: ones, atMs: 1 };
 const nodeUsage = { measured } as NodeUsage;
 const taskUsage = {
   measured,
-  record: { uid: 'uid', task: { metadata: { name: 'task' }, spec: { containers: [] } } },
+  record: {
+    uid: 'uid',
+    task: {
+      metadata: { name: 'task' },
+      spec: { hostNetwork: false, containers: [{ name: 'main', resources: { limits: { cpu: '1' } } }] },
+    },
+    containers: [{ name: 'main', life: { state: 'running' } }],
+  },
   containers: [{ name: 'main', startedAtMs: 1, rootfs: ones, measured }],
 } as unknown as TaskUsage;
+const machine = {
+  cores: 1,
+  memoryBytes: 1,
+  fileSystem: { capacityBytes: 1, availableBytes: 1, inodes: 1, inodesFree: 1 },
+  detailsOf: () => new Proxy({}, { get: (_details, name) => (name === 'disks' ? [ones] : 1) }),
+  trafficOf: () => [{ receive: ones, transmit: ones }],
+  deviceOf: () => 'device',
+} as unknown as Machine;
 
 export async function apiServerFamilies(): Promise<MetricFamily[]> {
   const metrics = new Metrics();
@@ -84,10 +101,16 @@ export const schedulerFamilies = (): MetricFamily[] =>
     metricsText({ metrics: ones as DebugSource['metrics'], queue: { depths: () => ({ active: 1 }) } }),
   );
 
-export const agentFamilies = (): MetricFamily[] => parseFamilies(agentMetrics('node', []));
+export const agentFamilies = (): MetricFamily[] =>
+  parseFamilies(agentMetrics('node', []) + claimMetrics([ones as ClaimStats]));
+
+export const probeFamilies = (): MetricFamily[] => {
+  const count = { container: 'main', kind: 'liveness', result: 'failed', count: 1 } as const;
+  return parseFamilies(probeMetrics([{ record: taskUsage.record, counts: [count] }]));
+};
 
 export const containerFamilies = (): MetricFamily[] =>
-  parseFamilies(containerMetrics({ cores: 1, memoryBytes: 1 }, nodeUsage, [taskUsage]));
+  parseFamilies(containerMetrics(machine, nodeUsage, [taskUsage]));
 
 export const resourceFamilies = (): MetricFamily[] => parseFamilies(resourceMetrics(nodeUsage, [taskUsage]));
 

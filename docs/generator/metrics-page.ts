@@ -8,13 +8,14 @@ import {
   apiServerFamilies,
   containerFamilies,
   type MetricFamily,
+  probeFamilies,
   resourceFamilies,
   routeFamilies,
   schedulerFamilies,
   stateFamilies,
 } from './metric-families.ts';
 
-const nodeProxy = '/api/v1/nodes/NODE/proxy';
+const agent = 'Node agent';
 
 export async function metricsPage(): Promise<string> {
   const endpoints = [
@@ -46,24 +47,31 @@ export async function metricsPage(): Promise<string> {
     },
     {
       title: 'Node agent metrics',
-      server: 'API server',
-      path: `${nodeProxy}/metrics`,
-      note: "The API server forwards the request to the node's agent.",
+      server: agent,
+      path: '/metrics',
+      note: 'The API server also serves each path of a node agent below `/api/v1/nodes/NODE/proxy`.',
       blocks: [familyTable(agentFamilies())],
     },
     {
       title: 'Container metrics (cAdvisor)',
-      server: 'API server',
-      path: `${nodeProxy}/metrics/cadvisor`,
+      server: agent,
+      path: '/metrics/cadvisor',
       note: 'A series with `container=""` covers a whole task, and a series with `id="/"` covers the node.',
       blocks: [familyTable(containerFamilies())],
     },
     {
       title: 'Resource metrics',
-      server: 'API server',
-      path: `${nodeProxy}/metrics/resource`,
+      server: agent,
+      path: '/metrics/resource',
       note: "These match the kubelet's resource metrics. Tasks are reported as pods.",
       blocks: [familyTable(resourceFamilies())],
+    },
+    {
+      title: 'Container probe metrics',
+      server: agent,
+      path: '/metrics/probes',
+      note: 'These count the startup, liveness and readiness probes of containers.',
+      blocks: [familyTable(probeFamilies())],
     },
     {
       title: 'Ingress and Gateway metrics',

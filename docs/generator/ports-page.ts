@@ -31,7 +31,7 @@ const serverPorts: PortRow[] = [
 ];
 
 const nodePorts: PortRow[] = [
-  [agentPort, 'TCP', 'Node agent', 'Servers, other nodes', '`--agent-flag port=PORT`'],
+  [agentPort, 'TCP', 'Node agent', 'Servers, other nodes, monitoring systems', '`--agent-flag port=PORT`'],
   [
     defaultPortOf(agentCommand(), '--dns-port'),
     'UDP, TCP',

@@ -11,6 +11,7 @@ import {
   groupTree,
   killProcesses,
   readFields,
+  readIfExists,
   readNumber,
   removeIfEmpty,
   removeTree,
@@ -18,7 +19,7 @@ import {
   writeSettings,
 } from './cgroup-files.ts';
 import { GroupTree } from './cgroup-tree.ts';
-import type { Cgroups, GroupLimits, GroupUsage } from './control-groups.ts';
+import type { Cgroups, DiskTraffic, GroupDetails, GroupLimits, GroupUsage } from './control-groups.ts';
 
 const controllers = ['cpu', 'cpuacct', 'memory', 'pids', 'freezer'];
 
@@ -33,6 +34,25 @@ export function settingsV1({ cpuMilli, cpuShares, memoryBytes, pids, isIdle }: G
   settings.push(['pids.max', `${pids}`]);
   return settings;
 }
+
+/**
+ * Joins the blkio files that count operations and bytes. Both have lines such as `254:0 Read 4096`, even for
+ * disks that the cgroup never used. Those disks are omitted.
+ */
+function diskTrafficIn(operations: string, bytes: string): DiskTraffic[] {
+  const countIn = (text: string, line: string): number =>
+    Number(new RegExp(`^${line} (\\d+)$`, 'm').exec(text)?.[1] ?? 0);
+  return [...operations.matchAll(/^(\d+:\d+) Total [1-9]/gm)].map(([, device = '']) => ({
+    device,
+    reads: countIn(operations, `${device} Read`),
+    writes: countIn(operations, `${device} Write`),
+    readBytes: countIn(bytes, `${device} Read`),
+    writtenBytes: countIn(bytes, `${device} Write`),
+  }));
+}
+
+/** cpuacct.stat counts in ticks of 10 ms. */
+const nanosPerTick = 10_000_000;
 
 export class CgroupsV1 extends GroupTree implements Cgroups {
   readonly version = 1;
@@ -77,6 +97,28 @@ export class CgroupsV1 extends GroupTree implements Cgroups {
       pids: readNumber(file('pids', 'pids.current')),
       oomKills: readFields(file('memory', 'memory.oom_control'), ['oom_kill']).oom_kill ?? 0,
       diskBytes: readFields(file('blkio', 'blkio.throttle.io_service_bytes_recursive'), ['Total']).Total ?? 0,
+    };
+  }
+
+  details(path: string): GroupDetails {
+    const file = (name: string): string => join(this.root, name.split('.')[0] ?? '', path, name);
+    const ticks = readFields(file('cpuacct.stat'), ['user', 'system']);
+    const cpu = readFields(file('cpu.stat'), ['nr_periods', 'throttled_time']);
+    const memory = readFields(file('memory.stat'), ['total_cache', 'total_mapped_file', 'total_swap']);
+    return {
+      userNanos: ticks.user && ticks.user * nanosPerTick,
+      systemNanos: ticks.system && ticks.system * nanosPerTick,
+      periods: cpu.nr_periods,
+      throttledNanos: cpu.throttled_time,
+      cacheBytes: memory.total_cache,
+      mappedBytes: memory.total_mapped_file,
+      swapBytes: memory.total_swap ?? 0,
+      peakBytes: readNumber(file('memory.max_usage_in_bytes')) || undefined,
+      limitHits: readNumber(file('memory.failcnt')),
+      disks: diskTrafficIn(
+        readIfExists(file('blkio.throttle.io_serviced_recursive')),
+        readIfExists(file('blkio.throttle.io_service_bytes_recursive')),
+      ),
     };
   }
 

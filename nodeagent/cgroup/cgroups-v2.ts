@@ -17,7 +17,7 @@ import {
   writeSettings,
 } from './cgroup-files.ts';
 import { GroupTree } from './cgroup-tree.ts';
-import type { Cgroups, GroupLimits, GroupUsage } from './control-groups.ts';
+import type { Cgroups, DiskTraffic, GroupDetails, GroupLimits, GroupUsage } from './control-groups.ts';
 
 const controllers = ['cpu', 'memory', 'pids'];
 
@@ -41,6 +41,14 @@ export function settingsV2({ cpuMilli, cpuShares, memoryBytes, pids, isIdle }: G
  */
 export function diskBytesIn(stat: string): number {
   return [...stat.matchAll(/ [rw]bytes=(\d+)/g)].reduce((sum, [, bytes]) => sum + Number(bytes), 0);
+}
+
+function diskTrafficIn(stat: string): DiskTraffic[] {
+  const lines = stat.matchAll(/^(\d+:\d+) +rbytes=(\d+) wbytes=(\d+) rios=(\d+) wios=(\d+)/gm);
+  return [...lines].map(([, device = '', ...counts]) => {
+    const [readBytes = 0, writtenBytes = 0, reads = 0, writes = 0] = counts.map(Number);
+    return { device, reads, writes, readBytes, writtenBytes };
+  });
 }
 
 export class CgroupsV2 extends GroupTree implements Cgroups {
@@ -90,6 +98,24 @@ export class CgroupsV2 extends GroupTree implements Cgroups {
       pids: readNumber(file('pids.current')),
       oomKills: readFields(file('memory.events'), ['oom_kill']).oom_kill ?? 0,
       diskBytes: diskBytesIn(readIfExists(file('io.stat'))),
+    };
+  }
+
+  details(path: string): GroupDetails {
+    const file = (name: string): string => join(this.root, path, name);
+    const cpu = readFields(file('cpu.stat'), ['user_usec', 'system_usec', 'nr_periods', 'throttled_usec']);
+    const memory = readFields(file('memory.stat'), ['file', 'file_mapped']);
+    return {
+      userNanos: cpu.user_usec && cpu.user_usec * 1000,
+      systemNanos: cpu.system_usec && cpu.system_usec * 1000,
+      periods: cpu.nr_periods,
+      throttledNanos: cpu.throttled_usec && cpu.throttled_usec * 1000,
+      cacheBytes: memory.file,
+      mappedBytes: memory.file_mapped,
+      swapBytes: readNumber(file('memory.swap.current')),
+      peakBytes: readNumber(file('memory.peak')) || undefined,
+      limitHits: readFields(file('memory.events'), ['max']).max,
+      disks: diskTrafficIn(readIfExists(file('io.stat'))),
     };
   }
 

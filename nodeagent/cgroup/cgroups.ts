@@ -7,7 +7,7 @@ import { CgroupsV1 } from './cgroups-v1.ts';
 import { CgroupsV2 } from './cgroups-v2.ts';
 import type { Cgroups } from './control-groups.ts';
 
-export type { Cgroups, GroupLimits, GroupUsage } from './control-groups.ts';
+export type { Cgroups, GroupDetails, GroupLimits, GroupUsage } from './control-groups.ts';
 
 /**
  * Returns the implementation for this machine's cgroup version, or undefined if no supported cgroup file

@@ -30,6 +30,31 @@ export interface GroupUsage {
   networkBytes?: number;
 }
 
+/** The counters of a cgroup that only metrics need. A value is undefined if the kernel does not report it. */
+export interface GroupDetails {
+  userNanos: number | undefined;
+  systemNanos: number | undefined;
+  /** The number of CFS periods in which the cgroup had a CPU limit and wanted to run. */
+  periods: number | undefined;
+  throttledNanos: number | undefined;
+  cacheBytes: number | undefined;
+  mappedBytes: number | undefined;
+  swapBytes: number;
+  peakBytes: number | undefined;
+  /** How often the memory usage has reached the limit. */
+  limitHits: number | undefined;
+  disks: DiskTraffic[];
+}
+
+export interface DiskTraffic {
+  /** The device number, such as `254:0`. */
+  device: string;
+  reads: number;
+  writes: number;
+  readBytes: number;
+  writtenBytes: number;
+}
+
 export interface Cgroups {
   readonly version: 1 | 2;
   /**
@@ -60,6 +85,7 @@ export interface Cgroups {
   setCpus(path: string, cpus: string): Promise<void>;
   /** Returns the cgroup's resource usage, or zeros if the cgroup does not exist. */
   usage(path: string): GroupUsage;
+  details(path: string): GroupDetails;
   /**
    * Kills every process in the cgroup and its descendants. Resolves when none remain, and throws if some
    * cannot be killed.

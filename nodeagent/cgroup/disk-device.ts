@@ -4,6 +4,7 @@
  */
 import { readFile, realpath, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { readIfExists } from './cgroup-files.ts';
 
 /**
  * Returns the device number of the disk that holds the directory. Returns undefined if the directory is not
@@ -28,6 +29,12 @@ async function wholeDisk(device: string, sysfs: string): Promise<string | undefi
     () => false,
   );
   return isPartition ? (await readFile(join(dirname(own), 'dev'), 'utf8')).trim() : device;
+}
+
+/** Returns the path of a block device, such as `/dev/vda` for `254:0`, or the number if it is not one. */
+export function devicePath(device: string, sysfs = '/sys'): string {
+  const [, name] = /^DEVNAME=(.+)$/m.exec(readIfExists(join(sysfs, 'dev/block', device, 'uevent'))) ?? [];
+  return name === undefined ? device : `/dev/${name}`;
 }
 
 export function deviceNumber(dev: number): string {

@@ -20,6 +20,9 @@ import {
 } from './decide-probe.ts';
 import type { Outcome } from './handler.ts';
 
+/** The result of one probe. It is `unknown` if the probe could not be run. */
+export type ProbeResult = 'successful' | 'failed' | 'unknown';
+
 export interface ProbeWorkerOptions {
   container: Container;
   /**
@@ -34,6 +37,7 @@ export interface ProbeWorkerOptions {
    * container to be killed (`fatal`).
    */
   onChange: () => void;
+  onResult?: (kind: ProbeKind, result: ProbeResult) => void;
   onFailure: (kind: ProbeKind, message: string) => void;
   /** Called when a probe passes with a warning or could not be run. */
   onWarning: (kind: ProbeKind, message: string) => void;
@@ -89,12 +93,13 @@ export class ProbeWorker {
   }
 
   async #runOnce(kind: ProbeKind, probe: Probe, signal: AbortSignal): Promise<number | undefined> {
-    const { clock, attempt, container, onChange, onFailure, onWarning } = this.#options;
+    const { clock, attempt, container, onChange, onResult, onFailure, onWarning } = this.#options;
     const delayMs = this.#startedMs + probe.initialDelaySeconds * 1000 - clock.monotonicMs();
     if (delayMs > 0) return delayMs;
     const { isSuccess, message, isUnknown } = await attempt(probe, signal);
     // Discard the result if the loop was stopped while the probe ran.
     if (signal.aborted) return undefined;
+    onResult?.(kind, isUnknown ? 'unknown' : isSuccess ? 'successful' : 'failed');
     if (!isSuccess && !isUnknown) onFailure(kind, message);
     else if (message !== '') onWarning(kind, message);
     if (isUnknown) return undefined;

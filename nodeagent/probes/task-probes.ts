@@ -9,7 +9,7 @@ import { stopOf } from '../task/task-order.ts';
 import { type ContainerRecord, containerSpec, type TaskRecord } from '../task/task-record.ts';
 import { firstHealth } from './decide-probe.ts';
 import { type ContainerVariables, runHandler, type TaskAddress } from './handler.ts';
-import { ProbeWorker } from './probe-worker.ts';
+import { type ProbeResult, ProbeWorker } from './probe-worker.ts';
 
 export interface TaskProbesOptions {
   runtime: Pick<Runtime, 'run'>;
@@ -23,10 +23,20 @@ export interface TaskProbesOptions {
   logger: Logger;
 }
 
+/** How often one probe of a container has had one result. */
+export interface ProbeCount {
+  container: string;
+  kind: ProbeKind;
+  result: ProbeResult;
+  count: number;
+}
+
 export class TaskProbes {
   readonly #options: TaskProbesOptions;
   /** The probe workers, keyed by container ID. */
   readonly #workers = new Map<string, ProbeWorker>();
+  /** The results of all probes so far. The counts continue across container restarts. */
+  readonly counts: ProbeCount[] = [];
 
   constructor(options: TaskProbesOptions) {
     this.#options = options;
@@ -75,11 +85,20 @@ export class TaskProbes {
       attempt: (probe: Probe, signal) =>
         runHandler(probe, target, { timeoutMs: probe.timeoutSeconds * 1000, clock, signal }),
       onChange,
+      onResult: (kind, result) => this.#count({ container: container.name, kind, result }),
       onFailure: (kind, message) => onFailure(record, kind, message),
       onWarning: (kind, message) => onWarning(record, kind, message),
       clock,
       logger,
     }).start();
+  }
+
+  #count({ container, kind, result }: Omit<ProbeCount, 'count'>): void {
+    const known = this.counts.find(
+      (one) => one.container === container && one.kind === kind && one.result === result,
+    );
+    if (known) known.count++;
+    else this.counts.push({ container, kind, result, count: 1 });
   }
 }
 

@@ -1,6 +1,6 @@
 /**
  * Renders the kubelet's resource metrics (GET /metrics/resource) as Prometheus text, with tasks reported as
- * pods. Pure functions.
+ * pods. Usage samples carry their time, because metrics-server divides by it to get a rate. Pure functions.
  */
 import { joinMetrics, type Labels, metric } from '../../lib/prometheus-text.ts';
 import type { NodeUsage, TaskUsage } from './usage-sampler.ts';
@@ -47,7 +47,7 @@ function cpu(of: string, rows: readonly Row[]): string {
   return metric(
     `${of}_cpu_usage_seconds_total`,
     'counter',
-    rows.map(({ labels, measured }) => [labels, measured.usage.cpuNanos / 1e9]),
+    rows.map(({ labels, measured }) => [labels, measured.usage.cpuNanos / 1e9, measured.atMs]),
     `Total CPU time used by the ${of}, in seconds.`,
   );
 }
@@ -56,7 +56,7 @@ function memory(of: string, rows: readonly Row[]): string {
   return metric(
     `${of}_memory_working_set_bytes`,
     'gauge',
-    rows.map(({ labels, measured }) => [labels, measured.usage.workingSetBytes]),
+    rows.map(({ labels, measured }) => [labels, measured.usage.workingSetBytes, measured.atMs]),
     `Memory working set of the ${of}, in bytes.`,
   );
 }

@@ -1,41 +1,86 @@
-/** Serves the agent's usage endpoints, taking a new sample first if the last one is stale. */
+/**
+ * Serves the agent's usage endpoints, taking a new sample first if the last one is stale. Counters that only
+ * metrics need are read here, for each request, so they cost nothing on a node that nobody scrapes.
+ */
+import { stat } from 'node:fs/promises';
 import { availableParallelism, totalmem } from 'node:os';
-import { containerMetrics } from './container-metrics.ts';
+import type { Cgroups } from '../cgroup/cgroups.ts';
+import { deviceNumber, devicePath } from '../cgroup/disk-device.ts';
+import { type ClaimUsage, claimMetrics } from './claim-usage.ts';
+import { containerMetrics, type Machine } from './container-metrics.ts';
 import { fileSystemUsage, maxProcesses } from './machine-usage.ts';
+import { interfaceTraffic } from './network-usage.ts';
+import { probeMetrics, type TaskProbeCounts } from './probe-metrics.ts';
 import { resourceMetrics } from './resource-metrics.ts';
 import { summary } from './summary.ts';
 import type { UsageSampler } from './usage-sampler.ts';
 
-export class StatsServer {
-  readonly #nodeName: string;
-  readonly #usage: UsageSampler;
-  readonly #rootDirectory: string;
+export interface StatsServerOptions {
+  flags: { name: string; rootDirectory: string; cgroupParent: string; sharedMachine: boolean };
+  usage: UsageSampler;
+  /** Undefined on a node that runs tasks as plain processes. */
+  cgroups: Pick<Cgroups, 'details'> | undefined;
+  /** Undefined on a node that cannot mount volumes. */
+  claims: Pick<ClaimUsage, 'stats'> | undefined;
+  probeCounts: () => readonly TaskProbeCounts[];
+}
 
-  constructor(nodeName: string, usage: UsageSampler, rootDirectory: string) {
-    this.#nodeName = nodeName;
-    this.#usage = usage;
-    this.#rootDirectory = rootDirectory;
+export class StatsServer {
+  readonly #options: StatsServerOptions;
+
+  constructor(options: StatsServerOptions) {
+    this.#options = options;
   }
 
   async summary(): Promise<object> {
-    await this.#usage.refresh();
+    const { flags, usage } = this.#options;
+    await usage.refresh();
     return summary({
-      nodeName: this.#nodeName,
-      node: this.#usage.node(),
-      tasks: this.#usage.tasks(),
-      fileSystem: await fileSystemUsage(this.#rootDirectory),
+      nodeName: flags.name,
+      node: usage.node(),
+      tasks: usage.tasks(),
+      fileSystem: await fileSystemUsage(flags.rootDirectory),
       maxProcesses: await maxProcesses(),
     });
   }
 
   async containerMetrics(): Promise<string> {
-    await this.#usage.refresh();
-    const machine = { cores: availableParallelism(), memoryBytes: totalmem() };
-    return containerMetrics(machine, this.#usage.node(), this.#usage.tasks());
+    const { usage } = this.#options;
+    const [machine] = await Promise.all([this.#machine(), usage.refresh()]);
+    return containerMetrics(machine, usage.node(), usage.tasks());
   }
 
   async resourceMetrics(): Promise<string> {
-    await this.#usage.refresh();
-    return resourceMetrics(this.#usage.node(), this.#usage.tasks());
+    const { usage } = this.#options;
+    await usage.refresh();
+    return resourceMetrics(usage.node(), usage.tasks());
+  }
+
+  async claimMetrics(): Promise<string> {
+    return claimMetrics((await this.#options.claims?.stats()) ?? []);
+  }
+
+  probeMetrics(): string {
+    return probeMetrics(this.#options.probeCounts());
+  }
+
+  async #machine(): Promise<Machine> {
+    const { cgroups, flags } = this.#options;
+    const { rootDirectory, cgroupParent, sharedMachine } = flags;
+    const [fileSystem, { dev }] = await Promise.all([fileSystemUsage(rootDirectory), stat(rootDirectory)]);
+    const devices = new Map<string, string>();
+    const deviceOf = (number: string): string => {
+      if (!devices.has(number)) devices.set(number, devicePath(number));
+      return devices.get(number)!;
+    };
+    return {
+      cores: availableParallelism(),
+      memoryBytes: totalmem(),
+      fileSystem: { ...fileSystem, device: deviceOf(deviceNumber(dev)) },
+      detailsOf: (group) =>
+        cgroups?.details(group.length > 0 || sharedMachine ? [cgroupParent, ...group].join('/') : '/'),
+      trafficOf: interfaceTraffic,
+      deviceOf,
+    };
   }
 }

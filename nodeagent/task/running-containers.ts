@@ -13,7 +13,7 @@ import { plainVariables } from '../hooks/environment.ts';
 import { OutputFiles } from '../logs/output-files.ts';
 import type { NodeFacts } from '../node/node-facts.ts';
 import type { ContainerVariables, TaskAddress } from '../probes/handler.ts';
-import { TaskProbes } from '../probes/task-probes.ts';
+import { type ProbeCount, TaskProbes } from '../probes/task-probes.ts';
 import type { Runtime } from '../runtime/runtime.ts';
 import { allDone } from './all-done.ts';
 import { stopForNewImage } from './image-change.ts';
@@ -76,6 +76,10 @@ export class RunningContainers {
     this.#outputs = new OutputFiles(record, { node, runtime, clock, logger });
     this.#sandbox = new SandboxCheck(record, { node, save, onEvent, clock });
     this.#hooks = new LifecycleHooks({ runtime, place, variablesOf, clock, onEnd: wake });
+  }
+
+  get probeCounts(): readonly ProbeCount[] {
+    return this.#probes.counts;
   }
 
   async sync(): Promise<void> {

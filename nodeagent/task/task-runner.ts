@@ -122,6 +122,10 @@ export class TaskRunner {
     this.#loop.start();
   }
 
+  get probeCounts(): RunningContainers['probeCounts'] {
+    return this.#runningContainers.probeCounts;
+  }
+
   /** Makes the runner sync its task now, instead of at the next interval. */
   wake(): void {
     this.#loop.wake();

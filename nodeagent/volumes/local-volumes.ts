@@ -13,8 +13,10 @@ import { hasReason } from '../../api/meta/api-error.ts';
 import type { Client } from '../../client/client.ts';
 import type { EventRecorder } from '../../client/event-recorder.ts';
 import { Informer } from '../../client/informer.ts';
+import { systemClock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
+import { ClaimUsage } from '../stats/claim-usage.ts';
 import { allDone } from '../task/all-done.ts';
 import type { ClaimDirectories } from './claim-directories.ts';
 import { enforceCapacity, type MountedVolumes } from './volume-capacity.ts';
@@ -32,6 +34,7 @@ const resyncMs = 10_000;
 const measureMs = 60_000;
 
 export class LocalVolumes {
+  readonly usage: ClaimUsage;
   readonly #options: LocalVolumesOptions;
   readonly #volumes: Informer<PersistentVolume>;
   readonly #loop: Loop;
@@ -53,6 +56,7 @@ export class LocalVolumes {
       this.#volumes.cache
         .list()
         .find(({ metadata }) => join(options.claims.directory, metadata.name) === path);
+    this.usage = new ClaimUsage({ records: options.records, volumeAt, clock: systemClock });
     const step = (signal: AbortSignal) => enforceCapacity({ ...options, volumeAt, signal });
     this.#capacity = new Loop({ name: 'volume-capacity', step, intervalMs: measureMs, logger });
   }
@@ -65,6 +69,7 @@ export class LocalVolumes {
   }
 
   async stop(): Promise<void> {
+    this.usage.stop();
     await Promise.all([this.#volumes.stop(), this.#loop.stop(), this.#capacity.stop()]);
   }
 

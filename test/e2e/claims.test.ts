@@ -2,10 +2,15 @@
  * Tests PersistentVolumeClaims on a real cluster with kubectl. Data survives tasks, agent restarts and node
  * reboots, and is deleted with its claim.
  */
-import { existsSync, readdirSync } from 'node:fs';
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { get } from 'node:https';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import type { Node } from '../../api/kinds/resources.ts';
+import { affinityTo } from '../../api/kinds/storage/volume-names.ts';
 import { signal } from '../../cluster/host/process-identity.ts';
+import { readAll } from '../../lib/read-all.ts';
 import { eventually } from '../kit/eventually.ts';
 import { LocalCluster } from './local-cluster.ts';
 import { powerOffNode } from './power-off.ts';
@@ -18,7 +23,10 @@ const claim = {
 };
 
 /** Returns a pod that appends its name to a file in the volume and keeps running. */
-function pod(name: string, { readOnly = false, subPath = '', securityContext = {} } = {}): object {
+function pod(
+  name: string,
+  { readOnly = false, subPath = '', securityContext = {}, isProbed = false } = {},
+): object {
   const mount = { name: 'data', mountPath: '/data', ...(subPath === '' ? {} : { subPath }) };
   return {
     apiVersion: 'v1',
@@ -32,6 +40,7 @@ function pod(name: string, { readOnly = false, subPath = '', securityContext = {
           name: 'main',
           command: ['sh', '-c', `echo ${name} >> /data/log; exec sleep 100000`],
           volumeMounts: [mount],
+          ...(isProbed ? { readinessProbe: { exec: { command: ['true'] } } } : {}),
         },
       ],
       volumes: [{ name: 'data', persistentVolumeClaim: { claimName: 'data', readOnly } }],
@@ -41,8 +50,10 @@ function pod(name: string, { readOnly = false, subPath = '', securityContext = {
 
 describe('a claim', () => {
   const cluster = new LocalCluster('claims');
-  beforeAll(() => cluster.up('--nodes', '2'));
-  afterAll(() => cluster.remove());
+  const outside = mkdtempSync(join(tmpdir(), 'gantry-host-volume-'));
+  const up = () => cluster.up('--nodes', '2', '--agent-flag', `allow-host-path=${outside}:rw`);
+  beforeAll(up);
+  afterAll(() => cluster.remove().finally(() => rmSync(outside, { recursive: true })));
 
   const kubectl = async (...args: string[]): Promise<string> => {
     const { exitCode, stdout, stderr } = await cluster.kubectl(...args);
@@ -73,12 +84,48 @@ describe('a claim', () => {
     const node = await nodeOf('one');
     await kubectl('delete', 'pod', 'one');
     await run('two');
-    await run('three', { subPath: 'deep/er' });
+    await run('three', { subPath: 'deep/er', isProbed: true });
     expect(await log('two')).toEqual(['one', 'two']);
     expect(await log('three')).toEqual(['three']);
     expect([await nodeOf('two'), await nodeOf('three')]).toEqual([node, node]);
     expect(await kubectl('get', 'pvc,pv', '--no-headers')).toMatch(/Bound.*8Mi.*\n.*Bound/);
     expect(await kubectl('exec', 'two', '--', 'cat', '/data/deep/er/log')).toBe('three');
+  });
+
+  it("is in the metrics that a service account scrapes from the node's port, with those of its pods", async () => {
+    const { status } = await cluster.json<Node>('get', 'node', await nodeOf('two'));
+    const host = status.addresses?.find(({ type }) => type === 'InternalIP')?.address;
+    const port = status.daemonEndpoints?.kubeletEndpoint?.Port;
+    const ca = await kubectl('get', 'configmap', 'kube-root-ca.crt', '-o', 'jsonpath={.data.ca\\.crt}');
+    await kubectl('create', 'clusterrole', 'scrape', '--verb=get', '--resource=nodes/metrics');
+    await kubectl(
+      'create',
+      'clusterrolebinding',
+      'scrape',
+      '--clusterrole=scrape',
+      '--serviceaccount=default:default',
+    );
+    const headers = { authorization: `Bearer ${await kubectl('create', 'token', 'default')}` };
+    const expectSeries = (path: string, series: RegExp) =>
+      eventually(`${path} has ${series}`, async () => {
+        const body = await new Promise<Buffer>((resolve, reject) =>
+          get({ host, port, path, ca, headers, agent: false }, (answer) => resolve(readAll(answer))).on(
+            'error',
+            reject,
+          ),
+        );
+        return series.test(body.toString());
+      });
+    await expectSeries('/metrics', /^kubelet_volume_stats_capacity_bytes\{.*claim="data"\} 8388608$/m);
+    await expectSeries(
+      '/metrics/cadvisor',
+      /^container_network_receive_bytes_total\{.*pod="two",interface="eth0"/m,
+    );
+    await expectSeries('/metrics/cadvisor', /^container_memory_cache\{container="main".*pod="two"/m);
+    await expectSeries(
+      '/metrics/probes',
+      /^prober_probe_total\{.*pod="three".*"Readiness",result="successful"\} [1-9]/m,
+    );
   });
 
   it('survives a killed agent and a power loss of its node', async () => {
@@ -88,7 +135,7 @@ describe('a claim', () => {
     signal(agent, 'SIGKILL');
     expect(await eventually('the agent is back', () => log('two'))).toEqual(['one', 'two']);
     await powerOffNode(cluster, node);
-    await cluster.up('--nodes', '2');
+    await up();
     await eventually('its task runs again', async () => (await log('two')).length === 3);
     expect(await log('two')).toEqual(['one', 'two', 'two']);
   });
@@ -124,5 +171,23 @@ describe('a claim', () => {
     await apply({ ...claim, spec: { ...claim.spec, volumeName: name } });
     await run('finder');
     expect(await log('finder')).toEqual(['keeper', 'finder']);
+  });
+
+  it('mounts a hostPath volume on the node that its affinity selects', async () => {
+    await kubectl('delete', 'pod/finder', 'pvc/data');
+    const hostPath = { path: join(outside, 'new'), type: 'DirectoryOrCreate' };
+    const spec = {
+      accessModes: ['ReadWriteOnce'],
+      capacity: { storage: '8Mi' },
+      hostPath,
+      nodeAffinity: affinityTo('n2'),
+    };
+    await apply(
+      { apiVersion: 'v1', kind: 'PersistentVolume', metadata: { name: 'outside' }, spec },
+      { ...claim, spec: { ...claim.spec, storageClassName: '', volumeName: 'outside' } },
+    );
+    await run('guest');
+    expect(await nodeOf('guest')).toBe('n2');
+    await eventually('it has written', () => readFileSync(join(hostPath.path, 'log'), 'utf8') === 'guest\n');
   });
 });

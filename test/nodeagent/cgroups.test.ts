@@ -215,3 +215,27 @@ describe('cgroup v2', () => {
     });
   });
 });
+
+it('both versions report the same details for metrics', () => {
+  fill({
+    'cpuacct/g/cpuacct.stat': 'user 3\nsystem 1\n',
+    'cpu/g/cpu.stat': 'nr_periods 9\nnr_throttled 2\nthrottled_time 5000\n',
+    'memory/g/memory.stat': 'cache 1\ntotal_cache 8192\ntotal_mapped_file 4096\ntotal_swap 7\n',
+    'memory/g/memory.max_usage_in_bytes': '99\n',
+    'memory/g/memory.failcnt': '4\n',
+    'blkio/g/blkio.throttle.io_serviced_recursive':
+      '7:0 Read 0\n7:0 Total 0\n8:0 Read 1\n8:0 Write 2\n8:0 Total 3\nTotal 3\n',
+    'blkio/g/blkio.throttle.io_service_bytes_recursive': '8:0 Read 512\n8:0 Write 1024\n',
+    'g/cpu.stat': 'usage_usec 40000\nuser_usec 30000\nsystem_usec 10000\nnr_periods 9\nthrottled_usec 5\n',
+    'g/memory.stat': 'anon 1\nfile 8192\nfile_mapped 4096\n',
+    'g/memory.swap.current': '7\n',
+    'g/memory.peak': '99\n',
+    'g/memory.events': 'high 0\nmax 4\n',
+    'g/io.stat': '8:0 rbytes=512 wbytes=1024 rios=1 wios=2 dbytes=0 dios=0\n',
+  });
+  const cpu = { userNanos: 3e7, systemNanos: 1e7, periods: 9, throttledNanos: 5000 };
+  const memory = { cacheBytes: 8192, mappedBytes: 4096, swapBytes: 7, peakBytes: 99, limitHits: 4 };
+  const disks = [{ device: '8:0', reads: 1, writes: 2, readBytes: 512, writtenBytes: 1024 }];
+  for (const Version of [CgroupsV1, CgroupsV2])
+    expect(new Version(root).details('/g')).toEqual({ ...cpu, ...memory, disks });
+});

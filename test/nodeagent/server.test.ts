@@ -57,6 +57,8 @@ describe("the agent's server", () => {
         summary: async () => ({ node: { nodeName: 'n1' } }),
         resourceMetrics: async () => 'resource_scrape_error 1\n',
         containerMetrics: async () => 'machine_cpu_cores 4\n',
+        claimMetrics: async () => '',
+        probeMetrics: () => '',
       },
       archive: {
         put: async () => {},

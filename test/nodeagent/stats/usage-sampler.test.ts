@@ -1,13 +1,14 @@
 import { describe, expect, it } from 'vitest';
 import { VirtualClock } from '../../../lib/clock.ts';
 import { silentLogger } from '../../../lib/logger.ts';
-import type { Cgroups, GroupUsage } from '../../../nodeagent/cgroup/cgroups.ts';
-import { containerMetrics } from '../../../nodeagent/stats/container-metrics.ts';
+import type { Cgroups, GroupDetails, GroupUsage } from '../../../nodeagent/cgroup/cgroups.ts';
+import { containerMetrics, type Machine } from '../../../nodeagent/stats/container-metrics.ts';
+import { interfacesIn } from '../../../nodeagent/stats/network-usage.ts';
 import { resourceMetrics } from '../../../nodeagent/stats/resource-metrics.ts';
 import { summary } from '../../../nodeagent/stats/summary.ts';
 import { UsageSampler } from '../../../nodeagent/stats/usage-sampler.ts';
 import type { TaskRecord } from '../../../nodeagent/task/task-record.ts';
-import { groupUsage, record, task, testUid } from '../../kit/nodeagent-objects.ts';
+import { container, groupUsage, record, task, testUid } from '../../kit/nodeagent-objects.ts';
 
 function sampler() {
   const clock = new VirtualClock(1_000_000);
@@ -32,6 +33,16 @@ function sampler() {
   }
   return { usage, measure, records };
 }
+
+const disks = [{ device: '8:0', reads: 1, writes: 2, readBytes: 512, writtenBytes: 1024 }];
+const machine: Machine = {
+  cores: 4,
+  memoryBytes: 8e9,
+  fileSystem: { device: '/dev/sda1', capacityBytes: 100, availableBytes: 40, inodes: 10, inodesFree: 5 },
+  detailsOf: (group) => ({ periods: 7, cacheBytes: group.length, disks }) as GroupDetails,
+  trafficOf: () => interfacesIn('eth0: 1000 9 1 2 0 0 0 0 234 5 3 4 0 0 0 0'),
+  deviceOf: () => '/dev/sda',
+};
 
 describe('usage', () => {
   it('of a task is measured from its start', async () => {
@@ -102,9 +113,9 @@ describe('usage', () => {
       ],
     });
     const text = resourceMetrics(usage.node(), usage.tasks());
-    expect(text).toContain('\nnode_memory_working_set_bytes 4096\n');
+    expect(text).toContain('\nnode_memory_working_set_bytes 4096 1020000\n');
     expect(text).toContain(
-      '\ncontainer_cpu_usage_seconds_total{container="main",namespace="default",pod="web-0-0"} 6\n',
+      '\ncontainer_cpu_usage_seconds_total{container="main",namespace="default",pod="web-0-0"} 6 1020000\n',
     );
     expect(text).toContain('\nresource_scrape_error 0\n');
   });
@@ -113,11 +124,39 @@ describe('usage', () => {
     const { usage, measure } = sampler();
     await measure(10_000, 5e9);
     await measure(10_000, 6e9);
-    const text = containerMetrics({ cores: 4, memoryBytes: 8e9 }, usage.node(), usage.tasks());
-    const labels = `container="main",id="/tasks/${testUid}/main",image="",namespace="default",pod="web-0-0"`;
+    const text = containerMetrics(machine, usage.node(), usage.tasks());
+    const labels = `container="main",id="/tasks/${testUid}/main",image="",name="c1",namespace="default",pod="web-0-0"`;
     expect(text).toContain(`\ncontainer_cpu_usage_seconds_total{${labels}} 6\n`);
     expect(text).toContain(`\ncontainer_memory_working_set_bytes{${labels}} 4096\n`);
     expect(text).toContain('\ncontainer_memory_rss{id="/"} 3000\n');
     expect(text).toContain('\nmachine_cpu_cores 4\n');
+    expect(text).toContain(`\ncontainer_spec_memory_limit_bytes{${labels}} 0\n`);
+    expect(text).not.toMatch(/container_spec_cpu_quota|container_network.*pod=/);
+  });
+
+  it('has the limits, disks and network that Kubernetes dashboards query', async () => {
+    const { usage, measure, records } = sampler();
+    const resources = { requests: { cpu: '250m' }, limits: { cpu: '500m', memory: '1Mi' } };
+    records[0]!.task = task({
+      spec: { hostNetwork: false, containers: [container({ image: 'web', resources })] },
+    });
+    await measure(10_000, 5e9);
+    const pod = 'namespace="default",pod="web-0-0"';
+    const main = `container="main",id="/tasks/${testUid}/main",image="web",name="c1",${pod}`;
+    const network = `container="",id="/tasks/${testUid}",image="web",name="${testUid}",${pod},interface="eth0"`;
+    expect(containerMetrics(machine, usage.node(), usage.tasks()).split('\n')).toEqual(
+      expect.arrayContaining([
+        `container_spec_cpu_quota{${main}} 50000`,
+        `container_spec_cpu_shares{${main}} 256`,
+        `container_spec_memory_limit_bytes{${main}} 1048576`,
+        `container_cpu_cfs_periods_total{${main}} 7`,
+        `container_memory_cache{${main}} 2`,
+        `container_fs_writes_bytes_total{${main},device="/dev/sda"} 1024`,
+        'container_fs_usage_bytes{id="/",device="/dev/sda1"} 60',
+        `container_network_receive_bytes_total{${network}} 1000`,
+        `container_network_receive_errors_total{${network}} 1`,
+        `container_network_transmit_packets_dropped_total{${network}} 4`,
+      ]),
+    );
   });
 });

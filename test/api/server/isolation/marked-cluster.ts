@@ -313,6 +313,8 @@ export class MarkedCluster {
         summary: async () => ({ node: usage, pods: this.#records.map(podOf) }),
         resourceMetrics: names,
         containerMetrics: names,
+        claimMetrics: names,
+        probeMetrics: () => this.#records.map(({ task }) => task.metadata.name).join('\n'),
       },
     });
   }
