@@ -3,6 +3,8 @@
  * first task that uses the claim. This module also reports how much disk space volumes occupy. Pure
  * functions.
  */
+
+import { resourceAmounts } from '../../meta/quantity.ts';
 import { apiVersionOf, names } from '../names.ts';
 import type { PersistentVolume } from './persistent-volume.ts';
 import type { PersistentVolumeClaim } from './persistent-volume-claim.ts';
@@ -16,7 +18,6 @@ import {
   provisionedByAnnotation,
   volumeProtection,
 } from './volume-names.ts';
-import { resourceAmounts } from '../../meta/quantity.ts';
 
 /**
  * Returns the PersistentVolume to create for a PersistentVolumeClaim. The volume's name is derived from the

@@ -5,6 +5,7 @@
  */
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import { names } from '../../kinds/names.ts';
+import { nodeThatHolds } from '../../kinds/storage/local-volume.ts';
 import type { PersistentVolume } from '../../kinds/storage/persistent-volume.ts';
 import type { Task } from '../../kinds/tasks/task.ts';
 import { taskRequests } from '../../kinds/tasks/task-request.ts';
@@ -14,7 +15,6 @@ import type { AnyObject } from '../../meta/object-meta.ts';
 import type { CachedObject } from '../objects/cached-object.ts';
 import { kindId } from '../objects/keys.ts';
 import { type Allocation, holdsAllocation, withoutTask, withoutVolume } from './allocation.ts';
-import { nodeThatHolds } from '../../kinds/storage/local-volume.ts';
 
 export interface AllocationEdit {
   node: string;

@@ -14,8 +14,8 @@ import {
   PersistentVolume,
   PersistentVolumeClaim,
 } from '../../../api/kinds/resources.ts';
-import { hasDataAnnotation } from '../../../api/kinds/storage/volume-names.ts';
 import { localVolume } from '../../../api/kinds/storage/local-volume.ts';
+import { hasDataAnnotation } from '../../../api/kinds/storage/volume-names.ts';
 import { systemClock } from '../../../lib/clock.ts';
 import { silentLogger } from '../../../lib/logger.ts';
 import { ClaimDirectories } from '../../../nodeagent/volumes/claim-directories.ts';
