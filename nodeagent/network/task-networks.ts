@@ -251,7 +251,8 @@ export class TaskNetworks {
     try {
       // Skip CNI CHECK for the portmap plugin. Its check fails wrongly, because it looks for IPv6 rules that
       // it never created.
-      await this.#checks.run(() => runPlugin(callOf('CHECK', uid, path), this.#bridge(), known.result));
+      const expected = withoutHostMacs(known.result);
+      await this.#checks.run(() => runPlugin(callOf('CHECK', uid, path), this.#bridge(), expected));
       return undefined;
     } catch (error) {
       return (error as Error).message;
@@ -324,6 +325,18 @@ export async function taskLinks(runDirectory: string): Promise<TaskLink[]> {
   const files = (await readdir(directory).catch(() => [])).filter((name) => name.endsWith('.json'));
   const attachments = await Promise.all(files.map((name) => readAttachment(join(directory, name))));
   return attachments.flatMap((attachment) => linksOf(attachment?.result ?? {}));
+}
+
+/**
+ * Removes the MAC addresses of the bridge and of the host's end of the veth pair, so that CNI CHECK does not
+ * compare them. udev (`MACAddressPolicy=persistent`) replaces them just after the plugin has recorded them,
+ * which does not affect the task.
+ */
+function withoutHostMacs({ interfaces = [], ...result }: CniResult): CniResult {
+  return {
+    ...result,
+    interfaces: interfaces.map(({ mac, ...link }) => (link.sandbox && mac ? { ...link, mac } : link)),
+  };
 }
 
 function linksOf({ interfaces = [], ips = [] }: CniResult): TaskLink[] {

@@ -55,6 +55,9 @@ const second = { told: await rates(), out: await speed(limited, free), in: await
 await networks.limit('limited', {});
 const third = await rates();
 await networks.limit('limited', { egress: 40_000_000 });
+// Replace the MAC addresses of the bridge and the veths, as udev does.
+for (const [index, name] of (await links()).filter((each) => /^(veth|gantry)/.test(each)).entries())
+  await runCommand('ip', ['link', 'set', name, 'address', `02:00:00:00:00:0${index}`]);
 const problem = await networks.check('limited');
 await networks.remove('limited');
 const left = (await links()).filter((name) => !before.includes(name));
