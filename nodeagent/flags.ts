@@ -219,7 +219,7 @@ const rows = {
     '--cell <name>',
     read.subdomain,
     'gantry',
-    'name of the cluster, used as the DNS domain of its tasks and services',
+    'name of the cluster; its tasks and services have DNS names in this domain as well as in cluster.local',
   ),
   dnsPort: flag(
     '--dns-port <n>',

@@ -7,12 +7,13 @@
  *    <index>.<job>.<ns>.task.<zone>     one task of a job (its IPv4 address, if it has one)
  *    <job>.<ns>.task.<zone>             all tasks of a job
  *    <address>.<ns>.pod.<zone>          that address, written as 10-0-0-7 or fd00--7
- *    _<port>._<protocol>.<any above>    SRV records for that port
+ *    _<port>._<protocol>.<any above>    SRV records for that port; without the prefix, for all ports
+ *    dns-version.cluster.local          a TXT record with the version of the Kubernetes DNS specification
  *
  * Every name exists in two zones. The first is cluster.local, which Kubernetes manifests expect. The server
- * is authoritative for all of that zone. The second zone is named after the cluster. There the server answers
- * only for names of the forms above, because the cluster's name may also be a public domain, such as `dev` or
- * `app`.
+ * is authoritative for all of that zone, and PTR records point into it. The second zone is named after the
+ * cluster. There the server answers only for names of the forms above, because the cluster's name may also be
+ * a public domain, such as `dev` or `app`.
  */
 import { isIP } from 'node:net';
 import type { Answer } from 'dns-packet';
@@ -41,7 +42,7 @@ export interface ServiceNames {
 
 export interface ZoneOptions {
   names: ServiceNames;
-  /** The DNS zones, such as `dev` and `cluster.local`. PTR records use the first one. */
+  /** The DNS zones, such as `cluster.local` and `dev`. */
   zones: readonly string[];
   /**
    * Whether this node forwards traffic for the cluster IPs of Services. If not, a Service's name resolves to
@@ -71,6 +72,7 @@ export interface ZoneAnswer {
 
 export const kubernetesZone = 'cluster.local';
 const ttl = 5;
+const specificationVersion = '1.1.0';
 
 /** Answers a query from the cluster's zones. Returns undefined if the name is not a cluster name. */
 export function answerFromZone(options: ZoneOptions, { type, name }: Question): ZoneAnswer | undefined {
@@ -123,6 +125,7 @@ function answerLabels(options: ZoneOptions, asked: ZoneQuery): ZoneAnswer {
   const labels = [...asked.labels];
   const root = labels.pop();
   if (root === undefined) return apex(asked);
+  if (root === 'dns-version' && labels.length === 0) return versionAnswer(asked);
   if (!isRoot(root)) return unknown;
   const namespace = labels.pop();
   if (namespace === undefined) return nothing;
@@ -141,16 +144,23 @@ function answerLabels(options: ZoneOptions, asked: ZoneQuery): ZoneAnswer {
     root === 'svc'
       ? service && serviceTargets(options, service)
       : readyTargets(ofOneFamily(options.names.slicesOfJob(namespace, name)), options.random);
-  if (!all || (root === 'task' && all.length === 0)) return unknown;
+  if (!all || (all.length === 0 && (!service || isHeadless(service)))) return unknown;
   const places =
     host === undefined ? all : targetsWithHost(all, host, options.names.slicesOf(namespace, name), root);
   if (host !== undefined && places.length === 0) return unknown;
-  if (!port) return addressAnswer(asked, places);
+  if (!port && asked.type !== 'SRV') return addressAnswer(asked, places);
   return serviceRecords(asked, { places, port, parent: `${name}.${namespace}.${root}.${asked.zone}` });
 }
 
+const isHeadless = (service: Service | undefined): boolean => service?.spec.clusterIP === 'None';
+
+interface NamedPort {
+  name: string;
+  protocol: string;
+}
+
 /** Removes a leading `_http._tcp` from the labels and returns its port name and protocol. */
-function portOf(labels: string[]): { name: string; protocol: string } | undefined {
+function portOf(labels: string[]): NamedPort | undefined {
   const [name, protocol] = labels;
   if (!name?.startsWith('_') || !protocol?.startsWith('_')) return undefined;
   labels.splice(0, 2);
@@ -253,20 +263,22 @@ function addressRecords(name: string, data: string): Answer[] {
   return type === undefined ? [] : [{ type, name, ttl, data }];
 }
 
+/**
+ * Returns the SRV records of one named port, or of all ports if the query names none. Clustered programs use
+ * the second form to find their members.
+ */
 function serviceRecords(
   { type, name }: ZoneQuery,
-  {
-    places,
-    port,
-    parent,
-  }: { places: readonly Target[]; port: { name: string; protocol: string }; parent: string },
+  { places, port, parent }: { places: readonly Target[]; port: NamedPort | undefined; parent: string },
 ): ZoneAnswer {
+  const isAsked = (each: EndpointPort): boolean =>
+    !port || (each.name !== '' && each.name === port.name && each.protocol === port.protocol);
   const found = places.flatMap(({ host, address, ports }) =>
     ports
-      .filter((each) => each.name === port.name && each.protocol === port.protocol && each.port !== undefined)
+      .filter((each) => isAsked(each) && each.port !== undefined)
       .map((each) => ({ target: host === '' ? parent : `${host}.${parent}`, address, port: each.port ?? 0 })),
   );
-  if (found.length === 0) return unknown;
+  if (found.length === 0) return port ? unknown : nothing;
   if (type !== 'SRV' && type !== 'ANY') return nothing;
   // A dual-stack endpoint gets one SRV record, not one per address.
   const records = new Map(found.map((each) => [`${each.target} ${each.port}`, each]));
@@ -281,6 +293,11 @@ function serviceRecords(
     })),
     additionals: [...targets.values()].flatMap(({ target, address }) => addressRecords(target, address)),
   };
+}
+
+function versionAnswer({ type, name }: ZoneQuery): ZoneAnswer {
+  if (type !== 'TXT' && type !== 'ANY') return nothing;
+  return { ...nothing, answers: [{ type: 'TXT', name, ttl, data: specificationVersion }] };
 }
 
 function aliasAnswer(name: string, externalName: string): ZoneAnswer {
@@ -317,19 +334,22 @@ function answerReverse(
 /**
  * Returns the DNS names of an endpoint's IP address, for a reverse lookup. The names are based on the
  * Services that include the endpoint. If no Service includes the endpoint, its name is based on the job of
- * the endpoint's task.
+ * the endpoint's task. Headless Services come first, because most clients use only the first name, and a
+ * StatefulSet's pod takes its own name from such a Service.
  */
-function namesAt({ names, zones }: ZoneOptions, address: string): string[] {
+function namesAt({ names }: ZoneOptions, address: string): string[] {
   const service = names.serviceAt(address)?.metadata;
-  if (service) return [`${service.name}.${service.namespace}.svc.${zones[0]}`];
-  const slices = names.slicesAt(address);
+  if (service) return [`${service.name}.${service.namespace}.svc.${kubernetesZone}`];
+  const rank = ({ metadata: { namespace = '', labels = {} } }: EndpointSlice): number =>
+    isHeadless(names.service(namespace, labels[serviceNameLabel] ?? '')) ? 0 : 1;
+  const slices = [...names.slicesAt(address)].sort((left, right) => rank(left) - rank(right));
   const below = (label: string, root: string): string[] =>
     slices.flatMap(({ metadata: { labels = {}, namespace }, endpoints, ports }) =>
       endpoints
         .filter((endpoint) => labels[label] !== undefined && isReady(endpoint))
         .map((endpoint) => targetOf(endpoint, ports))
         .filter((place) => place.address === address)
-        .map(({ host }) => `${host}.${labels[label]}.${namespace}.${root}.${zones[0]}`),
+        .map(({ host }) => `${host}.${labels[label]}.${namespace}.${root}.${kubernetesZone}`),
     );
   const ofServices = below(serviceNameLabel, 'svc');
   return [...new Set(ofServices.length > 0 ? ofServices : below(jobNameLabel, 'task'))];

@@ -41,12 +41,12 @@ function filesOf({ node, record }: Pick<Start, 'node' | 'record'>): Record<strin
   const hostname = taskHostName(record.task);
   const { zone = kubernetesZone } = resolution ?? {};
   const nameIn = (each: string): string => `${hostname}.${spec.subdomain}.${namespace}.svc.${each}`;
-  // In /etc/hosts, also list the task's name under the cluster.local domain, because programs written for
-  // Kubernetes expect that name.
+  // The first name in /etc/hosts is the one that `hostname -f` prints. Programs written for Kubernetes expect
+  // it to end in cluster.local.
   const names =
     spec.subdomain === undefined
       ? [hostname]
-      : [...new Set([nameIn(zone), hostname, nameIn(kubernetesZone)])];
+      : [...new Set([nameIn(kubernetesZone), hostname, nameIn(zone)])];
   const facts = { namespace, resolution, node: nodeResolvConf(hostNetwork) };
   return {
     'resolv.conf': resolvConfText(taskResolvConf(spec, facts)),

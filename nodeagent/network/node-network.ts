@@ -32,7 +32,7 @@ export interface NodeNetworkOptions {
   client: Client;
   /** The node's addresses, at most one per IP family. The first is the primary address. */
   addresses: readonly string[];
-  /** The cluster's name, which is its DNS domain. */
+  /** The cluster's name, which is a DNS domain in addition to cluster.local. */
   cell: string;
   /** The port of the cluster DNS server. 0 disables DNS on this node. */
   dnsPort: number;
@@ -66,6 +66,11 @@ export class NodeNetwork {
   readonly data: ServiceData;
   readonly #options: NodeNetworkOptions;
   #dns: readonly DnsServer[] = [];
+  /**
+   * The addresses on which the node serves DNS. They count from the start, before the server listens, so that
+   * a restart of the agent does not make the `kube-dns` Service refuse queries.
+   */
+  #dnsAddresses: readonly string[];
   #resolution: TaskResolution | undefined;
   readonly #proxy: ServiceProxy | undefined;
   /** The layer 2 announcer for load balancer IPs. Undefined if the service proxy is disabled. */
@@ -85,7 +90,9 @@ export class NodeNetwork {
   constructor(options: NodeNetworkOptions) {
     const { client, directory, node, addresses, taskCidr, logger, clock = systemClock } = options;
     this.#options = options;
-    this.data = new ServiceData({ client, directory, logger, clock });
+    this.#dnsAddresses = options.dnsPort > 0 ? addresses : [];
+    const localDns = () => ({ node, addresses: this.#dnsAddresses, port: options.dnsPort });
+    this.data = new ServiceData({ client, directory, localDns, logger, clock });
     const given = taskCidr === automatic ? undefined : taskCidr?.split(',');
     const taskRanges = () => this.taskRanges;
     if (taskCidr === undefined) this.#routes = [];
@@ -267,7 +274,7 @@ export class NodeNetwork {
     const options = {
       zone: {
         names: this.data,
-        zones: [cell, kubernetesZone],
+        zones: [kubernetesZone, cell],
         hasVirtualIps: () => this.hasVirtualIps,
         random: systemRandom,
       },
@@ -284,6 +291,8 @@ export class NodeNetwork {
         // nameservers.
         this.#resolution ??= { nameservers: [address], zone: cell };
       } catch (error) {
+        this.#dnsAddresses = this.#dnsAddresses.filter((each) => each !== address);
+        this.#proxy?.wake();
         this.#dnsProblem = `DNS cannot listen on ${address}: ${(error as Error).message}`;
         logger.warn(
           { address, err: error },

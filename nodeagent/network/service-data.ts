@@ -17,12 +17,15 @@ import type { Clock } from '../../lib/clock.ts';
 import { canonicalAddress } from '../../lib/ip-address.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
+import { type LocalDns, localDnsSlices } from '../dns/local-endpoints.ts';
 import type { ServiceNames } from '../dns/zone.ts';
 
 export interface ServiceDataOptions {
   client: Client;
   /** The directory that holds the on-disk copy of the Services and EndpointSlices. */
   directory: string;
+  /** Returns the node's DNS server, which is the endpoint of the `kube-dns` Service. */
+  localDns?: () => LocalDns;
   logger: Logger;
   clock: Clock;
 }
@@ -51,6 +54,7 @@ export class ServiceData implements ServiceNames {
   readonly #slices: Informer<EndpointSlice>;
   readonly #file: string;
   readonly #logger: Logger;
+  readonly #localDns: ServiceDataOptions['localDns'];
   readonly #copying: Loop;
   /**
    * The Services and EndpointSlices that were loaded from disk. They are used until the informers have
@@ -59,9 +63,10 @@ export class ServiceData implements ServiceNames {
   #copied: Caches | undefined;
   #isCopied = true;
 
-  constructor({ client, directory, logger, clock }: ServiceDataOptions) {
+  constructor({ client, directory, localDns, logger, clock }: ServiceDataOptions) {
     this.#file = join(directory, 'services.json');
     this.#logger = logger;
+    this.#localDns = localDns;
     this.#services = new Informer({ client, resource: Service, logger, clock });
     this.#slices = new Informer({ client, resource: EndpointSlice, logger, clock });
     for (const cache of [this.#services, this.#slices]) cache.onChange(() => this.#noteChange());
@@ -115,7 +120,9 @@ export class ServiceData implements ServiceNames {
   }
 
   slicesOf(namespace: string, service: string): EndpointSlice[] {
-    return this.#caches.slices.by(ofService, `${namespace}/${service}`);
+    const stored = this.#caches.slices.by(ofService, `${namespace}/${service}`);
+    const empty = stored.length === 0 ? this.service(namespace, service) : undefined;
+    return empty && this.#localDns ? localDnsSlices(empty, this.#localDns()) : stored;
   }
 
   slicesOfJob(namespace: string, job: string): EndpointSlice[] {

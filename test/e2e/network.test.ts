@@ -2,6 +2,7 @@
 import { readdirSync, readlinkSync, rmSync, writeFileSync } from 'node:fs';
 import { Agent, request } from 'node:http';
 import { join } from 'node:path';
+import { streamEncode } from 'dns-packet';
 import { execa } from 'execa';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import type { EndpointSlice, Ingress, Node, Service, Task } from '../../api/kinds/resources.ts';
@@ -249,7 +250,8 @@ describe('name resolution inside a task', () => {
       const address = status.addresses?.[0] ?? status.hostIP;
       expect(await inTask(name, 'cat', '/etc/hostname')).toBe('me');
       const hosts = await inTask(name, 'cat', '/etc/hosts');
-      expect(hosts).toContain(`${address}\tme.us.default.svc.network\tme\tme.us.default.svc.cluster.local\n`);
+      expect(hosts).toContain(`${address}\tme.us.default.svc.cluster.local\tme\tme.us.default.svc.network\n`);
+      expect(await inTask(name, 'hostname', '-f')).toBe('me.us.default.svc.cluster.local');
       expect(hosts).toContain('192.0.2.7\tnas\tnas.example');
       expect(await inTask(name, 'cat', '/etc/resolv.conf')).toMatch(
         /^search default\.svc\.cluster\.local svc\.cluster\.local cluster\.local .*extra\.example\noptions timeout:1 attempts:5 ndots:3$/m,
@@ -410,6 +412,35 @@ describe('network policies', () => {
     }));
     await apply(...policies);
     await vi.waitFor(async () => expect(await aroundDb()).toEqual(expected), patience);
+    await cluster.succeed('delete', 'networkpolicies', '--all');
+  });
+
+  it('that allow only kube-dns let pods query it over UDP and TCP, as the host network can', async () => {
+    const to = [
+      {
+        namespaceSelector: { matchLabels: { 'kubernetes.io/metadata.name': 'kube-system' } },
+        podSelector: { matchLabels: { 'k8s-app': 'kube-dns' } },
+      },
+    ];
+    await apply({
+      apiVersion: 'networking.k8s.io/v1',
+      kind: 'NetworkPolicy',
+      metadata: { name: 'only-dns' },
+      spec: { podSelector: {}, policyTypes: ['Egress'], egress: [{ to }] },
+    });
+    await vi.waitFor(async () => expect(await reachedBy(pods[0]!)).toEqual([]), patience);
+    const { clusterIP = '' } = (await cluster.json<Service>('get', '-n', 'kube-system', 'svc', 'kube-dns'))
+      .spec;
+    const name = 'kube-dns.kube-system.svc.cluster.local';
+    const query = streamEncode({ type: 'query', id: 1, questions: [{ type: 'A', name }] });
+    const octal = [...query].map((byte) => `\\${byte.toString(8).padStart(3, '0')}`).join('');
+    const overTcp = `(printf '${octal}'; sleep 1) | nc -w 5 ${clusterIP} 53 | tail -c 4 | od -An -tu1`;
+    // The second task is on the host network.
+    for (const task of ['db', (await tasksOf('shop'))[0]?.metadata.name ?? ''])
+      await vi.waitFor(async () => {
+        expect(await inTask(task, 'nslookup', '-type=a', name, name)).toContain(`${name}\nAddress: ${clusterIP}`);
+        expect((await inTask(task, 'sh', '-c', overTcp)).trim().split(/ +/).join('.')).toBe(clusterIP);
+      }, patience);
     await cluster.succeed('delete', 'networkpolicies', '--all');
   });
 
@@ -574,7 +605,7 @@ describe('a dual-stack service', () => {
     const names = await inTask('asks', 'getent', 'ahostsv6', 'dual');
     expect(names).toContain(clusterIPs[1]);
     expect(await inTask('asks', 'getent', 'hosts', clusterIPs[1] ?? '')).toContain(
-      'dual.default.svc.network',
+      'dual.default.svc.cluster.local',
     );
     // The task has only its assigned address, and none that the kernel autoconfigures.
     const { status } = await cluster.json<Task>('get', 'task', 'asks');

@@ -49,7 +49,7 @@ export const taskNameFields = {
   hostname: optional(text('The hostname inside the containers. Defaults to the name of the task.')),
   subdomain: optional(
     text(
-      "The name of a headless Service. If set, the task's fully qualified hostname is <hostname>.<subdomain>.<namespace>.svc.<cluster domain>.",
+      "The name of a headless Service. If set, the task's fully qualified hostname is <hostname>.<subdomain>.<namespace>.svc.cluster.local.",
     ),
   ),
   hostAliases: optional(

@@ -99,7 +99,7 @@ const maxAddresses = 2 ** 32;
  * Returns a cluster IP that no cached Service uses. The search starts at a random address, so that concurrent
  * API servers rarely choose the same one.
  */
-function freeAddress({ cache, random }: Call['backend'], range: AddressRange | undefined): string {
+export function freeAddress({ cache, random }: Call['backend'], range: AddressRange | undefined): string {
   if (!range)
     throw new ApiError(
       'InsufficientStorage',

@@ -1,7 +1,7 @@
 /**
  * Maintains the `kubernetes` Service, its EndpointSlice and the public cluster-info ConfigMap. Each API
  * server registers its address in a store key that is attached to a lease. Each server then writes all
- * registered addresses to the EndpointSlice.
+ * registered addresses to the EndpointSlice. The same loop creates the `kube-dns` Service if it is missing.
  *
  * Invariant: the contents of these objects depend only on the registered addresses, so all API servers write
  * the same values. The address of a crashed server is removed when its lease expires.
@@ -33,6 +33,7 @@ import { apiServerKey, apiServerPrefix } from '../objects/keys.ts';
 import { bumpGeneration } from '../objects/object-lifecycle.ts';
 import type { Change } from '../writes/proposal.ts';
 import { ensureObject } from './bootstrap.ts';
+import { ensureDnsService } from './dns-service.ts';
 import { kubernetesServiceAddress, kubernetesServiceName } from './kubernetes-service-names.ts';
 
 /** The address at which nodes and tasks reach an API server. */
@@ -94,6 +95,14 @@ export class KubernetesService {
     const wanted = endpointsOf(items);
     await this.#writeSlice(wanted);
     if (this.#authority) await this.#writeInfo(wanted, this.#authority());
+    if (this.#range) await ensureDnsService(this.#backend, this.#range);
+  }
+
+  /** The Service CIDR in the IP family of this server's address. */
+  get #range(): AddressRange | undefined {
+    const { serviceRanges } = this.#backend;
+    const family = familyOf(this.#own.address) ?? 4;
+    return serviceRanges.find((each) => rangeFamily(each) === family) ?? serviceRanges[0];
   }
 
   async #register(): Promise<void> {
@@ -110,8 +119,7 @@ export class KubernetesService {
 
   async #ensureService(): Promise<void> {
     const { serviceRanges } = this.#backend;
-    const family = familyOf(this.#own.address) ?? 4;
-    const range = serviceRanges.find((each) => rangeFamily(each) === family) ?? serviceRanges[0];
+    const range = this.#range;
     if (!range) return;
     const clusterIP = kubernetesServiceAddress(range);
     const ports = [{ name: portName, port: 443, protocol: 'TCP', targetPort: portName }];

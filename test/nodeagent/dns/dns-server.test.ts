@@ -90,7 +90,7 @@ describe('a DNS client', () => {
     expect(await resolver().resolveSrv('_http._tcp.web.default.svc.cluster.local')).toMatchObject([
       { port: 80, name: 'web.default.svc.cluster.local' },
     ]);
-    expect(await resolver().reverse('10.96.0.7')).toEqual(['web.default.svc.dev']);
+    expect(await resolver().reverse('10.96.0.7')).toEqual(['web.default.svc.cluster.local']);
   });
 
   test('gets a long response in full over TCP after it is truncated over UDP', async () => {

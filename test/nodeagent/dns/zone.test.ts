@@ -63,7 +63,7 @@ describe('the name of a service', () => {
     expect(ports?.answers).toHaveLength(1);
     expect(ports?.additionals.map(({ type }) => type)).toEqual(['A', 'AAAA']);
     const reversed = `8.${'0.'.repeat(27)}6.9.d.f.ip6.arpa`;
-    expect(data(asked('PTR', reversed))).toEqual(['dual.default.svc.dev']);
+    expect(data(asked('PTR', reversed))).toEqual(['dual.default.svc.cluster.local']);
     expect(asked('PTR', reversed.replace('8', '9'))).toBeUndefined();
     expect(asked('PTR', 'x.ip6.arpa')).toBeUndefined();
   });
@@ -87,6 +87,26 @@ describe('the name of a service', () => {
     expect(headless?.additionals.map(({ type }) => type)).toEqual(['A', 'A']);
   });
 
+  test('has SRV records for all of its ports, named or not, if the query names no port', () => {
+    const records = (name: string, known = names): string[] | undefined =>
+      ask('SRV', `${name}.default.svc.cluster.local`, true, known)
+        ?.answers.flatMap((each) => (each.type === 'SRV' ? `${each.data.target}:${each.data.port}` : []))
+        .sort();
+    const members = [0, 1].map((index) => `web-${index}.headless.default.svc.cluster.local:8080`);
+    expect(records('headless')).toEqual(members);
+    expect(records('web-1.headless')).toEqual([members[1]]);
+    expect(records('web')).toEqual(['web.default.svc.cluster.local:80']);
+    const ports = [{ port: 81, protocol: 'TCP' }];
+    const unnamed = namesOf([service('db', { clusterIP: '10.96.0.8', ports })], {});
+    expect(records('db', unnamed)).toEqual(['db.default.svc.cluster.local:81']);
+    expect(records('_._tcp.db', unnamed)).toEqual([]);
+  });
+
+  test('does not exist while a headless service has no ready endpoint', () => {
+    const known = namesOf([service('db', { clusterIP: 'None' })], { db: [slice(endpoints.slice(2))] });
+    expect(ask('A', 'db.default.svc.cluster.local', true, known)?.code).toBe('NXDOMAIN');
+  });
+
   test('has a subdomain for each endpoint, by host name and by address', () => {
     expect(data(ask('A', 'web-1.web.default.svc.dev'))).toEqual(['10.0.0.2']);
     expect(data(ask('A', '10-0-0-1.web.default.svc.dev'))).toEqual(['10.0.0.1']);
@@ -101,7 +121,7 @@ describe('the name of a service', () => {
   });
 
   test('is returned by a reverse lookup of its cluster IP', () => {
-    expect(data(ask('PTR', '7.0.96.10.in-addr.arpa'))).toEqual(['web.default.svc.dev']);
+    expect(data(ask('PTR', '7.0.96.10.in-addr.arpa'))).toEqual(['web.default.svc.cluster.local']);
     expect(ask('PTR', '8.0.96.10.in-addr.arpa')).toBeUndefined();
   });
 });
@@ -127,10 +147,13 @@ describe('the name of a task', () => {
 describe('an address', () => {
   test('reverse-resolves to its service names, or else its job name, and only if it is ready', () => {
     expect(data(ask('PTR', '1.0.0.10.in-addr.arpa'))).toEqual([
-      'web-0.headless.default.svc.dev',
-      'web-0.web.default.svc.dev',
+      'web-0.headless.default.svc.cluster.local',
+      'web-0.web.default.svc.cluster.local',
     ]);
-    expect(data(ask('PTR', '9.0.0.10.in-addr.arpa'))).toEqual(['0.job.default.task.dev']);
+    expect(ask('PTR', '1.0.0.10.in-addr.arpa')?.answers[0]).toMatchObject({
+      data: 'web-0.headless.default.svc.cluster.local',
+    });
+    expect(data(ask('PTR', '9.0.0.10.in-addr.arpa'))).toEqual(['0.job.default.task.cluster.local']);
     expect(ask('PTR', '3.0.0.10.in-addr.arpa')).toBeUndefined();
   });
 
@@ -140,6 +163,11 @@ describe('an address', () => {
     expect(data(ask('AAAA', 'fd88-0-0-1--6.default.pod.dev'))).toEqual(['fd88:0:0:1::6']);
     expect(data(ask('A', 'fd88-0-0-1--6.default.pod.dev'))).toEqual([]);
   });
+});
+
+test('dns-version holds the version of the Kubernetes DNS specification', () => {
+  expect(data(ask('TXT', 'dns-version.cluster.local'))).toEqual(['1.1.0']);
+  expect(ask('A', 'dns-version.cluster.local')).toMatchObject({ code: 'NOERROR', answers: [] });
 });
 
 describe('a cluster that is named like a public domain', () => {

@@ -102,3 +102,41 @@ test('only clients with an outdated server list get the gantry-servers header', 
   expect(await told({ 'gantry-servers': all })).toBeUndefined();
   expect(await told({})).toBeUndefined();
 });
+
+const systemServices = '/api/v1/namespaces/kube-system/services';
+const dns = `${systemServices}/kube-dns`;
+
+/** Starts a server on a store that already holds this Service in kube-system. */
+async function serveWith(name: string, spec: object): Promise<TestServer> {
+  const earlier = await TestServer.start({ store, clock });
+  servers.push(earlier);
+  const body = { apiVersion: 'v1', kind: 'Service', metadata: { name }, spec };
+  expect((await earlier.post(systemServices, body)).status).toBe(201);
+  return serve('10.0.0.1');
+}
+
+test('the kube-dns Service has the tenth address of the range, and is restored after a deletion', async () => {
+  const server = await serve('10.0.0.1');
+  expect((await server.delete(dns)).status).toBe(200);
+  await clock.advance(reconcileIntervalMs);
+  expect((await server.get(dns)).body.spec).toMatchObject({
+    clusterIP: '10.96.0.10',
+    ports: [
+      { name: 'dns', port: 53, protocol: 'UDP' },
+      { name: 'dns-tcp', port: 53, protocol: 'TCP' },
+    ],
+  });
+});
+
+test('the kube-dns Service gets another address if the tenth is taken', async () => {
+  const server = await serveWith('web', { clusterIP: '10.96.0.10', ports: [{ port: 80 }] });
+  expect((await server.get(dns)).body.spec.clusterIP).toMatch(/^10\.96\.(?!0\.10$)/);
+});
+
+test("a user's own kube-dns Service is left unchanged", async () => {
+  const server = await serveWith('kube-dns', { selector: { app: 'dns' }, ports: [{ port: 5353 }] });
+  await clock.advance(reconcileIntervalMs);
+  const { metadata, spec } = (await server.get(dns)).body;
+  expect(metadata.labels).toBeUndefined();
+  expect(spec).toMatchObject({ selector: { app: 'dns' }, ports: [{ port: 5353 }] });
+});
