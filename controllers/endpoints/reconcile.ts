@@ -1,7 +1,7 @@
 /**
- * The endpoints controllers maintain the EndpointSlices of every Service, and of every job whose tasks
- * declare ports, as computed by `decideEndpoints`. Service slices work as in Kubernetes. Job slices provide
- * the DNS names of individual tasks.
+ * The endpoints controllers maintain the EndpointSlices of Services and jobs, as computed by
+ * `decideEndpoints`. Service slices work as in Kubernetes. Job slices provide the DNS names of individual
+ * tasks.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { isMarkedLeaving } from '../../api/kinds/disruptions/surge-replacement.ts';
@@ -119,12 +119,22 @@ async function reconcileService(service: Service, { cache, client, events }: Con
   await writeSlices({ client, owner: service, labels }, actions);
 }
 
+/**
+ * Returns whether the job's tasks get DNS names. Every node receives every change to a slice, and batch tasks
+ * can start by the thousand. They therefore get names only if others may connect to them: if they form a gang
+ * or declare a port.
+ */
+function hasTaskNames({ spec: { type, gang, template } }: Job): boolean {
+  const { containers, initContainers = [] } = template.spec;
+  const hasPorts = [...containers, ...initContainers].some(({ ports = [] }) => ports.length > 0);
+  return type !== 'Batch' || gang !== undefined || hasPorts;
+}
+
 async function reconcileJob(job: Job, { cache, client }: Context): Promise<undefined> {
   const { name, namespace, uid = '', deletionTimestamp } = job.metadata;
   if (deletionTimestamp !== undefined) return;
   const labels = { [jobNameLabel]: name, [managedByLabel]: endpointsManager };
-  const hasPorts = job.spec.template.spec.containers.some(({ ports = [] }) => ports.length > 0);
-  const tasks = hasPorts ? cache(Task).ownedBy(job) : [];
+  const tasks = hasTaskNames(job) ? cache(Task).ownedBy(job) : [];
   const groups = desiredJobEndpointGroups(tasks.filter((task) => controllerOf(task)?.uid === uid));
   const slices = cache(EndpointSlice).list(namespace);
   const actions = decideEndpoints({ uid, prefix: `${name}.tasks`, labels }, groups, slices);

@@ -92,10 +92,15 @@ export class ServiceData implements ServiceNames {
     await Promise.all([this.#services.stop(), this.#slices.stop(), this.#copying.stop()]);
   }
 
-  /** Calls `listener` after every change to a Service or an EndpointSlice. */
+  /**
+   * Calls `listener` after every change to a Service or an EndpointSlice. The slices of jobs are left out,
+   * because only DNS uses them, and it reads the cache for each query.
+   */
   onChange(listener: () => void): void {
     this.#services.onChange(listener);
-    this.#slices.onChange(listener);
+    this.#slices.onChange((change) => {
+      if (!isOnlyOfJob(change.object) || (change.type === 'updated' && !isOnlyOfJob(change.old))) listener();
+    });
     void Promise.all([this.#services.whenSynced(), this.#slices.whenSynced()]).then(listener);
   }
 
@@ -182,6 +187,10 @@ export class ServiceData implements ServiceNames {
       return undefined;
     }
   }
+}
+
+function isOnlyOfJob({ metadata: { labels = {} } }: EndpointSlice): boolean {
+  return jobNameLabel in labels && !(serviceNameLabel in labels) && !(peersLabel in labels);
 }
 
 type Indexed<T> = { addIndex(name: string, valuesOf: (object: T) => string[]): void };

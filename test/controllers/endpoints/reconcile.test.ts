@@ -183,6 +183,37 @@ describe('a Service', () => {
   });
 });
 
+test('tasks without ports have DNS names, except those of a batch job that is no gang', async () => {
+  const template = { spec: { containers: [{ name: 'main', command: ['sleep', '1d'] }] } };
+  const jobs = {
+    alone: { type: 'Batch' },
+    ring: { type: 'Batch', gang: { minMember: 1 } },
+    worker: { type: 'Service' },
+  };
+  plane.startControllers();
+  for (const [name, spec] of Object.entries(jobs))
+    await plane.client.create(Job, {
+      metadata: { namespace: 'default', name },
+      spec: { ...spec, template } as never,
+    });
+  await vi.waitFor(async () => expect(await plane.taskNames()).toHaveLength(3), patience);
+  for (const job of Object.keys(jobs)) {
+    const [name, body] = [`${job}-0-0`, { status: { addresses: ['10.0.0.9'] } }];
+    await plane.report([name], 'Running');
+    await plane.client.patch(
+      Task,
+      { namespace: 'default', name },
+      { type: 'merge', body },
+      { subresource: 'status' },
+    );
+  }
+  await vi.waitFor(async () => {
+    const { items } = await plane.client.list(EndpointSlice, { namespace: 'default' });
+    const named = items.flatMap(({ endpoints }) => endpoints.map(({ targetRef }) => targetRef?.name));
+    expect(named.sort()).toEqual(['ring-0-0', 'worker-0-0']);
+  }, patience);
+});
+
 const faults: Fault[] = ['crashBefore', 'crashAfter', 'lostAnswer', 'conflict', 'unavailable'];
 const writes = ['create', 'update', 'delete'] as const;
 
