@@ -4,7 +4,7 @@
  * together, because they share the pool. While any such Service exists, the controller checks node heartbeats
  * once a second.
  *
- * The API server's write transaction guarantees that no two Services have the same address (see
+ * The API server's write transaction guarantees that no two Services reserve the same address (see
  * api/server/writes/claims.ts).
  */
 import { isDeepStrictEqual } from 'node:util';
@@ -196,7 +196,7 @@ async function write(step: BalancerStep, context: ReconcileContext): Promise<voi
   const { addresses, node } = step;
   const before = service.metadata.annotations?.[announcingNodeAnnotation];
   if (before !== undefined && before !== node && (await hasRenewedLease(before, context))) return;
-  await client.updateStatus(Service, withLoadBalancerAddresses(service, { addresses, node }, clock.now()));
+  await client.updateStatus(Service, withLoadBalancerAddresses(service, step, clock.now()));
   for (const address of addresses.filter((each) => !allocatedAddresses(service).includes(each)))
     events.record(service, {
       type: 'Normal',

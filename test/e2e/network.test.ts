@@ -103,6 +103,29 @@ describe('a service', () => {
     await expect(ask(10_250)).rejects.toMatchObject({ cause: { code: 'ECONNREFUSED' } });
   });
 
+  it('shares a load balancer address with another Service that has other ports', async () => {
+    const ports = [81, 82];
+    const annotations = { 'metallb.universe.tf/allow-shared-ip': 'shop' };
+    await apply(
+      ...ports.map((port) => ({
+        apiVersion: 'v1',
+        kind: 'Service',
+        metadata: { name: `port-${port}`, annotations },
+        spec: { type: 'LoadBalancer', selector: { app: 'shop' }, ports: [{ port, targetPort: 'http' }] },
+      })),
+    );
+    await vi.waitFor(async () => {
+      const { status } = await cluster.json<Service>('get', 'service', 'port-81');
+      const address = status.loadBalancer?.ingress?.[0]?.ip;
+      expect(address).toBeDefined();
+      for (const port of ports) {
+        const response = await fetch(`http://${address}:${port}/`, { signal: AbortSignal.timeout(3_000) });
+        expect(await response.text()).toMatch(/^shop-\d-0/);
+      }
+    }, patience);
+    await cluster.succeed('delete', 'services', 'port-81', 'port-82');
+  });
+
   it('is reachable at an external IP routed to any node, and get services shows that IP', async () => {
     const address = '192.0.2.10';
     const { spec } = await cluster.json<Service>('get', 'service', 'shop');

@@ -9,7 +9,7 @@
 
 import { canonicalAddress, familyOf, isNetwork } from '../../../lib/ip-address.ts';
 import type { Cause } from '../../meta/api-error.ts';
-import { withCondition } from '../../meta/conditions.ts';
+import { conditionOf, withCondition } from '../../meta/conditions.ts';
 import type { Claim } from '../define-kind.ts';
 import { systemNamespace } from '../names.ts';
 import type { Service } from './service-schema.ts';
@@ -77,13 +77,24 @@ export function balancedAddresses({ spec, status }: Pick<Service, 'spec' | 'stat
   );
 }
 
+const sharedReason = 'Shared';
+
+/**
+ * Returns whether the Service uses the addresses of another Service in its namespace. Of the Services that
+ * share addresses, one holds the reservation, and this function returns true for the others.
+ */
+export function sharesAddresses({ status }: Partial<Balanced>): boolean {
+  return conditionOf(status?.conditions, addressAllocatedCondition)?.reason === sharedReason;
+}
+
 /**
  * Returns the load balancer IP addresses to reserve for this Service, so that the API server cannot give the
  * same address to two Services. Only addresses from the pool of Gantry's built-in load balancer are reserved.
  * A third-party load balancer is free to share one address between Services.
  */
 export function allocatedAddressClaims(service: Partial<Balanced>): Claim[] {
-  const addresses = service.status ? allocatedAddresses({ status: service.status }) : [];
+  const { status } = service;
+  const addresses = status && !sharesAddresses(service) ? allocatedAddresses({ status }) : [];
   return addresses.map((address, index) => ({
     key: `load-balancer-addresses/${address}`,
     field: `status.loadBalancer.ingress[${index}].ip`,
@@ -112,19 +123,23 @@ export function validateBalancer({ spec }: Pick<Service, 'spec'>, old?: Service)
 
 /**
  * Returns the Service with these load balancer addresses in its status. `node` is the node that announces
- * them, if any.
+ * them, if any. `isShared` means that another Service holds the reservation of the addresses.
  */
 export function withLoadBalancerAddresses(
   service: Service,
-  { addresses, node }: { addresses: readonly string[]; node: string | undefined },
+  {
+    addresses,
+    node,
+    isShared,
+  }: { addresses: readonly string[]; node: string | undefined; isShared?: boolean },
   nowMs: number,
 ): Service {
   const { conditions, ...status } = service.status;
   const condition = {
     type: addressAllocatedCondition,
     status: 'True',
-    reason: 'FromPool',
-    message: `${addresses.join(' and ')} ${addresses.length > 1 ? 'are' : 'is'} allocated from the cluster's address pool`,
+    reason: isShared ? sharedReason : 'FromPool',
+    message: `${addresses.join(' and ')} ${addresses.length > 1 ? 'are' : 'is'} allocated from the cluster's address pool${isShared ? ', and shared with another Service' : ''}`,
   } as const;
   return {
     ...service,

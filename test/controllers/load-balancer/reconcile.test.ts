@@ -176,6 +176,28 @@ it('the API server rejects an address that another Service already has', async (
   await cluster.client.updateStatus(Service, same);
 });
 
+it('a shared address stays reserved when its first Service is deleted while the controller is down', async () => {
+  const loadBalancerIP = '192.0.2.200';
+  await run(loadBalancerIP);
+  await expose('web', { loadBalancerIP });
+  await cluster.until(() => addressOf('web'));
+  await expose('shop', { loadBalancerIP, ports: [{ port: 81 }] });
+  expect(await cluster.until(() => addressOf('shop'))).toBe(loadBalancerIP);
+  await runtime.stop({ graceMs: 0 });
+  await cluster.client.delete(Service, at('web'));
+  const metadata = { namespace: 'kube-public', name: 'other' };
+  const spec = { type: 'LoadBalancer', loadBalancerIP, ports: [{ port: 82 }] };
+  await cluster.client.create(Service, { metadata, spec } as never);
+  await run(loadBalancerIP);
+  const other = await cluster.until(async () => {
+    const service = await cluster.client.get(Service, metadata);
+    return conditionOf(service.status.conditions, pendingCondition) && service;
+  });
+  expect(await addressOf('shop')).toBe(loadBalancerIP);
+  const same = withLoadBalancerAddresses(other, { addresses: [loadBalancerIP], node: undefined }, 0);
+  await expect(cluster.client.updateStatus(Service, same)).rejects.toThrow('is already allocated');
+});
+
 it('another node announces the address within seconds of a node failure, even while another Service fails to update', async () => {
   for (const name of ['n1', 'n2']) await addNode(name);
   await run('192.0.2.200-192.0.2.201', 'bad');
