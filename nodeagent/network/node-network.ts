@@ -18,10 +18,12 @@ import { Forwarder, type Resolver } from '../dns/forwarder.ts';
 import { parseResolvConf, type TaskResolution } from '../dns/resolv-conf.ts';
 import { kubernetesZone } from '../dns/zone.ts';
 import { automatic } from '../flag-values.ts';
+import { HostFirewall } from './firewall/host-firewall.ts';
 import { familySyntax } from './ip-family.ts';
 import { L2Announcer } from './l2-announcer/l2-announcer.ts';
 import { NodePolicies, type NodePoliciesOptions } from './policies/node-policies.ts';
 import type { RouteMode } from './routes/decide-routes.ts';
+import { tunnelPort } from './routes/inter-node-table.ts';
 import { NodeRoutes } from './routes/node-routes.ts';
 import { RangeData } from './routes/range-data.ts';
 import { ServiceData } from './service-data.ts';
@@ -82,6 +84,8 @@ export class NodeNetwork {
   readonly #ranges: RangeData | undefined;
   /** One route manager for each of the node's IP families. Empty if the node has no task network. */
   readonly #routes: readonly NodeRoutes[];
+  /** Undefined if the agent leaves the machine's network configuration unchanged. */
+  readonly #firewall: HostFirewall | undefined;
   #proxyProblem: string | undefined =
     'the service proxy is disabled on this node (--service-proxy none), so Service IPs do not work on this node and Service names resolve to endpoint IPs instead';
   #dnsProblem =
@@ -122,10 +126,31 @@ export class NodeNetwork {
         nodeAddresses: addresses,
         taskRanges,
         isAllowed: (from, target) => this.policies?.isAllowed(from, target) ?? true,
+        onApplied: () => this.#firewall?.followPorts(),
         logger,
         clock,
       });
     }
+    if (this.#proxy || this.#routes.length > 0) this.#firewall = this.#hostFirewall();
+  }
+
+  #hostFirewall(): HostFirewall {
+    const { addresses, dnsPort, logger, clock = systemClock } = this.#options;
+    this.onChange(() => this.#firewall?.followPorts());
+    return new HostFirewall({
+      families: addresses.map((address) => familySyntax(address).family),
+      ports: () => ({
+        dns: dnsPort,
+        tcp: this.#proxy?.listeningPorts ?? [],
+        udp: this.#routes.some(({ hasTunnel }) => hasTunnel) ? [tunnelPort] : [],
+      }),
+      onFlush: () => {
+        for (const part of [this.#proxy, this.policies, this.sources]) part?.wake();
+        for (const routes of this.#routes) routes.restoreRules();
+      },
+      logger,
+      clock,
+    });
   }
 
   /** The cluster DNS settings for tasks. If undefined, tasks use the node's resolv.conf. */
@@ -179,6 +204,9 @@ export class NodeNetwork {
     await Promise.all(this.#routes.map((routes) => routes.start()));
     if (this.#proxy) await this.#startProxy(this.#proxy);
     if (this.#options.dnsPort > 0) await this.#startDns();
+    // Tasks start after this method returns, so the firewall must be open by then.
+    await this.#firewall?.sync();
+    this.#firewall?.start();
   }
 
   async stop(): Promise<void> {
@@ -190,6 +218,7 @@ export class NodeNetwork {
       this.sources?.stop(),
       this.#proxy?.stop(),
       this.announcer?.stop(),
+      this.#firewall?.stop(),
     ]);
   }
 
@@ -200,20 +229,25 @@ export class NodeNetwork {
       dns
         ? { type: 'ServiceNames', status: 'True', reason: 'DnsAnswers', message: `DNS on ${dns}` }
         : { type: 'ServiceNames', status: 'False', reason: 'NoDns', message: this.#dnsProblem },
-      this.hasVirtualIps
-        ? {
-            type: 'ServiceAddresses',
-            status: 'True',
-            reason: 'NftTranslates',
-            message: 'the service proxy is running on this node and forwards Service IPs to their endpoints',
-          }
-        : {
-            type: 'ServiceAddresses',
-            status: 'False',
-            reason: 'NamesOnly',
-            message: this.#proxyProblem ?? '',
-          },
+      this.#serviceAddresses(),
+      ...(this.#firewall ? [this.#firewall.condition] : []),
     ];
+  }
+
+  #serviceAddresses(): NewCondition {
+    const type = 'ServiceAddresses';
+    if (this.#proxyProblem !== undefined)
+      return { type, status: 'False', reason: 'NamesOnly', message: this.#proxyProblem };
+    const message = 'the service proxy is running on this node and forwards Service IPs to their endpoints';
+    const overlap = this.#proxy?.overlap;
+    return overlap === undefined
+      ? { type, status: 'True', reason: 'NftTranslates', message }
+      : {
+          type,
+          status: 'True',
+          reason: 'RangeOverlaps',
+          message: `${message}, but ${overlap}, so a Service can hide the ports of another machine; give the cluster a different Service range`,
+        };
   }
 
   #taskNetworks(): NewCondition {

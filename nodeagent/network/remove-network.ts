@@ -1,10 +1,11 @@
 /**
- * Removes the interfaces, routes and nftables tables that the agent created, and leaves all other network
- * configuration unchanged.
+ * Removes the interfaces, routes, nftables tables and firewall rules that the agent created, and leaves all
+ * other network configuration unchanged.
  */
 import { readFile, readlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { tryCommand } from '../command.ts';
+import { removeFirewallRules } from './firewall/host-firewall.ts';
 import { syntaxByFamily } from './ip-family.ts';
 import { removePolicyTables } from './policies/node-policies.ts';
 import { removeNodeRoutes } from './routes/node-routes.ts';
@@ -42,4 +43,5 @@ export async function removeNodeNetwork(runDirectory: string): Promise<void> {
   await removeServiceRoute();
   for (const { nft } of Object.values(syntaxByFamily))
     await tryCommand('nft', ['delete', 'table', nft, tableName]);
+  await removeFirewallRules();
 }

@@ -18,7 +18,7 @@ import { allowForwarding } from './forwarding.ts';
 import { type FamilySyntax, familySyntax, ofFamily } from './ip-family.ts';
 import { HealthCheckServers } from './l2-announcer/health-check-servers.ts';
 import type { ServiceData } from './service-data.ts';
-import { ensureServiceRoute } from './service-route.ts';
+import { ensureServiceRoute, ownNetworkIn } from './service-route.ts';
 import { affinitySetIds, listArguments, serviceTable, type TableFacts } from './service-table.ts';
 import {
   conntrackFilters,
@@ -42,6 +42,8 @@ export interface ServiceProxyOptions {
    */
   client: Client;
   isAllowed?: WakerOptions['isAllowed'];
+  /** Called when `listeningPorts` or `overlap` may have changed. */
+  onApplied?: () => void;
   logger: Logger;
   clock?: Clock;
 }
@@ -66,6 +68,8 @@ interface FamilyTable extends FamilySyntax {
    * proxy must read the IDs from the kernel.
    */
   known: string[] | undefined;
+  /** Describes how the machine's own network overlaps the Service CIDR, if it does. */
+  overlap?: string | undefined;
 }
 
 export class ServiceProxy {
@@ -129,6 +133,20 @@ export class ServiceProxy {
     this.#loop.wake();
   }
 
+  /** Describes how the machine's own network overlaps a Service CIDR. Undefined if it does not. */
+  get overlap(): string | undefined {
+    return this.#tables.find(({ overlap }) => overlap !== undefined)?.overlap;
+  }
+
+  /** The TCP ports on which the agent itself accepts connections for Services. */
+  get listeningPorts(): number[] {
+    const ports = [
+      ...this.#tables.flatMap(({ family }) => this.#waker.portsOf(family)),
+      ...this.#healthCheckServers.flatMap((servers) => servers.ports),
+    ];
+    return [...new Set(ports)].sort((left, right) => left - right);
+  }
+
   async stop(): Promise<void> {
     await Promise.all([this.#loop.stop(), this.#routes.stop(), this.#demand.stop()]);
     this.#waker.stop();
@@ -167,6 +185,7 @@ export class ServiceProxy {
       }
     }
     for (const servers of this.#healthCheckServers) await servers.follow(services, slicesOf);
+    this.#options.onApplied?.();
   }
 
   async #follow(
@@ -181,7 +200,16 @@ export class ServiceProxy {
     }
     const [taskRange] = ofFamily(this.#options.taskRanges?.() ?? [], family);
     const wakerPorts = this.#waker.portsOf(family);
-    await this.#replaceRules(table, rules, { nodeAddress, taskRange, serviceRange, wakerPorts });
+    const network = serviceRange && (await ownNetworkIn(serviceRange));
+    table.overlap = network && `the Service range ${serviceRange} overlaps this machine's network ${network}`;
+    const isRangeInUse = network !== undefined;
+    await this.#replaceRules(table, rules, {
+      nodeAddress,
+      taskRange,
+      serviceRange,
+      isRangeInUse,
+      wakerPorts,
+    });
     for (const protocol of ['UDP', 'TCP'] as const)
       await this.#deleteStaleConntrack(table, protocol, serviceTargets(rules, protocol));
   }

@@ -4,6 +4,7 @@
  * "network is unreachable".
  */
 import { readFile } from 'node:fs/promises';
+import { networkInterfaces } from 'node:os';
 import { addressText, isInRange, parseRange } from '../../lib/ip-address.ts';
 import { runCommand, tryCommand } from '../command.ts';
 import { familySyntax, syntaxByFamily } from './ip-family.ts';
@@ -22,8 +23,8 @@ interface Route {
 }
 
 /**
- * Installs the route for the Service CIDR, unless the machine already has a route within that range.
- * Idempotent.
+ * Installs the route for the Service CIDR, unless the machine already has an address or a route within that
+ * range. Idempotent.
  */
 export async function ensureServiceRoute(range: string, nodeAddress: string): Promise<void> {
   if (await isOnNetwork(range)) return;
@@ -56,21 +57,36 @@ export async function removeServiceRoute(): Promise<void> {
     await tryCommand('ip', [option, 'route', 'flush', ...ownMark]);
 }
 
+/**
+ * Returns an address or a route of this machine that lies inside the Service CIDR, or undefined if there is
+ * none. If there is one, other machines use addresses of the range, and Gantry must not block it as a whole.
+ */
+export async function ownNetworkIn(range: string): Promise<string | undefined> {
+  const own = Object.values(networkInterfaces())
+    .flat()
+    .find((each) => each && isInRange(parseRange(range), each.address));
+  if (own) return own.cidr ?? own.address;
+  const route = (await routesWithin(range)).find(({ bits }) => bits > bitsOf(range));
+  return route && `${route.destination}/${route.bits}`;
+}
+
 async function isOnNetwork(range: string): Promise<boolean> {
+  return (await routesWithin(range)).length > 0 || (await ownNetworkIn(range)) !== undefined;
+}
+
+/** Returns the routes whose destination lies within the CIDR, except unreachable ones (device `*`). */
+async function routesWithin(range: string): Promise<Route[]> {
   const routes =
     familySyntax(range).family === 4
       ? parseRoutes(await readFile('/proc/net/route', 'utf8'))
       : parseIpv6Routes(await readFile('/proc/net/ipv6_route', 'utf8').catch(() => ''));
-  return routes.some((route) => isWithin(route, range));
+  return routes.filter(
+    ({ device, destination, bits }) =>
+      device !== '*' && bits >= bitsOf(range) && isInRange(parseRange(range), destination),
+  );
 }
 
-/**
- * Returns whether the route's destination lies within the given CIDR. Returns false for an unreachable route,
- * whose device is `*`.
- */
-function isWithin({ device, destination, bits }: Route, range: string): boolean {
-  return device !== '*' && bits >= Number(range.split('/')[1]) && isInRange(parseRange(range), destination);
-}
+const bitsOf = (range: string): number => Number(range.split('/')[1]);
 
 /** Parses /proc/net/route, which lists addresses and masks in little-endian hexadecimal. */
 export function parseRoutes(text: string): Route[] {

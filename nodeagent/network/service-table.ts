@@ -29,6 +29,11 @@ export interface TableFacts {
   /** The cluster's Service CIDR, if known. */
   serviceRange?: string | undefined;
   /**
+   * Whether the machine's own network uses addresses of the Service CIDR. Rejecting the unassigned addresses
+   * of the range would then cut the machine off from its neighbours.
+   */
+  isRangeInUse?: boolean;
+  /**
    * The ports on which the agent accepts connections to Services that are scaled to zero. The agent keeps
    * those connections waiting until a task is ready (waker.ts).
    */
@@ -44,7 +49,7 @@ export interface TableFacts {
  */
 export function serviceTable(
   rules: readonly ServicePortRule[],
-  { nodeAddress, taskRange, serviceRange, wakerPorts = [] }: TableFacts,
+  { nodeAddress, taskRange, serviceRange, isRangeInUse = false, wakerPorts = [] }: TableFacts,
   known?: readonly string[],
 ): string {
   const reachable = rules.filter(({ targets }) => targets.length > 0);
@@ -65,7 +70,7 @@ export function serviceTable(
     ...chain('services', '', reachable.flatMap(translation)),
     ...chain('unreachable', '', [
       ...empty.map(rejectRule),
-      ...(serviceRange ? rejectRangeRules(serviceRange) : []),
+      ...(serviceRange && !isRangeInUse ? rejectRangeRules(serviceRange) : []),
     ]),
     ...chain('sources', '', rules.flatMap(sourceRangeFilter)),
     ...chain('outside', '', reachable.flatMap(externalClientRules)),
@@ -86,8 +91,11 @@ export function serviceTable(
       // Mark traffic from outside the cluster for masquerading, so that replies return through this node.
       ...(serviceRange ? [`iifname != "${taskBridge}" ${nft} daddr ${serviceRange} ${markFromNode}`] : []),
       'jump sources',
+      // A translation ends this chain, so only the connections that a Service translates keep the mark.
+      `ct mark set ct mark or ${serviceConnectionMark}`,
       `iifname != "${taskBridge}" jump outside`,
       'jump services',
+      `ct mark set ct mark and 0x${(~Number(serviceConnectionMark) >>> 0).toString(16)}`,
     ]),
     ...chain('output', 'type nat hook output priority -100; policy accept;', ['jump services']),
     ...chain('filter_output', 'type filter hook output priority filter; policy accept;', [
@@ -135,6 +143,12 @@ export const listArguments = ({ nft }: FamilySyntax): string[] => [
 export const useArguments = ({ nft }: FamilySyntax): string[] => [
   ...['--numeric', 'list', 'chain', nft, tableName, 'use'],
 ];
+
+/**
+ * The conntrack mark of connections that arrive on an interface and are translated to an endpoint. The rules
+ * in the host's firewall accept these (firewall/iptables-rules.ts).
+ */
+export const serviceConnectionMark = '0x1000';
 
 /** The packet mark that requests masquerading. kube-proxy uses the same value. */
 const fromNodeMark = '0x4000';

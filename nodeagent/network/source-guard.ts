@@ -148,6 +148,11 @@ export class SourceGuard {
     this.#loop.start();
   }
 
+  /** Triggers a check that the table still exists. */
+  wake(): void {
+    this.#loop.wake();
+  }
+
   stop(): Promise<void> {
     return this.#loop.stop();
   }

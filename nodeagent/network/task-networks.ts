@@ -24,7 +24,7 @@ import type { NetworkNamespace, UserRange } from '../runtime/runtime.ts';
 import { runStartCommand } from '../start-command.ts';
 import { allDone } from '../task/all-done.ts';
 import { type CniCall, type CniResult, type PluginConfig, runPlugin } from './cni.ts';
-import { type Addresses, type FamilySyntax, familySyntax, syntaxByFamily } from './ip-family.ts';
+import { type Addresses, familySyntax } from './ip-family.ts';
 import { makeNetworkNamespace } from './network-namespace.ts';
 import { hasRates, rateLimit, removeQueues } from './rate-limit.ts';
 import { taskBridge } from './service-table.ts';
@@ -124,7 +124,6 @@ export class TaskNetworks {
    * number of these operations would starve its other work.
    */
   readonly #checks = new InFlightLimit(parallelChecks);
-  readonly #acceptsForwarded = new Set<FamilySyntax>();
   /**
    * Serializes the creation of iptables rules that all tasks share. Concurrent calls would create duplicates.
    */
@@ -210,10 +209,6 @@ export class TaskNetworks {
     const config = { ...this.#bridge(subnets), ipMasq: !masquerades() };
     const result = (await runPlugin(callOf('ADD', uid, path), config)) ?? {};
     for (const link of linksOf(result)) await this.#options.onLink?.(link);
-    for (const words of subnets.map(familySyntax)) {
-      if (!this.#acceptsForwarded.has(words)) await this.#sharedRules.run(() => acceptForwarded(words));
-      this.#acceptsForwarded.add(words);
-    }
     const mappings = ports.flatMap(mappingOf);
     if (mappings.length > 0)
       await this.#sharedRules.run(() => runPlugin(callOf('ADD', uid, path), portmap(mappings), result));
@@ -415,32 +410,9 @@ async function removeMasquerading(uid: string): Promise<void> {
   await runCommand('iptables-restore', ['--noflush'], { input: `*nat\n${removals.join('\n')}\nCOMMIT\n` });
 }
 
-const forwardRules = ['--in-interface', '--out-interface'].map((interfaceOf) => [
-  'FORWARD',
-  interfaceOf,
-  taskBridge,
-  ...['--jump', 'ACCEPT'],
-]);
-
-/**
- * Adds iptables rules that accept forwarded traffic to and from tasks, because Docker sets the FORWARD policy
- * to DROP.
- */
-async function acceptForwarded({ iptables, family }: FamilySyntax): Promise<void> {
-  for (const rule of forwardRules) {
-    const { exitCode } = await tryCommand(iptables, ['--wait', '--check', ...rule]);
-    // Ignore ip6tables failures. If the kernel has no IPv6 filter table, it drops no forwarded packets, so
-    // the accept rules are not needed.
-    const insert = family === 6 ? tryCommand : runCommand;
-    if (exitCode !== 0) await insert(iptables, ['--wait', '--insert', ...rule]);
-  }
-}
-
-/** Removes the task bridge and its forwarding rules. Idempotent. */
+/** Removes the task bridge. Idempotent. */
 export async function removeTaskBridge(): Promise<void> {
   await tryCommand('ip', ['link', 'delete', taskBridge]);
-  for (const { iptables } of Object.values(syntaxByFamily))
-    for (const rule of forwardRules) await tryCommand(iptables, ['--wait', '--delete', ...rule]);
 }
 
 async function isMounted(path: string): Promise<boolean> {

@@ -8,9 +8,8 @@ import { execa } from 'execa';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Event, Task } from '../../api/kinds/resources.ts';
 import { signal } from '../../cluster/host/process-identity.ts';
+import { ensureNamespace, namespacePath, removeNamespace } from '../../cluster/local/network.ts';
 import { sleep, systemClock } from '../../lib/clock.ts';
-import { removeNodeRoutes } from '../../nodeagent/network/routes/node-routes.ts';
-import { removeSourceTable } from '../../nodeagent/network/source-guard.ts';
 import { eventually } from '../kit/eventually.ts';
 import { freePorts } from '../kit/free-port.ts';
 import { LocalCluster } from './local-cluster.ts';
@@ -146,16 +145,17 @@ describe('a task that may run at most once', () => {
       .split('\0')
       .slice(0, -1);
     const scratch = join(cluster.runDirectory, 'twin');
-    const others = ['--root-dir', scratch, '--run-dir', scratch, '--address', bridge?.address ?? ''];
+    // The second agent gets its own network namespace, because it installs rules there.
+    const [namespace, address] = [`gantry-test-twin-${process.pid}`, `${bridge?.subnet}.252`];
+    await ensureNamespace(namespace, [address], bridge!);
+    const others = ['--root-dir', scratch, '--run-dir', scratch, '--address', address];
     const network = ['--port', String(port), '--dns-port', '0', '--service-proxy', 'none'];
     // An IPv4-only range, to match the agent's address.
     const range = ['--task-cidr', taskCidr];
     const before = copies('once');
-    const second = await execa(node, [...flags, ...others, ...network, ...range], { reject: false });
-    // The second agent ran in the host's network namespace, where its rules would affect the traffic of other
-    // clusters.
-    await removeNodeRoutes();
-    await removeSourceTable();
+    const command = [`--net=${namespacePath(namespace)}`, node, ...flags, ...others, ...network, ...range];
+    const second = await execa('nsenter', command, { reject: false });
+    await removeNamespace(namespace);
     expect(second.exitCode).toBe(1);
     expect(second.stderr).toMatch(
       /^another agent, at [\d.]+:\d+, is already running as node n\d; give this machine its own node name/,

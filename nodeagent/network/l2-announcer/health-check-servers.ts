@@ -56,6 +56,10 @@ export class HealthCheckServers {
     }
   }
 
+  get ports(): number[] {
+    return [...this.#servers.keys()];
+  }
+
   stop(): void {
     for (const port of this.#servers.keys()) this.#close(port);
   }

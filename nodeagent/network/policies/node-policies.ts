@@ -172,7 +172,12 @@ export class NodePolicies {
     // Load the network policies even if no task is starting. The agent also needs the policies when it
     // proxies a connection, to check that the connection is allowed (see isAllowed).
     if (!this.#data.isKnown) void this.#data.whenKnown();
-    for (const words of [...this.#tables.keys()]) if (!(await hasTable(words))) this.#tables.delete(words);
+    for (const words of [...this.#tables.keys()])
+      if (!(await hasTable(words))) {
+        this.#tables.delete(words);
+        // A flush of the rule set also removes the bridge's table.
+        this.#bridge = '';
+      }
     await this.#apply();
     await this.#data.copy();
   }

@@ -62,6 +62,7 @@ export class NodeRoutes {
    * installed.
    */
   #rules: { text: string; atMs: number } | undefined;
+  #hasTunnel = false;
 
   constructor(options: NodeRoutesOptions) {
     const { clock, logger } = options;
@@ -83,14 +84,24 @@ export class NodeRoutes {
     return this.#rules !== undefined;
   }
 
+  /** Whether some other nodes are reached through the VXLAN tunnel. */
+  get hasTunnel(): boolean {
+    return this.#hasTunnel;
+  }
+
+  /** Installs the nftables rules again, after another program has removed them. */
+  restoreRules(): void {
+    if (this.#rules) this.#rules.text = '';
+    this.#loop.wake();
+  }
+
   /** The reason why routes to some other nodes are missing, or undefined if all are installed. */
   get problem(): string | undefined {
     return this.#problem;
   }
 
   /**
-   * Calls `listener` when either of two properties changes: `range` (this node's task CIDR) or `problem` (the
-   * reason why routes to some other nodes are missing).
+   * Calls `listener` when `range`, `hasTunnel` or `problem` changes.
    */
   onChange(listener: () => void): void {
     this.#listeners.push(listener);
@@ -120,6 +131,7 @@ export class NodeRoutes {
     const { ranges } = this.#options;
     const { isLive } = ranges;
     const [own] = ofFamily(ranges.own, this.#syntax.family);
+    const hadTunnel = this.#hasTunnel;
     let problem: string | undefined;
     try {
       if (own !== undefined) await this.#apply(own);
@@ -127,7 +139,7 @@ export class NodeRoutes {
       problem = messageOf(error);
       throw error;
     } finally {
-      const isNew = own !== this.#range || problem !== this.#problem;
+      const isNew = own !== this.#range || problem !== this.#problem || hadTunnel !== this.#hasTunnel;
       this.#range = own;
       this.#problem = problem;
       if (isNew) for (const listener of this.#listeners) listener();
@@ -149,8 +161,9 @@ export class NodeRoutes {
     const others = known.map(({ range }) => range);
     await this.#putRules(interNodeTable(own, ways, others));
     const straight = ways.filter(({ isTunnelled }) => !isTunnelled);
+    this.#hasTunnel = straight.length < ways.length;
     try {
-      if (straight.length < ways.length) await this.#ensureTunnel(own, ways);
+      if (this.#hasTunnel) await this.#ensureTunnel(own, ways);
     } catch (error) {
       // Setting up the VXLAN tunnel failed, for example because the kernel lacks VXLAN support. Still install
       // the direct routes, which do not use the tunnel.
@@ -158,7 +171,7 @@ export class NodeRoutes {
       throw error;
     }
     await this.#ipBatch(routeChanges(ways, routes));
-    if (straight.length === ways.length) await removeTunnel(family);
+    if (!this.#hasTunnel) await removeTunnel(family);
   }
 
   async #ipBatch(lines: readonly string[]): Promise<void> {

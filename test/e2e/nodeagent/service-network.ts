@@ -9,6 +9,7 @@ import type { Client } from '../../../client/client.ts';
 import { systemClock } from '../../../lib/clock.ts';
 import { silentLogger } from '../../../lib/logger.ts';
 import { runCommand, tryCommand } from '../../../nodeagent/command.ts';
+import { HostFirewall } from '../../../nodeagent/network/firewall/host-firewall.ts';
 import { L2Announcer } from '../../../nodeagent/network/l2-announcer/l2-announcer.ts';
 import type { ServiceData } from '../../../nodeagent/network/service-data.ts';
 import { ServiceProxy } from '../../../nodeagent/network/service-proxy.ts';
@@ -75,6 +76,12 @@ await far('route', 'add', 'default', 'via', nodeAddress);
 // Drop forwarded packets by default, as Docker configures a machine to do.
 await runCommand('iptables', ['--policy', 'FORWARD', 'DROP']);
 await runCommand('iptables', ['--insert', 'FORWARD', '--in-interface', 'eth0', '--jump', 'ACCEPT']);
+await new HostFirewall({
+  families: [4],
+  ports: () => ({ tcp: [], udp: [] }),
+  logger: silentLogger,
+  clock: systemClock,
+}).sync();
 const networks = new TaskNetworks({ runDirectory: directory, subnets: () => [taskRange] });
 const tasks: { path: string; address: string }[] = [];
 for (const uid of ['a', 'b', 'c']) {

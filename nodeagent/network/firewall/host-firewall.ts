@@ -1,0 +1,143 @@
+/**
+ * Keeps the machine's firewall open for the traffic of tasks and Services (design 0061). The agent maintains
+ * its own chains in iptables, and restores them after the firewall is reloaded. It does not edit a firewall
+ * that is written directly in nftables, and reports it instead. The rules stay in place when the agent exits.
+ */
+import { readFile } from 'node:fs/promises';
+import { isDeepStrictEqual } from 'node:util';
+import type { NewCondition } from '../../../api/meta/conditions.ts';
+import type { Clock } from '../../../lib/clock.ts';
+import { messageOf } from '../../../lib/errors.ts';
+import type { Family } from '../../../lib/ip-address.ts';
+import type { Logger } from '../../../lib/logger.ts';
+import { Loop } from '../../../lib/loop.ts';
+import { runCommand, tryCommand } from '../../command.ts';
+import { syntaxByFamily } from '../ip-family.ts';
+import { taskBridge } from '../service-table.ts';
+import { type OpenPorts, ruleChanges, ruleRemoval } from './iptables-rules.ts';
+import { droppingTables, gantryTables, isIptablesChain, type NftChain, parseChains } from './nft-chains.ts';
+
+export interface HostFirewallOptions {
+  families: readonly Family[];
+  ports: () => OpenPorts;
+  /** Called when one of Gantry's nftables tables has disappeared, as it does with `nft flush ruleset`. */
+  onFlush?: () => void;
+  logger: Logger;
+  clock: Clock;
+}
+
+/** The longest time for which a reload of the firewall blocks traffic. */
+const intervalMs = 10_000;
+
+export class HostFirewall {
+  readonly #options: HostFirewallOptions;
+  readonly #loop: Loop;
+  #problems: readonly string[] = [];
+  #ports: OpenPorts | undefined;
+  #tables: readonly string[] = [];
+  /** Whether the plain `iptables` command is iptables-legacy. */
+  #isLegacy: boolean | undefined;
+
+  constructor(options: HostFirewallOptions) {
+    const { clock, logger } = options;
+    this.#options = options;
+    this.#loop = new Loop({ name: 'host-firewall', step: () => this.sync(), intervalMs, clock, logger });
+  }
+
+  start(): void {
+    this.#loop.start();
+  }
+
+  stop(): Promise<void> {
+    return this.#loop.stop();
+  }
+
+  /** Triggers a sync if the ports have changed since the last one. */
+  followPorts(): void {
+    if (!isDeepStrictEqual(this.#ports, this.#options.ports())) this.#loop.wake();
+  }
+
+  get condition(): NewCondition {
+    const type = 'FirewallAllowsTraffic';
+    const message = 'the agent found no firewall that blocks the traffic of tasks and Services';
+    return this.#problems.length === 0
+      ? { type, status: 'True', reason: 'TrafficAllowed', message }
+      : { type, status: 'False', reason: 'TrafficBlocked', message: this.#problems.join('; ') };
+  }
+
+  /** Installs the rules that are missing, and updates `condition`. */
+  async sync(): Promise<void> {
+    const { families, ports, onFlush } = this.#options;
+    const wanted = ports();
+    this.#ports = wanted;
+    const chains = await listChains();
+    const tables = gantryTables(chains);
+    if (this.#tables.some((table) => !tables.includes(table))) onFlush?.();
+    this.#tables = tables;
+    this.#isLegacy ??= await isLegacyDefault();
+    const problems: string[] = [];
+    for (const family of families)
+      for (const command of await commandsInUse(family, chains, this.#isLegacy))
+        await edit(command, (listing) => ruleChanges(listing, wanted)).catch((error: unknown) =>
+          problems.push(
+            `the agent cannot add its rules with ${command}, so that firewall may block DNS, node ports and the traffic of tasks: ${messageOf(error)}`,
+          ),
+        );
+    for (const table of droppingTables(chains))
+      if (!(await mentionsTaskBridge(table)))
+        problems.push(
+          `the nftables table "${table}" drops packets by default and has no rule for the interface ${taskBridge}, so it may block DNS, node ports and the traffic of tasks; add rules that accept them`,
+        );
+    this.#problems = problems;
+  }
+}
+
+/** Removes Gantry's rules from iptables. Idempotent. */
+export async function removeFirewallRules(): Promise<void> {
+  const [chains, isLegacy] = [await listChains(), await isLegacyDefault()];
+  for (const { family } of Object.values(syntaxByFamily))
+    for (const command of await commandsInUse(family, chains, isLegacy)) await edit(command, ruleRemoval);
+}
+
+async function listChains(): Promise<NftChain[]> {
+  const { exitCode, stdout } = await tryCommand('nft', ['-json', 'list', 'chains']);
+  return exitCode === 0 ? parseChains(stdout) : [];
+}
+
+async function isLegacyDefault(): Promise<boolean> {
+  return !(await tryCommand('iptables', ['--version'])).stdout.includes('nf_tables');
+}
+
+/**
+ * Returns the iptables commands whose rules apply on this machine. iptables-nft and iptables-legacy have
+ * separate rules, and the kernel applies both. The variant that is not the default counts only if it has a
+ * `filter` table, because listing the legacy table creates it.
+ */
+async function commandsInUse(
+  family: Family,
+  chains: readonly NftChain[],
+  isLegacy: boolean,
+): Promise<string[]> {
+  const { iptables, nft } = syntaxByFamily[family];
+  const legacyTables = await readFile(`/proc/self/net/${nft}_tables_names`, 'utf8').catch(() => '');
+  const hasOther = isLegacy
+    ? chains.some((chain) => chain.family === nft && isIptablesChain(chain))
+    : legacyTables.split('\n').includes('filter');
+  return hasOther ? [iptables, `${iptables}-${isLegacy ? 'nft' : 'legacy'}`] : [iptables];
+}
+
+async function edit(command: string, changesFor: (listing: string) => string | undefined): Promise<void> {
+  const { exitCode, stdout, stderr } = await tryCommand(command, ['--wait', '-S']);
+  // Without the command or without a `filter` table in the kernel, iptables drops nothing.
+  if (exitCode !== 0 && /ENOENT|does not exist|not supported/.test(stderr)) return;
+  if (exitCode !== 0) throw new Error(stderr.trim());
+  const input = changesFor(stdout);
+  if (input !== undefined) await runCommand(`${command}-restore`, ['--wait', '--noflush'], { input });
+}
+
+/** The agent cannot evaluate foreign rules. It assumes that a table that names the bridge is set up for it. */
+async function mentionsTaskBridge(table: string): Promise<boolean> {
+  return (await tryCommand('nft', ['--terse', 'list', 'table', ...table.split(' ')])).stdout.includes(
+    taskBridge,
+  );
+}
