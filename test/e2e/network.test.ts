@@ -68,6 +68,16 @@ it("a node's network namespace can be recreated while the kernel still holds the
   }
 });
 
+it("a bridge is removed in a network namespace that shows the host's /sys", async () => {
+  const script = `import { ensureBridge, removeBridge } from './cluster/local/network.ts';
+    const bridge = { device: 'gtry-test', subnet: '192.0.2', address: '192.0.2.1' };
+    for (const step of [ensureBridge, ensureBridge, removeBridge]) await step(bridge);`;
+  const node = [process.execPath, '--import', 'tsx', '--input-type=module', '--eval', script];
+  const { stdout } = await execa('unshare', ['--net', 'sh', '-c', '"$@" && ip -brief link', 'sh', ...node]);
+  expect(stdout).toMatch(/^lo /);
+  expect(stdout).not.toContain('gtry-test');
+});
+
 describe('a service', () => {
   it('is reachable by name from a task with its own network, on any node', async () => {
     const seen = new Set<string>();
@@ -461,7 +471,9 @@ describe('network policies', () => {
     // The second task is on the host network.
     for (const task of ['db', (await tasksOf('shop'))[0]?.metadata.name ?? ''])
       await vi.waitFor(async () => {
-        expect(await inTask(task, 'nslookup', '-type=a', name, name)).toContain(`${name}\nAddress: ${clusterIP}`);
+        expect(await inTask(task, 'nslookup', '-type=a', name, name)).toContain(
+          `${name}\nAddress: ${clusterIP}`,
+        );
         expect((await inTask(task, 'sh', '-c', overTcp)).trim().split(/ +/).join('.')).toBe(clusterIP);
       }, patience);
     await cluster.succeed('delete', 'networkpolicies', '--all');
