@@ -51,7 +51,7 @@ export class TestProxy {
     this.driver = this.#newDriver(await selfSigned(clock.now()));
   }
 
-  /** Starts HAProxy with the given routes. */
+  /** Starts HAProxy with the given routes. Tries other ports if another process takes one first. */
   static async start(routes: Routes): Promise<TestProxy> {
     const directory = await mkdtemp(join(tmpdir(), 'gantry-ingress-'));
     const [http = 0, https = 0, metrics = 0] = await freePorts(3);
@@ -59,8 +59,11 @@ export class TestProxy {
     const proxy = new TestProxy(directory, ports, await selfSigned(clock.now()));
     const applied = proxy.driver.apply(routes);
     await proxy.launch();
-    await applied;
-    return proxy;
+    const exited = new Promise((resolve) => proxy.#process?.once('close', resolve));
+    if (await Promise.race([applied.then(() => true), exited.then(() => false)])) return proxy;
+    await rm(directory, { recursive: true, force: true });
+    if (proxy.output.includes('Address already in use')) return TestProxy.start(routes);
+    throw new Error(`HAProxy did not start: ${proxy.output}`);
   }
 
   /** Launches HAProxy in the same way as the proxy's container does. */
