@@ -31,6 +31,7 @@ const entries = {
   'api/server/main': 'api/server/main.ts',
   'controllers/main': 'controllers/main.ts',
   'controllers/ingress/proxy/main': 'controllers/ingress/proxy/main.ts',
+  'controllers/ingress/proxy/password-worker': 'controllers/ingress/proxy/auth/password-worker.ts',
   'scheduler/main': 'scheduler/main.ts',
   'nodeagent/main': 'nodeagent/main.ts',
   'nodeagent/fetch/main': 'nodeagent/fetch/main.ts',

@@ -34,6 +34,7 @@ import { jobSizeController } from './horizontal-autoscaler/job-size.ts';
 import { autoscalerController } from './horizontal-autoscaler/reconcile.ts';
 import { scaleFromZeroController } from './horizontal-autoscaler/scale-from-zero.ts';
 import { canaryTrafficController } from './ingress/canary-traffic.ts';
+import { ingressDestinationsController } from './ingress/destinations/reconcile.ts';
 import { ingressController } from './ingress/reconcile.ts';
 import { jobController } from './job/reconcile.ts';
 import type { AddressPool } from './load-balancer/address-pool.ts';
@@ -86,6 +87,7 @@ const controllers = (
   endpointsController,
   jobEndpointsController,
   ingressController(),
+  ingressDestinationsController(),
   gatewayController(),
   certificatesController(certificates),
   canaryTrafficController,

@@ -83,7 +83,7 @@ function backendProtocolOf(appProtocol: string | undefined, { metadata }: Servic
  * Maps appProtocol to a backend protocol. Accepts the Kubernetes values (KEP-3726) and those commonly used
  * for gRPC.
  */
-function protocolOf(appProtocol = ''): Protocol {
+export function protocolOf(appProtocol = ''): Protocol {
   if (['kubernetes.io/h2c', 'h2c', 'grpc'].includes(appProtocol.toLowerCase())) return 'h2c';
   return appProtocol.toLowerCase() === 'https' ? 'https' : 'http';
 }

@@ -17,19 +17,28 @@ import {
 } from '../../api/kinds/certificates/certificate-names.ts';
 import { defaultBackendClaim, shareWildcardAnnotation } from '../../api/kinds/networking/host-claims.ts';
 import { notServedMessage, unsupportedAnnotations } from '../../api/kinds/networking/ingress-annotations.ts';
-import { ingressClassAnnotation, ingressController } from '../../api/kinds/networking/ingress-names.ts';
+import { classNameOf, ingressController } from '../../api/kinds/networking/ingress-names.ts';
+import { deniedMessage, interpretIngress } from '../../api/kinds/networking/ingress-settings.ts';
+import { nginxPrefix, quoted } from '../../api/kinds/networking/nginx/annotation-reader.ts';
+import { looksLikePattern, pathPatternsOf } from '../../api/kinds/networking/nginx/path-pattern.ts';
 import type { EndpointSlice, Ingress, IngressClass, Secret, Service } from '../../api/kinds/resources.ts';
 import { dnsSubdomainError } from '../../api/meta/names.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
 import { byAge } from '../by-age.ts';
-import { type ResolvedBackend, resolveBackend } from './backend.ts';
+import { AnnotatedIngresses, type RulePlace } from './annotations/annotated-ingresses.ts';
+import { backendVariant } from './annotations/backend-variant.ts';
+import { addPatternRoutes, type PatternRule, planNameFor } from './annotations/pattern-routes.ts';
 import { certificateIn, namesOf } from './certificate.ts';
 import { type HostClaim, HostOwners, wildcardOver } from './host-owners.ts';
+import { type ResolvedIngressBackend, resolveIngressBackend } from './ingress-backend.ts';
 import type { Plan } from './plans.ts';
+import type { Authentication, RequestPolicy } from './policies.ts';
 import { asPrefix, canonicalPath, patternPrefixes } from './request-path.ts';
 import {
   anySite,
+  type BackendOptions,
   type Certificate,
+  defaultRule,
   fallback,
   forbidden,
   type Problem,
@@ -48,6 +57,8 @@ export interface IngressClusterState {
   secret(key: string): Secret | undefined;
   /** Returns the EndpointSlices of the Service with this `namespace/name` key. */
   slices(key: string): readonly EndpointSlice[];
+  /** Returns the data of the ConfigMap that lists the approved destinations (see destinations/). */
+  approvals?(): Readonly<Record<string, string>> | undefined;
   /**
    * Returns the NetworkPolicies that block the ingress proxies from reaching these backend servers. This
    * method is optional. Only the ingress controller provides it, in order to warn users about such policies.
@@ -71,6 +82,8 @@ export function decideRoutes(world: IngressClusterState): IngressDecision {
   for (const ingress of ingresses) builder.addRules(ingress);
   for (const ingress of ingresses) builder.denyProtectedPaths(ingress);
   for (const ingress of ingresses) builder.addDefault(ingress);
+  for (const ingress of ingresses) builder.addAppRoot(ingress);
+  builder.addPatterns();
   for (const ingress of ingresses) builder.addCertificates(ingress);
   for (const ingress of ingresses) builder.addChallenges(ingress);
   return builder;
@@ -84,10 +97,9 @@ export function servedIngresses({
   const own = new Set(
     classes.filter(({ spec }) => spec?.controller === ingressController).map(({ metadata }) => metadata.name),
   );
-  return ingresses.filter(({ metadata: { annotations = {}, deletionTimestamp }, spec }) => {
-    const name = spec?.ingressClassName ?? annotations[ingressClassAnnotation] ?? '';
-    return own.has(name) && deletionTimestamp === undefined;
-  });
+  return ingresses.filter(
+    (each) => own.has(classNameOf(each)) && each.metadata.deletionTimestamp === undefined,
+  );
 }
 
 export function usesAutomaticCertificate({ metadata }: Ingress): boolean {
@@ -97,6 +109,12 @@ export function usesAutomaticCertificate({ metadata }: Ingress): boolean {
 /** Returns the `namespace/name` of each TLS Secret that the Ingress references. */
 export function secretsOf({ metadata: { namespace }, spec }: Ingress): string[] {
   return (spec?.tls ?? []).flatMap(({ secretName }) => (secretName ? [`${namespace}/${secretName}`] : []));
+}
+
+/** Returns the `namespace/name` of the Secret with the Ingress's users and passwords, if it has one. */
+export function authSecretsOf(ingress: Ingress): string[] {
+  const { basicAuth } = interpretIngress(ingress).settings;
+  return basicAuth ? [`${ingress.metadata.namespace}/${basicAuth.secret}`] : [];
 }
 
 /**
@@ -117,6 +135,14 @@ function deniedPaths(written: string, pathType: string): string[] {
 
 const fitsMap = (path: string): boolean => path.length <= maxPathLength;
 
+const deniedPlan = (rule: string): Plan => ({
+  rule,
+  isProtected: true,
+  shares: [{ backend: forbidden, weight: 1 }],
+});
+
+const noBackend = { backend: unavailable, isExternal: false };
+
 function takenMessage(site: string, { ingress, host }: Pick<HostClaim, 'ingress' | 'host'>): string {
   const what = site === anySite ? 'the catch-all host (rules without a host)' : `host ${site}`;
   return host === site
@@ -134,13 +160,19 @@ class IngressRoutesBuilder implements IngressDecision {
     rules: new Map<string, string>(),
     plans: new Map<string, Plan>(),
     backends: new Map<string, ReadonlyMap<string, Server>>(),
+    backendOptions: new Map<string, BackendOptions>(),
+    policies: new Map<string, RequestPolicy>(),
+    authentication: new Map<string, Authentication>(),
+    protectedSites: new Set<string>(),
     certificates: new Map<string, Certificate>(),
     challenges: new Map<string, string>(),
   } satisfies Routes;
   readonly #cluster: IngressClusterState;
   readonly #owners: HostOwners;
-  /** The Ingresses that have access control annotations. Gantry does not enforce these annotations. */
-  readonly #protected = new Set<Ingress>();
+  readonly #annotated: AnnotatedIngresses;
+  readonly #patterns: PatternRule[] = [];
+  /** The protected paths that cannot be routed as written. Other rules must not serve their requests. */
+  readonly #unroutable = new Set<Path>();
   /**
    * Keeps two namespaces from supplying a certificate for the same host, when no Ingress spec lists that host
    * and it appears only inside the certificates. Maps the host to the oldest Ingress with such a certificate.
@@ -152,45 +184,51 @@ class IngressRoutesBuilder implements IngressDecision {
   /** The hosts that have already been assigned a certificate. */
   readonly #certified = new Set<string>();
   /** Caches resolved backends by Service and port, because many rules share one. */
-  readonly #found = new Map<string, ResolvedBackend>();
+  readonly #found = new Map<string, ResolvedIngressBackend>();
 
   constructor(world: IngressClusterState, ingresses: readonly Ingress[]) {
     this.#cluster = world;
     this.#owners = new HostOwners(ingresses);
+    this.#annotated = new AnnotatedIngresses(ingresses, world, this.#owners);
+    this.routes.policies = this.#annotated.policies;
+    this.routes.authentication = this.#annotated.authentication;
   }
 
   addRules(ingress: Ingress): void {
     const key = keyOf(ingress);
-    this.problems.set(key, []);
+    this.problems.set(key, [...this.#annotated.add(ingress)]);
     this.summaries.set(key, emptySummary());
-    const { access } = unsupportedAnnotations(ingress);
-    if (access.length > 0) {
-      this.#protected.add(ingress);
-      this.#report(ingress, 'UnsupportedAccessControl', notServedMessage('the Ingress', access));
-    }
     for (const [index, { host = '', http }] of (ingress.spec?.rules ?? []).entries()) {
       const site = this.#siteFor(ingress, host);
       if (site === undefined) continue;
       if (site !== anySite) this.routes.hosts.set(site.replace(/^\*/, ''), site);
-      for (const [at, path] of (http?.paths ?? []).entries())
-        this.#addPath(ingress, { site, rule: `${index}.${at}` }, path);
+      if (this.#annotated.isProtected(ingress)) this.routes.protectedSites.add(site);
+      for (const [at, path] of (http?.paths ?? []).entries()) {
+        const place = { site, path: path.path || '/', rule: ruleName('Ingress', ingress, `${index}.${at}`) };
+        if (this.#annotated.isPattern(ingress, place, path.pathType)) this.#addPattern(ingress, place, path);
+        else this.#addPath(ingress, place, path);
+      }
     }
   }
 
   /**
-   * Denies requests for those paths of the Ingress that have access control annotations, because Gantry
-   * cannot enforce these annotations. This step must run after all routing rules have been added. Otherwise a
+   * Denies requests for those paths of the Ingress whose access control annotations Gantry cannot
+   * enforce. This step must run after all routing rules have been added. Otherwise a
    * request for a denied path could still reach the backend through another rule that has the same path or a
    * less specific one.
    */
   denyProtectedPaths(ingress: Ingress): void {
     for (const [index, { host, http }] of (ingress.spec?.rules ?? []).entries()) {
       const site = host?.toLowerCase() || anySite;
-      for (const [at, { path = '', pathType, backend }] of (http?.paths ?? []).entries()) {
-        if (!this.#isProtected(ingress, backend) || this.#siteFor(ingress, host ?? '') === undefined)
-          continue;
+      for (const [at, rule] of (http?.paths ?? []).entries()) {
+        const isDenied = this.#unroutable.has(rule) || this.#isDenied(ingress, rule.backend);
+        if (!isDenied || this.#siteFor(ingress, host ?? '') === undefined) continue;
+        const path = rule.path || '/';
+        const isPattern = this.#annotated.isPattern(ingress, { site, path }, rule.pathType);
+        const pathType = isPattern ? 'ImplementationSpecific' : rule.pathType;
         const isExact = pathType === 'Exact';
-        for (const denied of deniedPaths(path || '/', pathType)) {
+        this.routes.protectedSites.add(site);
+        for (const denied of deniedPaths(path, pathType)) {
           const place = `${site}${denied}`;
           const claim = `${isExact ? '=' : ''}${place}`;
           const other = this.#claims.get(claim);
@@ -215,13 +253,13 @@ class IngressRoutesBuilder implements IngressDecision {
   addDefault(ingress: Ingress): undefined {
     const { defaultBackend, rules = [] } = ingress.spec ?? {};
     if (!defaultBackend) return;
-    const backend = this.#backendFor(ingress, defaultBackend);
-    const rule = ruleName('Ingress', ingress, 'default');
+    const rule = ruleName('Ingress', ingress, defaultRule);
+    const planAt = (site: string): Plan => this.#planFor(ingress, { site, path: '/', rule }, defaultBackend);
+    const anyHostPlan = planAt(anySite);
     for (const { host } of rules) {
       const site = host || anySite;
       if (this.#owners.conflictingOwner(ingress, site) || this.routes.prefixes.has(`${site}/`)) continue;
-      this.routes.prefixes.set(`${site}/`, backend);
-      this.routes.rules.set(`${site}/`, rule);
+      this.#route(`${site}/`, planAt(site));
     }
     if (rules.some(({ host }) => host)) return;
     const first = this.#owners.ownerOf(defaultBackendClaim);
@@ -231,8 +269,33 @@ class IngressRoutesBuilder implements IngressDecision {
         'Conflict',
         `spec.defaultBackend is ignored: Ingress ${keyOf(first)} already defines the default backend for all hosts`,
       );
-    this.routes.exact.set(fallback, backend);
-    this.routes.rules.set(`=${fallback}`, rule);
+    const { externalAuth } = this.#annotated.settingsOf(ingress);
+    if (!externalAuth || externalAuth.url.host !== undefined) return this.#route(`=${fallback}`, anyHostPlan);
+    // This backend also gets requests for the hosts of other namespaces, which would then decide who may use it.
+    this.#report(
+      ingress,
+      'BadAuthUrl',
+      deniedMessage('the auth-url of a default backend needs a fixed host'),
+    );
+    this.#route(`=${fallback}`, deniedPlan(rule));
+  }
+
+  /** Redirects `/` on each host of the Ingress to its application root, if it has one. */
+  addAppRoot(ingress: Ingress): void {
+    for (const [index, { host }] of (ingress.spec?.rules ?? []).entries()) {
+      const site = host || anySite;
+      if (this.#owners.conflictingOwner(ingress, site)) continue;
+      const plan = this.#annotated.appRootPlan(ingress, {
+        site,
+        rule: ruleName('Ingress', ingress, `${index}.root`),
+      });
+      if (plan) this.#route(`=${site}/`, plan);
+    }
+  }
+
+  /** Adds the paths that are regular expressions. Runs after all other routes are added, which they compete with. */
+  addPatterns(): void {
+    if (this.#patterns.length > 0) addPatternRoutes(this.#patterns, this.routes);
   }
 
   addCertificates(ingress: Ingress): void {
@@ -327,12 +390,21 @@ class IngressRoutesBuilder implements IngressDecision {
       );
   }
 
-  #addPath(
-    ingress: Ingress,
-    { site, rule }: { site: string; rule: string },
-    { path: written = '', pathType, backend }: Path,
-  ): undefined {
-    const path = canonicalPath(written || '/');
+  #addPattern(ingress: Ingress, place: RulePlace, rule: Path): undefined {
+    const { site, path } = place;
+    const pattern = pathPatternsOf(ingress).get(path)!;
+    if ('problem' in pattern) {
+      if (this.#annotated.isProtected(ingress)) this.#unroutable.add(rule);
+      return this.#report(ingress, 'BadPath', pattern.problem);
+    }
+    if (!this.#claim(ingress, { claim: `~${site}${path}`, shown: `${site}${path}` }, rule)) return;
+    const plan = this.#planFor(ingress, { ...place, isPattern: true }, rule.backend);
+    this.#patterns.push({ site, path, program: pattern.program, plan });
+  }
+
+  #addPath(ingress: Ingress, place: RulePlace, rule: Path): undefined {
+    const { site, path: written } = place;
+    const path = canonicalPath(written);
     if (path === undefined)
       return this.#report(
         ingress,
@@ -345,58 +417,95 @@ class IngressRoutesBuilder implements IngressDecision {
         'BadPath',
         `path ${written.slice(0, 40)}… is longer than ${maxPathLength} characters after URL encoding`,
       );
-    const isExact = pathType === 'Exact';
-    const place = `${site}${isExact ? path : asPrefix(path)}`;
-    const claim = `${isExact ? '=' : ''}${place}`;
-    const first = this.#claims.get(claim);
-    if (first && first !== ingress)
-      return this.#report(
-        ingress,
-        'Conflict',
-        `${site}${path} is already routed by the older Ingress ${keyOf(first)}`,
-      );
-    if (first) return;
-    this.#claims.set(claim, ingress);
-    this.routes.rules.set(claim, ruleName('Ingress', ingress, rule));
-    this.routes[isExact ? 'exact' : 'prefixes'].set(place, this.#backendFor(ingress, backend));
+    if (looksLikePattern(written)) {
+      const hint = `use pathType Prefix with a plain path, or set the annotation ${nginxPrefix}use-regex to "true"`;
+      this.#report(ingress, 'LiteralPath', `path ${quoted(written)} is taken literally; ${hint}`);
+    }
+    const claim = rule.pathType === 'Exact' ? `=${site}${path}` : `${site}${asPrefix(path)}`;
+    if (this.#claim(ingress, { claim, shown: `${site}${path}` }, rule))
+      this.#route(claim, this.#planFor(ingress, place, rule.backend));
   }
 
-  #backendFor(ingress: Ingress, target: Target): string {
-    if (this.#isProtected(ingress, target)) return forbidden;
-    const { service: wanted } = target;
+  /** Returns whether this is the first rule for its host and path. */
+  #claim(ingress: Ingress, { claim, shown }: { claim: string; shown: string }, rule: Path): boolean {
+    const first = this.#claims.get(claim);
+    if (!first) this.#claims.set(claim, ingress);
+    else if (first !== ingress) {
+      this.#report(ingress, 'Conflict', `${shown} is already routed by the older Ingress ${keyOf(first)}`);
+      if (this.#annotated.isProtected(ingress) && !this.#annotated.isProtected(first))
+        this.#unroutable.add(rule);
+    }
+    return !first;
+  }
+
+  /**
+   * Adds a route. `claim` is its host and path, after `=` if the path is exact. A route without a policy names
+   * its backend directly, so that its requests do not run the proxy's script.
+   */
+  #route(claim: string, plan: Plan): undefined {
+    const { exact, prefixes, plans, rules } = this.routes;
+    const [map, place] = claim.startsWith('=') ? [exact, claim.slice(1)] : [prefixes, claim];
+    if (plan.policy === undefined) {
+      map.set(place, plan.shares[0]?.backend ?? unavailable);
+      rules.set(claim, plan.rule ?? '');
+      return;
+    }
+    const name = planNameFor(claim);
+    plans.set(name, plan);
+    map.set(place, name);
+    rules.delete(claim);
+  }
+
+  #planFor(ingress: Ingress, place: RulePlace, target: Target): Plan {
+    const { rule } = place;
+    if (this.#isDenied(ingress, target)) return deniedPlan(rule);
+    // An Ingress that redirects all requests needs a backend only to be valid.
+    const isUnused = this.#annotated.settingsOf(ingress).redirect !== undefined;
+    const found = isUnused ? noBackend : this.#backendFor(ingress, target);
+    return (
+      this.#annotated.planFor(ingress, place, found) ?? {
+        rule,
+        shares: [{ backend: found.backend, weight: 1 }],
+      }
+    );
+  }
+
+  #backendFor(ingress: Ingress, { service: wanted }: Target): { backend: string; isExternal: boolean } {
     if (!wanted) {
       this.#report(ingress, 'BadBackend', 'only Service backends are supported');
-      return unavailable;
+      return noBackend;
     }
-    const key = `${ingress.metadata.namespace}/${wanted.name}`;
+    const { namespace = '' } = ingress.metadata;
+    const key = `${namespace}/${wanted.name}`;
     const place = `${key} ${wanted.port?.name} ${wanted.port?.number}`;
-    const found =
-      this.#found.get(place) ??
-      resolveBackend(this.#cluster.service(key), wanted, () => this.#cluster.slices(key));
+    const found = this.#found.get(place) ?? resolveIngressBackend(namespace, wanted, this.#cluster);
     this.#found.set(place, found);
     const port = found.port ?? wanted.port?.name ?? wanted.port?.number;
     this.summaries.get(keyOf(ingress))?.backends.set(`${key}:${port}`, found.servers.size > 0);
     if (found.problem)
       this.#report(ingress, found.problem.reason, `${found.problem.message}: requests get 503`);
-    if (found.port === undefined) return unavailable;
-    const blockers = this.#cluster.blockingPolicies?.(ingress.metadata.namespace ?? '', found.servers);
+    if (found.port === undefined) return noBackend;
+    const blockers = this.#cluster.blockingPolicies?.(found.name.split(':', 1).join(), found.servers);
     if (blockers)
       this.#report(
         ingress,
         'PolicyRefuses',
         `NetworkPolicy ${blockers.join(', ')} blocks the ingress proxies from reaching tasks of Service ${wanted.name} on other nodes; allow the node addresses with an ipBlock`,
       );
-    const name = `${ingress.metadata.namespace}:${wanted.name}:${found.port}`;
-    this.routes.backends.set(name, found.servers);
-    return name;
+    const { suffix, servers, options } = backendVariant(found.servers, this.#annotated.settingsOf(ingress));
+    const backend = found.name + suffix;
+    this.routes.backends.set(backend, servers);
+    if (options) this.routes.backendOptions.set(backend, options);
+    return { backend, isExternal: found.isExternal };
   }
 
   /**
-   * Returns whether the Ingress or the backend's Service has access control annotations. The Service is
-   * checked too, because Kong and the HAProxy ingress controllers also read these annotations from Services.
+   * Returns whether the Ingress or the backend's Service has access control annotations that Gantry cannot
+   * enforce. The Service is checked too, because Kong and the HAProxy ingress controllers also read these
+   * annotations from Services.
    */
-  #isProtected(ingress: Ingress, { service: wanted }: Target): boolean {
-    if (this.#protected.has(ingress)) return true;
+  #isDenied(ingress: Ingress, { service: wanted }: Target): boolean {
+    if (this.#annotated.isDenied(ingress)) return true;
     const service = wanted && this.#cluster.service(`${ingress.metadata.namespace}/${wanted.name}`);
     if (!service?.metadata.annotations) return false;
     const { access } = unsupportedAnnotations(service);

@@ -4,6 +4,7 @@
  * tables in routes.ts map each path to either a backend name or a plan name. Plan names start with a question
  * mark.
  */
+import type { PathProgram } from '../../api/kinds/networking/nginx/path-pattern.ts';
 
 export type Header = readonly [name: string, value: string];
 
@@ -72,9 +73,15 @@ export interface Plan extends RequestModifiers {
   /**
    * The match conditions. A request must satisfy all of them. If unset, every request matches. If a request
    * repeats a query parameter, its first value is compared. If a request repeats a header, its last value is
-   * compared.
+   * compared. `prefix` is a path prefix that ends in a slash, and `pattern` is a regular expression for the path.
    */
-  when?: { method?: string; headers?: readonly Header[]; query?: readonly Header[] };
+  when?: {
+    method?: string;
+    headers?: readonly Header[];
+    query?: readonly Header[];
+    prefix?: string;
+    pattern?: PathProgram;
+  };
   /**
    * The fallback for a request whose method, headers or query parameters do not match. It is the name of a
    * backend, or of the next Plan to try. If unset, the request gets a 404.
@@ -92,6 +99,12 @@ export interface Plan extends RequestModifiers {
   copies?: readonly RequestMirror[];
   /** How long to wait for data from the backend before timing out. */
   timeoutMs?: number;
+  /** The name of the request policy to apply (see policies.ts). Only the plans of Ingresses have one. */
+  policy?: string;
+  /** Whether only some clients may use this route. */
+  isProtected?: boolean;
+  /** The path of the policy's affinity cookie. */
+  cookiePath?: string;
   /** The weighted backends. If none has a weight above 0, the proxy responds with HTTP 500. */
   shares: readonly WeightedBackend[];
 }

@@ -6,6 +6,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { ingressProxy } from '../../api/kinds/networking/ingress-names.ts';
 import {
+  ConfigMap,
   EndpointSlice,
   Ingress,
   IngressClass,
@@ -17,6 +18,7 @@ import {
   ServiceAccount,
   Task,
 } from '../../api/kinds/resources.ts';
+import { problemsAnnotation } from '../../api/kinds/services/ingress-columns.ts';
 import { serviceNameLabel } from '../../api/kinds/services/service-labels.ts';
 import { hostAddresses } from '../../api/kinds/tasks/task-address.ts';
 import { whyNotRunning } from '../../api/kinds/tasks/task-phase.ts';
@@ -29,8 +31,10 @@ import { messageOf } from '../../lib/errors.ts';
 import { familyOf } from '../../lib/ip-address.ts';
 import { ignoringChanges, isApiRejection } from '../ignoring-changes.ts';
 import { blockingPolicies } from './blocking-policies.ts';
-import { decideRoutes, type IngressClusterState, servedIngresses } from './decide-routes.ts';
+import { authSecretsOf, decideRoutes, type IngressClusterState, servedIngresses } from './decide-routes.ts';
+import { destinationsKey } from './destinations/destination.ts';
 import { ensureMetricsToken, metricsSecretKey } from './metrics-token.ts';
+import { missingClassProblem, missingClassReason } from './missing-class.ts';
 import { ProblemEventRecorder } from './problem-events.ts';
 import { isProxy, isProxyJob, proxyJob } from './proxy-job.ts';
 import type { Problem } from './routes.ts';
@@ -51,7 +55,7 @@ const lingerMs = 300_000;
 const jobKey = `${ingressProxy.namespace}/${ingressProxy.name}`;
 
 export const ingressController = () => {
-  const memory = { problemEvents: new ProblemEventRecorder() };
+  const memory: Memory = { problemEvents: new ProblemEventRecorder(), authSecrets: new Set() };
   return controller(Ingress)
     .when(() => false)
     .watches(Ingress, () => allIngressesKey)
@@ -62,7 +66,15 @@ export const ingressController = () => {
     .watches(
       Secret,
       () => allIngressesKey,
-      ({ object }) => object.type === 'kubernetes.io/tls' || keyOf(object) === metricsSecretKey,
+      ({ object }) =>
+        object.type === 'kubernetes.io/tls' ||
+        keyOf(object) === metricsSecretKey ||
+        memory.authSecrets.has(keyOf(object)),
+    )
+    .watches(
+      ConfigMap,
+      () => allIngressesKey,
+      ({ object }) => keyOf(object) === destinationsKey,
     )
     .watches(
       Task,
@@ -82,6 +94,8 @@ export const ingressController = () => {
 
 interface Memory {
   problemEvents: ProblemEventRecorder;
+  /** The `namespace/name` of the Secrets that Ingresses use for basic authentication. */
+  authSecrets: ReadonlySet<string>;
   /**
    * The time at which the controller first saw that no Ingresses exist, on the monotonic clock. Unset while
    * an Ingress exists.
@@ -92,13 +106,15 @@ interface Memory {
 async function reconcileAll(context: Context, memory: Memory): Promise<Result | undefined> {
   const world = clusterStateOf(context);
   const ingresses = servedIngresses(world);
+  memory.authSecrets = new Set(ingresses.flatMap(authSecretsOf));
+  const unserved = await reportMissingClasses(world, new Set(ingresses), context);
   if (ingresses.length === 0) {
-    const nowMs = context.clock.monotonicMs();
-    memory.idleMs ??= nowMs;
-    const restMs = memory.idleMs + lingerMs - nowMs;
-    if (restMs > 0) return hasProxies(context) ? { requeueAfterMs: restMs } : undefined;
-    await ensureProxyJob(false, context);
-    return;
+    const results = [
+      memory.problemEvents.recordDue(unserved, context),
+      await stopIdleProxies(context, memory),
+    ];
+    const delaysMs = results.flatMap((result) => result?.requeueAfterMs ?? []);
+    return delaysMs.length > 0 ? { requeueAfterMs: Math.min(...delaysMs) } : undefined;
   }
   delete memory.idleMs;
   await ensureMetricsToken(context);
@@ -126,7 +142,44 @@ async function reconcileAll(context: Context, memory: Memory): Promise<Result | 
     ingress,
     [...(problems.get(keyOf(ingress)) ?? []), problem ?? [], refused.get(ingress) ?? []].flat(),
   ]);
-  return memory.problemEvents.recordDue(found, context);
+  return memory.problemEvents.recordDue([...found, ...unserved], context);
+}
+
+async function stopIdleProxies(context: Context, memory: Memory): Promise<Result | undefined> {
+  const nowMs = context.clock.monotonicMs();
+  memory.idleMs ??= nowMs;
+  const restMs = memory.idleMs + lingerMs - nowMs;
+  if (restMs > 0) return hasProxies(context) ? { requeueAfterMs: restMs } : undefined;
+  await ensureProxyJob(false, context);
+  return undefined;
+}
+
+/**
+ * Shows in the problems annotation of an Ingress that its class does not exist, and removes that problem when
+ * another controller takes over. Returns the Ingresses that have the problem.
+ */
+async function reportMissingClasses(
+  { ingresses, classes }: IngressClusterState,
+  served: ReadonlySet<Ingress>,
+  { client }: Context,
+): Promise<[Ingress, Problem[]][]> {
+  const found: [Ingress, Problem[]][] = [];
+  for (const ingress of ingresses.filter((each) => !served.has(each))) {
+    const { namespace = '', name, annotations = {} } = ingress.metadata;
+    const problem = missingClassProblem(ingress, classes);
+    if (problem) found.push([ingress, [problem]]);
+    const line = problem && `${problem.reason}: ${problem.message}`;
+    const shown = annotations[problemsAnnotation];
+    if (shown === line || (!problem && !shown?.startsWith(missingClassReason))) continue;
+    const body = { metadata: { annotations: { [problemsAnnotation]: line ?? null } } };
+    await ignoringChanges(() =>
+      client.patch(Ingress, { namespace, name }, { type: 'merge', body }, { subresource: 'status' }),
+    ).catch((error: unknown) => {
+      // The event still reports the problem.
+      if (!isApiRejection(error)) throw error;
+    });
+  }
+  return found;
 }
 
 function clusterStateOf({ cache }: Context): IngressClusterState {
@@ -142,6 +195,7 @@ function clusterStateOf({ cache }: Context): IngressClusterState {
     classes: cache(IngressClass).list(),
     service: (key) => cache(Service).get(key),
     secret: (key) => cache(Secret).get(key),
+    approvals: () => cache(ConfigMap).get(destinationsKey)?.data,
     slices: (key) => {
       const [namespace, name = ''] = key.split('/');
       return cache(EndpointSlice)

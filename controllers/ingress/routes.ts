@@ -5,6 +5,7 @@
 
 import type { KubeObject } from '../../api/meta/object-meta.ts';
 import type { Plan } from './plans.ts';
+import type { Authentication, RequestPolicy } from './policies.ts';
 
 /** The protocol that the proxy uses to connect to a backend's servers. */
 export type Protocol = 'http' | 'h2c' | 'https';
@@ -27,6 +28,17 @@ export interface Server {
    * the cluster's service CA. If unset, the certificate is not verified.
    */
   verified?: string;
+  /** For https to a host outside the cluster, the DNS name to send in the TLS handshake (SNI). */
+  serverName?: string;
+}
+
+/** The settings from Ingress annotations that HAProxy can apply only to a whole backend. */
+export interface BackendOptions {
+  connectTimeoutMs?: number | undefined;
+  /** Whether a cookie selects the server. */
+  isSticky: boolean;
+  /** Whether the backend counts the bytes of request bodies that have no Content-Length. */
+  limitsBody: boolean;
 }
 
 /**
@@ -115,6 +127,14 @@ export interface Routes {
    * backend's name encodes its retry policy, so the policy for a given name never changes.
    */
   retries?: ReadonlyMap<string, Retry>;
+  /** The options of the backends that have any. A backend's name encodes its options, so they never change. */
+  backendOptions?: ReadonlyMap<string, BackendOptions>;
+  /** The request policies that plans refer to (see policies.ts), keyed by name. */
+  policies?: ReadonlyMap<string, RequestPolicy>;
+  /** How to authenticate the clients of an Ingress, by its `namespace/name`. HAProxy does not get this. */
+  authentication?: ReadonlyMap<string, Authentication>;
+  /** The virtual hosts that have a path with access control. */
+  protectedSites?: ReadonlySet<string>;
   /** The TLS certificates, keyed by the `namespace/name` of their Secrets. */
   certificates: ReadonlyMap<string, Certificate>;
   /** The cluster's service CA certificate as PEM. Unset while it is not needed or has not been loaded. */
@@ -137,6 +157,9 @@ export function ruleName(kind: string, { metadata: { namespace, name } }: KubeOb
     .map((part) => part.replace(/[^\w.-]/g, '_').slice(0, 253))
     .join('/');
 }
+
+/** The last part of the rule name of an Ingress's default backend. */
+export const defaultRule = 'default';
 
 /** The catch-all virtual host key, used for hosts that no rule names. */
 export const anySite = '*';

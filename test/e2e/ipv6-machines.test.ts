@@ -84,6 +84,55 @@ it('an Ingress is served on both machines and routes to the tasks on both', asyn
   }, patience);
 });
 
+it('an Ingress written for ingress-nginx checks the client, rewrites the path and follows an alias', async () => {
+  const annotations = {
+    'nginx.ingress.kubernetes.io/whitelist-source-range': visitor.ipv6Address,
+    'nginx.ingress.kubernetes.io/auth-type': 'basic',
+    'nginx.ingress.kubernetes.io/auth-secret': 'users',
+    'nginx.ingress.kubernetes.io/rewrite-target': '/$1',
+  };
+  const backend = { service: { name: 'alias', port: { number: 80 } } };
+  const paths = [{ path: '/app/(.*)', pathType: 'ImplementationSpecific', backend }];
+  const named = (name: string) => ({ namespace: 'kube-public', name });
+  await first.apply({
+    apiVersion: 'v1',
+    kind: 'List',
+    items: [
+      {
+        apiVersion: 'v1',
+        kind: 'Secret',
+        metadata: named('users'),
+        stringData: { auth: 'ann:$2y$05$abcdefghijklmnopqrstuuHht.eX4c4.6L4U2yZy2dnIc7O6f3QYO' },
+      },
+      {
+        apiVersion: 'v1',
+        kind: 'Service',
+        metadata: named('alias'),
+        spec: { type: 'ExternalName', externalName: 'web.default.svc.cluster.local' },
+      },
+      {
+        apiVersion: 'networking.k8s.io/v1',
+        kind: 'Ingress',
+        metadata: { ...named('guarded'), annotations },
+        spec: { rules: [{ host: 'guarded.example', http: { paths } }] },
+      },
+    ],
+  });
+  const ask = (client: SeparateMachine, user: string) =>
+    client.ask(
+      `http://[${second.ipv6Address}]/app/`,
+      '-H',
+      'Host: guarded.example',
+      '-u',
+      user,
+      '-w',
+      '%{http_code}',
+    );
+  await vi.waitFor(async () => expect(await ask(visitor, 'ann:open')).toMatch(/^web-\S+\n200$/), patience);
+  await vi.waitFor(async () => expect(await ask(visitor, 'ann:wrong')).toBe('401'), patience);
+  await vi.waitFor(async () => expect(await ask(first, 'ann:open')).toBe('403'), patience);
+});
+
 it('a load balancer admits only its source ranges, and its address fails over to another machine', async () => {
   await first.run('server', '--load-balancer-addresses', '2001:db8:7::200');
   const excluded = 'node.kubernetes.io/exclude-from-external-load-balancers';

@@ -1,17 +1,20 @@
 /**
- * Classifies annotations that are meant for other ingress controllers. Gantry implements none of them. Some
- * of them restrict access, and ignoring those would expose a backend that the author meant to protect. Gantry
+ * Classifies the annotations of other ingress controllers that Gantry does not implement. Some of them
+ * restrict access, and ignoring those would expose a backend that the author meant to protect. Gantry
  * therefore does not serve an Ingress that has such an annotation. The remaining annotations only cause a
- * warning. Pure functions.
+ * warning. ingress-settings.ts reads the annotations that Gantry does implement. Pure functions.
  */
 import type { KubeObject } from '../../meta/object-meta.ts';
 
 /**
- * Gantry warns about annotations that are meant for other ingress controllers, and refuses to serve an
- * Ingress if such an annotation restricts access. A user can turn off both the warning and the refusal by
- * listing the annotation keys, separated by commas, in this annotation.
+ * Lists the keys of annotations, separated by commas, that Gantry treats as absent. It neither applies them,
+ * warns about them, nor refuses to serve the Ingress because of them.
  */
 export const ignoreAnnotationsAnnotation = 'gantry.dev/ignore-annotations';
+
+export function ignoredAnnotations({ metadata: { annotations = {} } }: KubeObject): string[] {
+  return (annotations[ignoreAnnotationsAnnotation] ?? '').split(',').map((key) => key.trim());
+}
 
 /**
  * Recognizes annotations that are meant for other ingress controllers, so that Gantry can tell the user that
@@ -74,15 +77,19 @@ function restrictsAccess(key: string, value: string): boolean {
   );
 }
 
-/** Returns the sorted keys of unsupported annotations, split into those that restrict access and the rest. */
-export function unsupportedAnnotations({ metadata: { annotations = {} } }: KubeObject): {
-  access: string[];
-  other: string[];
-} {
-  const ignored = (annotations[ignoreAnnotationsAnnotation] ?? '').split(',').map((key) => key.trim());
+/**
+ * Returns the sorted keys of unsupported annotations, split into those that restrict access and the rest.
+ * `supported` has the keys that Gantry implements for this kind of object.
+ */
+export function unsupportedAnnotations(
+  object: KubeObject,
+  supported: ReadonlySet<string> = new Set(),
+): { access: string[]; other: string[] } {
+  const { annotations = {} } = object.metadata;
+  const ignored = ignoredAnnotations(object);
   const keys = Object.keys(annotations)
     .filter((key) => key.includes('/') && controllerDomain.test(key.slice(0, key.indexOf('/'))))
-    .filter((key) => !ignored.includes(key))
+    .filter((key) => !ignored.includes(key) && !supported.has(key))
     .sort();
   const access = keys.filter((key) => restrictsAccess(key, annotations[key]?.trim() ?? ''));
   return { access, other: keys.filter((key) => !access.includes(key)) };

@@ -11,6 +11,7 @@ import { credentialsRecord } from '../../kinds/access/credentials-record.ts';
 import type { PolicyRule } from '../../kinds/access/policy-rule.ts';
 import { ingressCaConfigMap, serviceCaConfigMap } from '../../kinds/certificates/certificate-names.ts';
 import { names, nodeLeaseNamespace, systemNamespace } from '../../kinds/names.ts';
+import { ingressDestinations } from '../../kinds/networking/ingress-names.ts';
 import { nodeRanges } from '../../kinds/nodes/node-ranges.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import { fieldTerms } from '../../meta/field-selector.ts';
@@ -189,6 +190,7 @@ const ingressRules: readonly Rule[] = [
   { verbs: read, group: '', resources: ['services'] },
   { verbs: read, group: 'discovery.k8s.io', resources: ['endpointslices'] },
   { verbs: ['get'], group: '', resources: ['secrets'] },
+  { verbs: read, group: '', resources: ['configmaps'], ...ingressDestinations },
   // Lets the ingress proxies report that a job is receiving traffic. These reports keep the job from being
   // scaled to zero (see verbs/scale.ts).
   { verbs: ['create'], group: 'gantry.dev', resources: ['jobs/demand'] },
@@ -337,8 +339,9 @@ function authorizeResource(attributes: ResourceAttributes): Decision {
   if (!rulesFor(attributes.user).some((rule) => ruleAllows(rule, attributes)))
     return { allowed: false, reason: '' };
   const node = nodeNameOf(attributes.user);
+  if (isAdmin(attributes.user)) return { allowed: true };
   const reason =
-    node === undefined || isAdmin(attributes.user) ? undefined : nodeListDenialReason(node, attributes);
+    node === undefined ? proxyListDenialReason(attributes) : nodeListDenialReason(node, attributes);
   return reason === undefined ? { allowed: true } : { allowed: false, reason };
 }
 
@@ -409,6 +412,20 @@ function nodeListDenialReason(
   return termsOf(fieldSelector).includes(own)
     ? undefined
     : `a node may only ${verb} ${resource} with fieldSelector ${own}`;
+}
+
+/** Returns the reason to deny an ingress proxy's list or watch of ConfigMaps, of which it may read only one. */
+function proxyListDenialReason({
+  user,
+  verb,
+  resource,
+  fieldSelector,
+}: ResourceAttributes): string | undefined {
+  if (resource !== 'configmaps' || !collectionVerbs.includes(verb) || !isIngressProxy(user)) return undefined;
+  const own = `metadata.name=${ingressDestinations.name}`;
+  return termsOf(fieldSelector).includes(own)
+    ? undefined
+    : `an ingress proxy may only ${verb} configmaps with fieldSelector ${own}`;
 }
 
 function termsOf(fieldSelector = ''): string[] {

@@ -1,14 +1,11 @@
 /**
  * Returns whether the ingress proxies may read the Secret. They may if an Ingress references the Secret for
- * TLS, and Gantry implements the class of that Ingress.
+ * TLS or basic authentication, and Gantry implements the class of that Ingress.
  */
 
 import { names } from '../../kinds/names.ts';
-import {
-  ingressClassAnnotation,
-  ingressController,
-  proxyMetricsSecret,
-} from '../../kinds/networking/ingress-names.ts';
+import { classNameOf, ingressController, proxyMetricsSecret } from '../../kinds/networking/ingress-names.ts';
+import { interpretIngress } from '../../kinds/networking/ingress-settings.ts';
 import type { Ingress, IngressClass } from '../../kinds/resources.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import type { WatchCache } from '../watch/watch-cache.ts';
@@ -26,7 +23,7 @@ export function isNamedByIngress(cache: WatchCache, namespace: string | undefine
 
 /** Whether Gantry's proxies serve the class of this Ingress. */
 export function isOwnIngress(cache: WatchCache, ingress: AnyObject): boolean {
-  const { className } = ingressReferences(ingress);
+  const className = classNameOf(ingress as Ingress);
   return cache.kind(names.IngressClass).get(className)?.fact(controllerOf) === ingressController;
 }
 
@@ -35,10 +32,11 @@ export function isProxyMetricsSecret(namespace: string | undefined, name: string
 }
 
 function ingressReferences(object: AnyObject): { className: string; secrets: (string | undefined)[] } {
-  const { metadata, spec } = object as Ingress;
+  const ingress = object as Ingress;
+  const { basicAuth } = interpretIngress(ingress).settings;
   return {
-    className: spec?.ingressClassName ?? metadata.annotations?.[ingressClassAnnotation] ?? '',
-    secrets: (spec?.tls ?? []).map(({ secretName }) => secretName),
+    className: classNameOf(ingress),
+    secrets: [...(ingress.spec?.tls ?? []).map(({ secretName }) => secretName), basicAuth?.secret],
   };
 }
 

@@ -1,21 +1,54 @@
 /**
- * Warns if an Ingress served by Gantry has annotations meant for other ingress controllers, because they have
- * no effect.
+ * Warns about what Gantry will not do as an Ingress or IngressClass asks: annotations that are invalid or
+ * unsupported, invalid regular expressions, and a class that does not exist.
  */
 
 import { names } from '../../kinds/names.ts';
-import { notServedMessage, unsupportedAnnotations } from '../../kinds/networking/ingress-annotations.ts';
+import { unsupportedAnnotations } from '../../kinds/networking/ingress-annotations.ts';
+import { classNameOf, ingressController, missingClassMessage } from '../../kinds/networking/ingress-names.ts';
+import {
+  interpretIngress,
+  interpretIngressClass,
+  usesPatterns,
+} from '../../kinds/networking/ingress-settings.ts';
+import { pathPatternsOf } from '../../kinds/networking/nginx/path-pattern.ts';
+import type { Ingress, IngressClass } from '../../kinds/resources.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { isOwnIngress } from '../access/ingress-references.ts';
 import type { Call } from '../call.ts';
 import { kindId } from '../objects/keys.ts';
+import type { WatchCache } from '../watch/watch-cache.ts';
 
 export function warnOfIngressAnnotations(call: Call, object: AnyObject): void {
   const { served, path, backend, warnings } = call;
-  if (kindId(served.kind) !== kindId(names.Ingress) || path.subresource !== undefined) return;
-  if (!isOwnIngress(backend.cache, object)) return;
-  const { access, other } = unsupportedAnnotations(object);
-  if (access.length > 0) warnings.push(notServedMessage('the Ingress', access));
-  if (other.length > 0)
-    warnings.push(`Gantry ignores annotations of other ingress controllers: ${other.join(', ')}`);
+  if (path.subresource !== undefined) return;
+  const kind = kindId(served.kind);
+  if (kind === kindId(names.Ingress)) warnings.push(...ingressWarnings(object as Ingress, backend.cache));
+  if (kind === kindId(names.IngressClass)) warnings.push(...classWarnings(object as IngressClass));
+}
+
+/** Clients limit the size of response headers, so a response has only the first warnings about paths. */
+const maxPathWarnings = 5;
+
+function ingressWarnings(ingress: Ingress, cache: WatchCache): string[] {
+  const className = classNameOf(ingress);
+  if (!cache.kind(names.IngressClass).get(className))
+    return ingress.status?.loadBalancer?.ingress?.length ? [] : [missingClassMessage(className)];
+  if (!isOwnIngress(cache, ingress as AnyObject)) return [];
+  const patterns = usesPatterns(ingress) ? [...pathPatternsOf(ingress).values()] : [];
+  return [
+    ...interpretIngress(ingress).problems.map(({ message }) => message),
+    ...patterns.flatMap((pattern) => ('problem' in pattern ? pattern.problem : [])).slice(0, maxPathWarnings),
+  ];
+}
+
+function classWarnings(ingressClass: IngressClass): string[] {
+  if (ingressClass.spec?.controller !== ingressController) return [];
+  const { access } = unsupportedAnnotations(ingressClass);
+  const { problems } = interpretIngressClass(ingressClass);
+  return problems.map(({ reason, message }) =>
+    reason === 'UnsupportedAccessControl'
+      ? `Gantry ignores ${access.join(', ')} on an IngressClass; annotate each Ingress instead`
+      : message,
+  );
 }

@@ -9,6 +9,8 @@
 import type { NotifyRule } from '../../kinds/alerts/notify.ts';
 import { gatewayController } from '../../kinds/gateways/gateway-names.ts';
 import { names, systemNamespace } from '../../kinds/names.ts';
+import { interpretIngress } from '../../kinds/networking/ingress-settings.ts';
+import { nginxPrefix } from '../../kinds/networking/nginx/annotation-reader.ts';
 import type { Gateway, Ingress, NodePool, Probe } from '../../kinds/resources.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
@@ -75,10 +77,19 @@ const ofSpec: Finder = (object) => receivers((object as Probe).spec.notify, 'spe
 const ofJobs: Finder = (object, { kind }) =>
   jobSpecsOf(kind, object).flatMap(({ spec, path }) => receivers(spec.notify, path));
 
-const ofIngress: Finder = (object, { cache }) =>
-  (isOwnIngress(cache, object) ? ((object as Ingress).spec?.tls ?? []) : []).flatMap(
-    ({ secretName: name }, index) => (name ? [{ name, field: `spec.tls[${index}].secretName` }] : []),
-  );
+const ofIngress: Finder = (object, { cache }) => {
+  if (!isOwnIngress(cache, object)) return [];
+  const ingress = object as Ingress;
+  const { basicAuth } = interpretIngress(ingress).settings;
+  return [
+    ...(ingress.spec?.tls ?? []).flatMap(({ secretName: name }, index) =>
+      name ? [{ name, field: `spec.tls[${index}].secretName` }] : [],
+    ),
+    ...(basicAuth
+      ? [{ name: basicAuth.secret, field: `metadata.annotations[${nginxPrefix}auth-secret]` }]
+      : []),
+  ];
+};
 
 /**
  * Finds the TLS Secrets that a Gateway references in its own namespace. References to other namespaces are

@@ -4,12 +4,21 @@
  * ../decide-routes.ts. Pure functions.
  */
 import { broken, forbidden, type Retry, type Routes, refused, type Server, unavailable } from '../routes.ts';
-import { ingressFrontend, portFrontends } from './frontends.ts';
+import { ingressFrontend, portFrontends, subrequestFrontend } from './frontends.ts';
 import { healthCheckOptions } from './health-checks.ts';
 import { type ProxyLayout, type ProxyPaths, pathsIn } from './layout.ts';
 import { metricsScript, metricsSections } from './metrics.ts';
 import { planScript } from './plan-script.ts';
 import { planText, targetText } from './plan-text.ts';
+import {
+  affinityEntries,
+  backendOptionDirectives,
+  bufferSettings,
+  headerLimitDirectives,
+  largeHeaderBytes,
+} from './policy-directives.ts';
+import { policyScript } from './policy-script.ts';
+import { policyText, rangeEntries } from './policy-text.ts';
 
 /** HAProxy limits a crt-list line to 64 KiB, so a certificate with many hosts is split over several lines. */
 const hostsInLine = 200;
@@ -36,7 +45,8 @@ export function serverOptions(
   server: Server,
   { serviceAuthority }: Pick<ProxyPaths, 'serviceAuthority'>,
 ): string {
-  const { protocol, verified, weight } = server;
+  const { protocol, verified, serverName, weight } = server;
+  const sni = serverName === undefined ? '' : ` sni str(${serverName}) check-sni ${serverName}`;
   const verifyOption =
     verified === undefined
       ? 'none' // The backend task brings its own TLS certificate. The proxy does not know that certificate's CA, so it skips verification.
@@ -44,7 +54,7 @@ export function serverOptions(
   const protocolOptions = {
     http: '',
     h2c: ' proto h2',
-    https: ` ssl verify ${verifyOption} alpn h2,http/1.1`,
+    https: ` ssl verify ${verifyOption}${sni} alpn h2,http/1.1`,
   }[protocol];
   return `${protocolOptions}${weight === undefined ? '' : ` weight ${weight}`}${healthCheckOptions(server)}`;
 }
@@ -57,7 +67,7 @@ export function filesFor(
   routes: Routes,
   { place, generation, ownCertificate }: { place: ProxyLayout; generation: string; ownCertificate: string },
 ): Map<string, string> {
-  const { ports, hosts, plans, backends, retries, certificates, challenges, serviceAuthority } = routes;
+  const { ports, hosts, plans, certificates, challenges, serviceAuthority } = routes;
   const { exact, prefixes } = pathMapEntries(routes);
   const paths = pathsIn(place);
   const lines = (map: ReadonlyMap<string, string>): string =>
@@ -66,13 +76,15 @@ export function filesFor(
     certificateLines(paths.certificateOf(secret), hosts),
   );
   const usual = [...certificates].find(([, { isDefault }]) => isDefault)?.[0];
-  const frontends = ports ? portFrontends(ports, place) : ingressFrontend(place);
+  const frontends = ports ? portFrontends(ports, place) : ingressFrontend(place) + subrequestFrontend(paths);
+  const headerBytes = largeHeaderBytes(routes);
   return new Map([
+    ...policyMaps(routes, paths).map(([path, map]): [string, string] => [path, lines(map)]),
     [paths.hosts, lines(hosts)],
     [paths.exact, lines(exact)],
     [paths.prefixes, lines(prefixes)],
     [paths.plans, lines(planTexts(plans))],
-    [paths.script, planScript(paths) + metricsScript],
+    [paths.script, planScript(paths) + (ports ? '' : policyScript(paths)) + metricsScript],
     [paths.challenges, lines(challenges)],
     ...[...certificates].map(([secret, { pem }]): [string, string] => [paths.certificateOf(secret), pem]),
     [paths.ownCertificate, ownCertificate],
@@ -86,13 +98,27 @@ export function filesFor(
     [
       paths.configuration,
       [
-        settings(place, generation),
+        settings(place, generation, headerBytes),
         frontends,
         metricsSections(place, routes.metricsTokenDigest),
-        backendsText(backends, retries, paths),
+        backendsText(routes, paths, headerBytes === undefined ? '' : headerLimitDirectives),
       ].join(''),
     ],
   ]);
+}
+
+/** A map's file and its entries. */
+export type FileMap = readonly [file: string, map: ReadonlyMap<string, string>];
+
+/** Returns the maps for request policies. A map comes before the maps whose entries refer to it. */
+export function policyMaps(routes: Routes, paths: ProxyPaths): FileMap[] {
+  const { policies = new Map(), protectedSites = [] } = routes;
+  return [
+    [paths.ranges, rangeEntries(policies.values())],
+    [paths.affinity, affinityEntries(routes)],
+    [paths.protectedSites, new Map([...protectedSites].map((site) => [site, '1']))],
+    [paths.policies, new Map([...policies].map(([name, policy]) => [name, policyText(policy)]))],
+  ];
 }
 
 /**
@@ -118,9 +144,10 @@ export function pathMapEntries(
   return { exact: texts(exact, '='), prefixes: texts(prefixes, '') };
 }
 
-/** The directive that applies a route rule's backend timeout. */
-const timeoutDirective =
-  '  http-request set-timeout server var(txn.timeout) if { var(txn.timeout) -m found }\n';
+/** The directives that apply a route rule's timeouts. */
+const timeoutDirectives = `  http-request set-timeout server var(txn.timeout) if { var(txn.timeout) -m found }
+  http-request set-timeout tunnel var(txn.tunnel) if { var(txn.tunnel) -m found }
+`;
 
 /**
  * Returns the HAProxy directives for a backend's timeout and retries. Unless the route rule configures
@@ -128,9 +155,9 @@ const timeoutDirective =
  * if it buffered the whole request before forwarding it.
  */
 function httpBackendDirectives(retry?: Retry): string {
-  if (!retry) return `${timeoutDirective}  http-request disable-l7-retry if !{ method GET HEAD OPTIONS }\n`;
+  if (!retry) return `${timeoutDirectives}  http-request disable-l7-retry if !{ method GET HEAD OPTIONS }\n`;
   const { attempts, codes, afterSilence } = retry;
-  return `${timeoutDirective}  retries ${attempts}
+  return `${timeoutDirectives}  retries ${attempts}
   retry-on ${['conn-failure', 'empty-response', ...(afterSilence ? ['response-timeout'] : []), ...codes].join(' ')}
   http-request wait-for-body time 60s if { req.hdr_val(content-length) 1:15000 }
 `;
@@ -139,16 +166,25 @@ function httpBackendDirectives(retry?: Retry): string {
 /** The name suffix of backends that forward raw TCP connections. */
 export const tcpBackendSuffix = ':tcp';
 
-function backendsText(backends: Routes['backends'], retries: Routes['retries'], paths: ProxyPaths): string {
+/** `common` has further directives for every HTTP backend. */
+function backendsText(
+  { backends, retries, backendOptions }: Routes,
+  paths: ProxyPaths,
+  common: string,
+): string {
+  const httpDirectives = (name: string): string =>
+    httpBackendDirectives(retries?.get(name)) +
+    common +
+    backendOptionDirectives(backendOptions?.get(name), paths);
   const wanted = [...backends].map(([name, servers]) => {
     const lines = [...servers].map(
       ([server, at]) => `  server ${server} ${at.address}:${at.port}${serverOptions(at, paths)}\n`,
     );
-    return `backend ${name}\n${name.endsWith(tcpBackendSuffix) ? '  mode tcp\n' : httpBackendDirectives(retries?.get(name))}${lines.join('')}`;
+    return `backend ${name}\n${name.endsWith(tcpBackendSuffix) ? '  mode tcp\n' : httpDirectives(name)}${lines.join('')}`;
   });
   return [
     ...wanted,
-    ...spareBackends.map((name) => `backend ${name}\n${httpBackendDirectives()}`),
+    ...spareBackends.map((name) => `backend ${name}\n${httpDirectives(name)}`),
     `backend ${unavailable}\n`,
     // This backend is never used. It only makes HAProxy load the service CA file at startup. A server that is
     // added at runtime can use only files that HAProxy has already loaded.
@@ -166,14 +202,19 @@ function backendsText(backends: Routes['backends'], retries: Routes['retries'], 
  * image) could listen on the same port and receive the requests of all namespaces. Reloads do not need
  * SO_REUSEPORT, because new workers inherit the listening sockets.
  */
-const settings = (place: ProxyLayout, generation: string, paths = pathsIn(place)): string => `global
+const settings = (
+  place: ProxyLayout,
+  generation: string,
+  headerBytes?: number,
+  paths = pathsIn(place),
+): string => `global
   description ${generation}
   log stdout format raw local0 info
   stats socket ${paths.worker} mode 600 level admin expose-fd listeners
 ${place.user === undefined ? '' : `  uid ${place.user}\n  gid ${place.user}\n`}  expose-experimental-directives
   mworker-max-reloads 50
   noreuseport
-  lua-load-per-thread ${paths.script}
+${bufferSettings(headerBytes)}  lua-load-per-thread ${paths.script}
   ssl-default-bind-options ssl-min-ver TLSv1.2
 
 defaults

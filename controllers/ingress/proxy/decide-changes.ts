@@ -12,13 +12,16 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Certificate, Routes, Server } from '../routes.ts';
 import {
   certificateLines,
+  type FileMap,
   pathMapEntries,
   planTexts,
+  policyMaps,
   serverOptions,
   tcpBackendSuffix,
 } from './configuration.ts';
 import { isHealthChecked } from './health-checks.ts';
 import type { ProxyPaths } from './layout.ts';
+import { largeHeaderBytes } from './policy-directives.ts';
 
 /** The state of the running HAProxy process. */
 export interface RunningState extends Routes {
@@ -51,6 +54,9 @@ const poolOptions = ' pool-max-conn -1 pool-purge-delay 5s';
  */
 const maxCommands = 1_000;
 
+/** The properties of a server that HAProxy cannot change at runtime. */
+const fixedFields = ['protocol', 'verified', 'serverName', 'wakes'] as const;
+
 export function stateAfterReload(routes: Routes, spares: readonly string[]): RunningState {
   return { ...routes, aliases: new Map(), spares, leaving: new Map() };
 }
@@ -67,6 +73,7 @@ export function decideChanges(
   if (!isDeepStrictEqual(running.ports, routes.ports)) return undefined;
   if (running.serviceAuthority !== routes.serviceAuthority) return undefined;
   if (running.metricsTokenDigest !== routes.metricsTokenDigest) return undefined;
+  if (largeHeaderBytes(running) !== largeHeaderBytes(routes)) return undefined;
   const certificates = certificateCommands(running.certificates, routes.certificates, paths);
   const backends = backendCommands(running, routes, paths);
   if (!certificates || !backends) return undefined;
@@ -82,8 +89,6 @@ export function decideChanges(
   return commands.length > maxCommands ? undefined : { commands, next: { ...routes, ...backends.next } };
 }
 
-type FileMap = readonly [file: string, map: ReadonlyMap<string, string>];
-
 /**
  * Returns the HAProxy maps in the order in which they must be updated. An entry must exist before an entry in
  * another map refers to it. For example, a host's paths are added before the host itself.
@@ -92,6 +97,7 @@ function mapsOf(routes: Routes, aliases: ReadonlyMap<string, string>, paths: Pro
   const nameOf = (target: string): string => aliases.get(target) ?? target;
   const { exact, prefixes } = pathMapEntries(routes, nameOf);
   return [
+    ...policyMaps(routes, paths),
     [paths.plans, planTexts(routes.plans, nameOf)],
     [paths.exact, exact],
     [paths.prefixes, prefixes],
@@ -124,9 +130,10 @@ function backendCommands(
     if (!running.backends.has(name)) {
       const spare = spares.shift();
       // HAProxy is started with spare, empty backends, so that a new Service can take one over without a
-      // reload. Spare backends support only HTTP with the default retry policy.
-      if (spare === undefined || name.endsWith(tcpBackendSuffix) || routes.retries?.has(name))
-        return undefined;
+      // reload. Spare backends support only HTTP with the default retry policy and options.
+      const isUsual =
+        !name.endsWith(tcpBackendSuffix) && !routes.retries?.has(name) && !routes.backendOptions?.has(name);
+      if (spare === undefined || !isUsual) return undefined;
       aliases.set(name, spare);
     }
     backends.set(name, servers);
@@ -162,11 +169,7 @@ function serverCommands(
   for (const [name, server] of servers) {
     const place = `${backend}/${name}`;
     const old = known.get(name) ?? leaving.get(place);
-    if (
-      old &&
-      (old.protocol !== server.protocol || old.verified !== server.verified || old.wakes !== server.wakes)
-    )
-      return undefined;
+    if (old && fixedFields.some((field) => old[field] !== server[field])) return undefined;
     const { address, port } = server;
     if (!old)
       commands.push(

@@ -2,20 +2,36 @@
  * Generates the HAProxy frontends: where the proxy listens, and how it selects a backend for each request.
  * The text is fixed except for the port numbers. Pure functions.
  */
-import { fallback, type PortProtocol, refused } from '../routes.ts';
+import { defaultRule, fallback, type PortProtocol, refused } from '../routes.ts';
 import { binds, type ProxyLayout, type ProxyPaths, pathsIn } from './layout.ts';
 import { rulesTable } from './metrics.ts';
+import { limitsTable, pathCheckDirectives, policyDirectives } from './policy-directives.ts';
+import { subrequestFrontendName } from './policy-script.ts';
 
 /** Returns the frontend for Ingresses, which serves all hosts on the standard HTTP and HTTPS ports. */
 export const ingressFrontend = (layout: ProxyLayout, paths = pathsIn(layout)): string => `frontend ingress
 ${binds(layout, layout.listen.http)}
 ${binds(layout, layout.listen.https, forHttps(paths))}
-${routeRequestDirectives(
-  `  http-request set-var(txn.site) var(txn.host),map_str(${paths.hosts})
-  http-request set-var(txn.site) var(txn.host),regsub(^[^.]*,),map_str(${paths.hosts},*) if !{ var(txn.site) -m found }`,
-  paths,
-)}
+${ingressDirectives(paths, { isSubrequest: false })}
+${limitsTable}`;
+
+/**
+ * Returns the frontend for the requests that `gantry-ingress` sends to an `auth-url` on one of the proxy's own
+ * hosts. It has the routes of all Ingresses, except for default backends. These tend to respond with 200 to
+ * anything, and may belong to another namespace.
+ */
+export const subrequestFrontend = (paths: ProxyPaths): string => `frontend ${subrequestFrontendName}
+  bind unix@${paths.subrequests} mode 600 accept-proxy
+${ingressDirectives(paths, { isSubrequest: true })}
 `;
+
+const ingressDirectives = (paths: ProxyPaths, { isSubrequest }: { isSubrequest: boolean }): string =>
+  routeRequestDirectives(
+    `  http-request set-var(txn.site) var(txn.host),map_str(${paths.hosts})
+  http-request set-var(txn.site) var(txn.host),regsub(^[^.]*,),map_str(${paths.hosts},*) if !{ var(txn.site) -m found }`,
+    paths,
+    { beforePlan: pathCheckDirectives(paths), afterPlan: policyDirectives, isSubrequest },
+  );
 
 /** Returns the frontends for a Gateway's listener ports. */
 export function portFrontends(ports: ReadonlyMap<number, PortProtocol>, layout: ProxyLayout): string {
@@ -91,6 +107,8 @@ const selectSiteDirectives = (
   ${action} lua.find_site ${port} if !{ var(txn.site) -m found } { str(${port}/*),map_str(${hosts}) -m found }
   ${action} set-var(txn.site) str(${port}/),map_str(${hosts}) if !{ var(txn.site) -m found }`;
 
+const noDefaultBackend = `  http-request return status 404 if { var(txn.backend) -m end /${defaultRule} }\n`;
+
 /**
  * Returns the HAProxy directives that choose the backend for an HTTP request. They select the most specific
  * host that has rules. Among that host's rules, an exact path beats a prefix, and a longer prefix beats a
@@ -113,17 +131,19 @@ const selectSiteDirectives = (
 const routeRequestDirectives = (
   site: string,
   paths: ProxyPaths,
+  { beforePlan = '', afterPlan = '', isSubrequest = false } = {},
+  isHttps = isSubrequest ? '{ dst_port 443 }' : '{ ssl_fc }',
 ): string => `  tcp-request session set-var-fmt(sess.client) %[src]
   http-request set-header X-Forwarded-For %[var(sess.client)]
   http-request set-header X-Forwarded-Host %[req.hdr(host)]
-  http-request set-header X-Forwarded-Proto https if { ssl_fc }
-  http-request set-header X-Forwarded-Proto http if !{ ssl_fc }
+  http-request set-header X-Forwarded-Proto https if ${isHttps}
+  http-request set-header X-Forwarded-Proto http if !${isHttps}
   http-request set-header X-Real-IP %[var(sess.client)]
   http-request del-header Forwarded
   http-request del-header Proxy
   http-request set-var(txn.host) req.hdr(host),host_only,lower,rtrim(.)
 ${site}
-  http-request set-var(txn.path) path unless { pathq -m sub % \\# \\\\ // /. }
+  http-request set-var(txn.path) path unless { pathq -m sub % \\# \\\\ // /. ; }
   http-request set-var(txn.backend) var(txn.site),concat(,txn.path),map_str(${paths.exact}) if { var(txn.path) -m found }
   http-request set-var(txn.backend) var(txn.site),concat(,txn.path,/),map_beg(${paths.prefixes}) if { var(txn.path) -m found } !{ var(txn.backend) -m found }
   http-request track-sc0 var(txn.backend),field(2,|) table ${rulesTable}
@@ -143,9 +163,9 @@ ${site}
   http-request return status 200 content-type text/plain lf-string "%[path,field(4,/)].%[var(txn.account)]" if { var(txn.account) -m found }
   http-request set-var(txn.backend) var(txn.place),concat(/),map_beg(${paths.prefixes}) if !{ var(txn.backend) -m found }
   http-request set-var(txn.backend) str(${fallback}),map_str(${paths.exact}) if !{ var(txn.backend) -m found }
-  http-request lua.follow_plan if { var(txn.backend) -m beg ? }
-  http-request track-sc0 var(txn.backend),field(2,|) table ${rulesTable}
-  http-request lua.answer if { var(txn.backend) -m beg | }
+${beforePlan}  http-request lua.follow_plan if { var(txn.backend) -m beg ? }
+${isSubrequest ? noDefaultBackend : ''}  http-request track-sc0 var(txn.backend),field(2,|) table ${rulesTable}
+${afterPlan}  http-request lua.answer if { var(txn.backend) -m beg | }
   http-request wait-for-body time 2s if { var(txn.copies) -m found }
   http-request lua.send_copies if { var(txn.copies) -m found }
   http-request return status 404 content-type text/plain string "no rule for this host and path\\n" if !{ var(txn.backend) -m found }

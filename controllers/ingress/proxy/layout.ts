@@ -46,6 +46,10 @@ export const pathsIn = ({ directory }: Pick<ProxyLayout, 'directory'>) => ({
   prefixes: `${directory}/prefixes.map`,
   challenges: `${directory}/challenges.map`,
   plans: `${directory}/plans.map`,
+  policies: `${directory}/policies.map`,
+  ranges: `${directory}/ranges.map`,
+  protectedSites: `${directory}/protected-sites.map`,
+  affinity: `${directory}/affinity.map`,
   script: `${directory}/plans.lua`,
   certificates: `${directory}/certificates.list`,
   ownCertificate: `${directory}/self-signed.pem`,
@@ -53,6 +57,8 @@ export const pathsIn = ({ directory }: Pick<ProxyLayout, 'directory'>) => ({
   certificateOf: (secret: string): string => `${directory}/${fileNameOf(secret)}.pem`,
   master: `${directory}/master.sock`,
   worker: `${directory}/worker.sock`,
+  auth: `${directory}/auth.sock`,
+  subrequests: `${directory}/subrequests.sock`,
   socketOf: (frontend: string): string => `${directory}/${frontend}.sock`,
 });
 

@@ -5,6 +5,7 @@
  * The script's text is fixed, and it reads the plans from an HAProxy map. Each thread has its own Lua state,
  * so threads do not block each other.
  */
+import { patternScript } from './pattern-script.ts';
 
 /**
  * Returns the Lua script that HAProxy runs for advanced routing, such as header matching, redirects and
@@ -16,10 +17,7 @@
 export const planScript = ({ plans, hosts }: { plans: string; hosts: string }): string => `
 local plans = Map.new("${plans}", Map._str)
 local hosts = Map.new("${hosts}", Map._str)
-
--- Parsed plans, keyed by their text. Parsing a plan takes longer than executing it.
-local known, count = {}, 0
-
+${patternScript}
 local function decoded(value)
   return (value:gsub("%%(%x%x)", function(code) return string.char(tonumber(code, 16)) end))
 end
@@ -37,6 +35,10 @@ local function read(text)
     if letter == "m" then plan.method = values[1]
     elseif letter == "h" then plan.headers[#plan.headers + 1] = values
     elseif letter == "q" then plan.query[#plan.query + 1] = values
+    elseif letter == "p" then plan.prefix = values[1]
+    elseif letter == "x" then plan.pattern = read_program(values)
+    elseif letter == "y" then plan.policy, plan.cookie_path = values[1], values[2]
+    elseif letter == "g" then plan.protected = true
     elseif letter == "o" then plan.otherwise = values[1]
     elseif letter == "n" then plan.rule = "|" .. values[1]
     elseif letter == "t" then plan.timeout = tonumber(values[1])
@@ -58,19 +60,34 @@ local function read(text)
   return plan
 end
 
-local function plan_called(name)
-  local text = plans:lookup(name)
-  if not text then return nil end
-  local plan = known[text]
-  if not plan then
-    if count > 10000 then known, count = {}, 0 end
-    plan = read(text)
-    known[text], count = plan, count + 1
+-- Returns a function that looks up and parses an entry of the map. Parsing a plan takes longer than executing
+-- it, so the results are cached by their text.
+local function cached_lookup(map, parse)
+  local known, count = {}, 0
+  return function(name)
+    local text = map:lookup(name)
+    if not text then return nil end
+    local value = known[text]
+    if not value then
+      if count > 10000 then known, count = {}, 0 end
+      value = parse(text)
+      known[text], count = value, count + 1
+    end
+    return value
   end
-  return plan
 end
 
-local function fits(txn, plan)
+local plan_called = cached_lookup(plans, read)
+
+-- Returns whether the request matches, or nil if its path takes too long to match. "request.path" is the path
+-- that rules match, and "request.sent" is the one that the backend gets.
+local function fits(txn, plan, request)
+  if plan.prefix then return (request.path .. "/"):sub(1, #plan.prefix) == plan.prefix end
+  if plan.pattern then
+    request.subject = request.subject or read_subject(request.sent)
+    request.groups = run_program(plan.pattern, request.subject)
+    return request.groups
+  end
   if plan.method and txn.f:method() ~= plan.method then return false end
   for _, header in ipairs(plan.headers) do
     if txn.f:req_fhdr(header[1]) ~= header[2] then return false end
@@ -175,31 +192,38 @@ local function share_of(txn, plan)
   end
 end
 
-core.register_action("follow_plan", { "http-req" }, function(txn)
-  local target = txn:get_var("txn.backend")
+-- Follows the fallbacks from a target. Returns the name of the plan that matches and that plan, or a backend.
+local function select_plan(txn, target, request)
   while target and target:byte(1) == 63 do
     local plan = plan_called(target)
-    if not plan then
-      target = "unavailable"
-    elseif not fits(txn, plan) then
-      target = plan.otherwise
-    else
-      local says, is_all = {}, false
-      if plan.sharing then says, is_all = share_with_pages(txn, plan.sharing) end
-      if is_all then return answer(txn, plan, 200, says) end
-      if plan.redirect then return send_elsewhere(txn, plan, plan.redirect) end
-      local share = share_of(txn, plan)
-      if share and share.redirect then return send_elsewhere(txn, plan, share.redirect) end
-      forward(txn, plan)
-      if share then forward(txn, share) end
-      if plan.timeout then txn:set_var("txn.timeout", plan.timeout) end
-      if #says > 0 or #plan.answer > 0 or (share and #share.answer > 0) then
-        txn:set_var("txn.answer", true)
-      end
-      if #plan.copies > 0 then txn:set_var("txn.copies", true) end
-      txn:set_priv({ copies = plan.copies, plan.answer, share and share.answer or {}, says })
-      target = (share and share.backend or "broken") .. plan.rule
+    local is_match = plan and fits(txn, plan, request)
+    if is_match == nil then return "unavailable" end
+    if is_match then return target, plan end
+    target = plan.otherwise
+  end
+  return target
+end
+
+core.register_action("follow_plan", { "http-req" }, function(txn)
+  local request = { path = txn:get_var("txn.path") or "", sent = txn.f:path() or "" }
+  local target, plan = select_plan(txn, txn:get_var("txn.backend"), request)
+  if plan then
+    local says, is_all = {}, false
+    if plan.sharing then says, is_all = share_with_pages(txn, plan.sharing) end
+    if is_all then return answer(txn, plan, 200, says) end
+    if plan.redirect then return send_elsewhere(txn, plan, plan.redirect) end
+    local share = share_of(txn, plan)
+    if share and share.redirect then return send_elsewhere(txn, plan, share.redirect) end
+    forward(txn, plan)
+    if share then forward(txn, share) end
+    if plan.timeout then txn:set_var("txn.timeout", plan.timeout) end
+    if plan.policy then txn:set_var("txn.policy", plan.policy) end
+    if #says > 0 or #plan.answer > 0 or (share and #share.answer > 0) then
+      txn:set_var("txn.answer", true)
     end
+    if #plan.copies > 0 then txn:set_var("txn.copies", true) end
+    txn:set_priv({ plan = plan, groups = request.groups, copies = plan.copies, plan.answer, share and share.answer or {}, says })
+    target = (share and share.backend or "broken") .. plan.rule
   end
   if target then txn:set_var("txn.backend", target) else txn:unset_var("txn.backend") end
 end)

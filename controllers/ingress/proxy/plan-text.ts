@@ -26,10 +26,15 @@ import type {
  */
 export function planText(plan: Plan, nameOf: (backend: string) => string = (name) => name): string {
   const { when = {}, otherwise, rule, otherRule, redirect, sharing, copies = [], timeoutMs, shares } = plan;
+  const { policy, cookiePath = '', isProtected } = plan;
   return [
     ...(when.method === undefined ? [] : [field('m', when.method)]),
     ...pairs('h', when.headers),
     ...pairs('q', when.query),
+    ...(when.prefix === undefined ? [] : [field('p', when.prefix)]),
+    ...(when.pattern === undefined ? [] : [field('x', ...when.pattern)]),
+    ...(policy === undefined ? [] : [field('y', policy, cookiePath)]),
+    ...(isProtected ? [field('g')] : []),
     ...(otherwise === undefined ? [] : [field('o', targetText(nameOf(otherwise), otherRule))]),
     ...(rule === undefined ? [] : [field('n', rule)]),
     ...(timeoutMs === undefined ? [] : [field('t', String(timeoutMs))]),
@@ -95,7 +100,7 @@ const pathValues = ({ path, instead }: PathRewrite): string[] => [
 const pairs = (letter: string, headers: readonly Header[] = []): string[] =>
   headers.map(([name, value]) => field(letter, name, value));
 
-function field(letter: string, ...values: string[]): string {
+export function field(letter: string, ...values: string[]): string {
   return [letter, ...values.map(encoded)].join(':');
 }
 

@@ -14,6 +14,7 @@ import { Loop } from '../../../lib/loop.ts';
 import { metricsSecretKey, metricsTokenDigest } from '../metrics-token.ts';
 import type { Routes } from '../routes.ts';
 import { isStatusOnlyChange } from '../summary.ts';
+import type { AuthServer } from './auth/auth-server.ts';
 import { DemandReporter } from './demand.ts';
 import type { Driver } from './driver.ts';
 import { SecretPoller } from './secret-poller.ts';
@@ -49,6 +50,8 @@ export interface RouteSyncerOptions {
   clock: Clock;
   logger: Logger;
   source: RouteSource;
+  /** Only the proxy for Ingresses authenticates clients. */
+  authServer?: Pick<AuthServer, 'update'> | undefined;
 }
 
 /**
@@ -152,7 +155,7 @@ export class RouteSyncer {
   }
 
   async #step(): Promise<void> {
-    const { driver, clock, source } = this.#options;
+    const { driver, clock, source, authServer } = this.#options;
     const isDue = driver.usesSpareBackends && clock.monotonicMs() - this.#lastCleanupMs > maxSpareBackendMs;
     if (!this.#isChanged && !isDue) return driver.removeLeft();
     await sleep(clock, gatherMs);
@@ -164,6 +167,7 @@ export class RouteSyncer {
         secret: (key) => this.#secrets.get(key),
         slices: (key) => this.#slices.cache.by('service', key),
       });
+      authServer?.update(routes.authentication);
       const authority = await this.#serviceCaFor(routes);
       const trusting = authority === undefined ? routes : { ...routes, serviceAuthority: authority };
       const digest = metricsTokenDigest(this.#secrets.get(metricsSecretKey));

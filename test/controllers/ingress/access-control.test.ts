@@ -4,7 +4,7 @@
  */
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { unsupportedAnnotations } from '../../../api/kinds/networking/ingress-annotations.ts';
-import { Ingress } from '../../../api/kinds/resources.ts';
+import { Ingress, IngressClass } from '../../../api/kinds/resources.ts';
 import { openMemoryStore } from '../../../api/store/memory-store.ts';
 import { decideGateway } from '../../../controllers/gateway/decide-gateway.ts';
 import { decideRoutes } from '../../../controllers/ingress/decide-routes.ts';
@@ -18,7 +18,7 @@ import { ingress, secretFor, service, to, world } from './objects.ts';
 import { TestProxy } from './proxy.ts';
 
 const nginx = 'nginx.ingress.kubernetes.io';
-const basicAuth = { [`${nginx}/auth-type`]: 'basic' };
+const clientAuth = { [`${nginx}/auth-tls-secret`]: 'default/ca' };
 
 function annotated<T extends { metadata: object }>(object: T, annotations: object): T {
   return { ...object, metadata: { ...object.metadata, annotations } };
@@ -27,7 +27,7 @@ function annotated<T extends { metadata: object }>(object: T, annotations: objec
 const classify = (annotations: Record<string, string>) =>
   unsupportedAnnotations({ metadata: { name: 'a', annotations } } as Ingress);
 
-describe('an annotation', () => {
+describe('an annotation that Gantry does not implement for an object', () => {
   it.each([
     [`${nginx}/auth-url`, 'https://login.example'],
     [`${nginx}/auth-tls-secret`, 'default/ca'],
@@ -88,11 +88,11 @@ async function statuses(
 }
 
 it('protected paths of an Ingress get 403, even if a less specific rule routes to the same backend', async () => {
-  const pattern = annotated(ingress('pattern', { '/api(/private|/keys)': 'web' }), basicAuth);
+  const pattern = annotated(ingress('pattern', { '/api(/private|/keys)': 'web' }), clientAuth);
   pattern.spec!.rules![0]!.http!.paths[0]!.pathType = 'ImplementationSpecific';
   const ingresses = [
     ingress('public', { '/': 'web', '/api': 'web', '/same': 'web', '/admin/help': 'web', '/kong': 'kong' }),
-    annotated(ingress('admin', { '/admin': 'web', '=/status': 'web', '/same': 'web' }), basicAuth),
+    annotated(ingress('admin', { '/admin': 'web', '=/status': 'web', '/same': 'web' }), clientAuth),
     pattern,
   ];
   const kong = annotated(service('kong'), { 'konghq.com/plugins': 'key-auth' });
@@ -119,8 +119,8 @@ it('a protected Ingress also denies its default backend, but does not affect a h
   const { routes } = decideRoutes(
     world([
       ingress('shop', { 'shop.example/': 'web' }),
-      annotated(ingress('other', { 'shop.example/': 'web' }, { namespace: 'other' }), basicAuth),
-      annotated(ingress('rest', {}, { defaultBackend: to('web') }), basicAuth),
+      annotated(ingress('other', { 'shop.example/': 'web' }, { namespace: 'other' }), clientAuth),
+      annotated(ingress('rest', {}, { defaultBackend: to('web') }), clientAuth),
     ]),
   );
   expect([...routes.prefixes]).toEqual([['shop.example/', 'unavailable']]);
@@ -140,17 +140,21 @@ it('the user gets a warning even if only annotations change, and the Ingress rep
   const key = { namespace: 'default', name: 'admin' };
   const { spec } = ingress('admin', { 'admin.example/': 'web' });
   const foreign = {
-    metadata: { name: 'other', annotations: basicAuth },
+    metadata: { name: 'other', annotations: clientAuth },
     spec: { ...spec, ingressClassName: 'nginx' },
   };
+  await plane.client.create(IngressClass, {
+    metadata: { name: 'nginx' },
+    spec: { controller: 'k8s.io/ingress-nginx' },
+  } as never);
   for (const object of [foreign, { metadata: key, spec }]) {
     const { status, headers } = await api.raw('POST', url, object);
     expect([status, headers['warning']]).toEqual([201, undefined]);
   }
-  const body = { metadata: { annotations: { ...basicAuth, [`${nginx}/ssl-redirect`]: 'true' } } };
+  const body = { metadata: { annotations: { ...clientAuth, [`${nginx}/ssl-ciphers`]: 'HIGH' } } };
   expect((await api.mergePatch(`${url}/admin`, body)).headers['warning']).toEqual([
-    expect.stringMatching(/the Ingress is not served .* does not enforce \S+auth-type;/),
-    expect.stringMatching(/Gantry ignores .*ssl-redirect"$/),
+    expect.stringMatching(/the Ingress is not served .* does not enforce \S+auth-tls-secret;/),
+    expect.stringMatching(/Gantry ignores .*ssl-ciphers"$/),
   ]);
   await vi.waitFor(async () => {
     const { annotations } = (await plane.client.get(Ingress, key)).metadata;

@@ -37,6 +37,24 @@ export function ingress(
   } as Ingress;
 }
 
+/** Adds ingress-nginx annotations, which are given without their prefix. */
+export function withNginx<T extends { metadata: { annotations?: object } }>(
+  object: T,
+  values: Record<string, string>,
+): T {
+  const entries = Object.entries(values).map(([name, value]) => [
+    `nginx.ingress.kubernetes.io/${name}`,
+    value,
+  ]);
+  const annotations = { ...object.metadata.annotations, ...Object.fromEntries(entries) };
+  return { ...object, metadata: { ...object.metadata, annotations } };
+}
+
+export function opaqueSecret(name: string, texts: Record<string, string>): Secret {
+  const data = Object.entries(texts).map(([key, text]) => [key, Buffer.from(text).toString('base64')]);
+  return { metadata: { name, namespace: 'default' }, data: Object.fromEntries(data) } as Secret;
+}
+
 export function service(name: string, ports: object[] = [{ port: 80 }], more: object = {}): Service {
   const spec = { type: 'ClusterIP', ports: ports.map((port) => ({ protocol: 'TCP', ...port })), ...more };
   return { metadata: metadata(name), spec } as unknown as Service;
@@ -108,7 +126,5 @@ export async function secretWithShortKey(host: string): Promise<Secret> {
 }
 
 function secretOf(host: string, { certPem, keyPem }: { certPem: string; keyPem: string }): Secret {
-  const data = { 'tls.crt': certPem, 'tls.key': keyPem };
-  const base64 = Object.entries(data).map(([key, text]) => [key, Buffer.from(text).toString('base64')]);
-  return { metadata: { name: host }, data: Object.fromEntries(base64) } as Secret;
+  return opaqueSecret(host, { 'tls.crt': certPem, 'tls.key': keyPem });
 }

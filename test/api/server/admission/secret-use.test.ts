@@ -46,6 +46,28 @@ const ingress = (secretName: string) => ({
 });
 const schedule = '@daily';
 
+it('the auth-secret of an Ingress requires permission to read the Secret', async () => {
+  const annotated = (secret: string) => ({
+    metadata: {
+      name: 'basic-auth',
+      namespace: 'default',
+      annotations: {
+        'nginx.ingress.kubernetes.io/auth-type': 'basic',
+        'nginx.ingress.kubernetes.io/auth-secret': secret,
+      },
+    },
+    spec: ingress('readable'),
+  });
+  const refusal = {
+    reason: 'Forbidden',
+    message: expect.stringContaining('auth-secret]: user "author" cannot get'),
+  };
+  await expect(author.create(Ingress, annotated('private') as never)).rejects.toMatchObject(refusal);
+  const { metadata } = await author.create(Ingress, annotated('readable') as never);
+  const patch = { type: 'merge', body: annotated('default/private') } as const;
+  await expect(author.patch(Ingress, metadata, patch)).rejects.toMatchObject(refusal);
+});
+
 const cases: [string, unknown, (secret: string) => object][] = [
   ['webhook', Probe, (secret) => ({ http: { url }, notify: notify(secret) })],
   ['alertmanager', Probe, (secret) => ({ http: { url }, notify: [{ alertmanager: { url, secret } }] })],
