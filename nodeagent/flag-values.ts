@@ -5,6 +5,7 @@
 
 import type { Taint } from '../api/kinds/nodes/node.ts';
 import { rateProblem } from '../api/kinds/tasks/bandwidth.ts';
+import { dottedSysctl, sysctlNamespace } from '../api/kinds/tasks/sysctls.ts';
 import { ApiError } from '../api/meta/api-error.ts';
 import { dnsSubdomainError, labelValueError, qualifiedNameError } from '../api/meta/names.ts';
 import { canonicalQuantity, isQuantity, wholeUnits } from '../api/meta/quantity.ts';
@@ -24,6 +25,18 @@ export function text(given: string): string {
 /** Parses a comma-separated list, such as `a,b,c`. */
 export function list(given: string): string[] {
   return given.split(',').filter(Boolean);
+}
+
+/** Parses a list of sysctl names, or of prefixes that end in `*`. Returns them with dots as separators. */
+export function sysctlPatterns(given: string, name: string): string[] {
+  return list(given).map((pattern) => {
+    if (/^[-\w./]+\*?$/.test(pattern) && sysctlNamespace(pattern.replace(/\*$/, '')))
+      return dottedSysctl(pattern);
+    throw invalidFlag(
+      name,
+      `must list sysctls within net.*, kernel.shm*, kernel.msg*, kernel.sem or fs.mqueue.*, not ${JSON.stringify(pattern)}`,
+    );
+  });
 }
 
 export function wholeNumber(given: string, name: string): number {

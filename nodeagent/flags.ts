@@ -202,6 +202,12 @@ const rows = {
     '',
     'like --allow-host-path, but also mounts each directory automatically, at the same path, in containers that specify no image and run programs from the host',
   ),
+  allowedUnsafeSysctls: flag(
+    '--allowed-unsafe-sysctls <name,…>',
+    read.sysctlPatterns,
+    '',
+    'unsafe sysctls that tasks in privileged namespaces may set, such as net.core.somaxconn or kernel.msg*',
+  ),
   cdiDirectories: flag(
     '--cdi-spec-dirs <dir,…>',
     read.list,

@@ -1,9 +1,15 @@
 /** Reads the mount table of the agent's mount namespace. */
 import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
 
 /** Returns the mount points, oldest first. Returns none on systems without /proc. */
 export async function mountPoints(): Promise<string[]> {
-  return parseMounts(await readFile('/proc/self/mounts', 'utf8').catch(() => ''));
+  const table = await readFile('/proc/self/mounts', 'utf8').catch((error: NodeJS.ErrnoException) => {
+    // Callers delete directories that have no mounts, so any other error must not look like an empty table.
+    if (error.code !== 'ENOENT') throw error;
+    return '';
+  });
+  return parseMounts(table);
 }
 
 /**
@@ -11,12 +17,36 @@ export async function mountPoints(): Promise<string[]> {
  * a space.
  */
 export function parseMounts(table: string): string[] {
-  const unescaped = (path: string): string =>
-    path.replaceAll(/\\([0-7]{3})/g, (_escape, code: string) =>
-      String.fromCharCode(Number.parseInt(code, 8)),
-    );
   return table
     .split('\n')
     .filter(Boolean)
     .map((line) => unescaped(line.split(' ')[1] ?? ''));
+}
+
+export interface MountSharing {
+  mountPoint: string;
+  /** Whether the mount sends mount events to its bind mounts, and receives theirs. */
+  isShared: boolean;
+  /** Whether the mount receives mount events from another. */
+  isSlave: boolean;
+}
+
+/** Returns the mount that holds a path without symlinks, given a table in /proc/self/mountinfo format. */
+export function mountHolding(path: string, table: string): MountSharing {
+  let found: MountSharing = { mountPoint: '/', isShared: false, isSlave: false };
+  for (const line of table.split('\n').filter(Boolean)) {
+    const fields = line.split(' ');
+    const mountPoint = unescaped(fields[4] ?? '');
+    if (!`${path}/`.startsWith(join(mountPoint, '/')) || mountPoint.length < found.mountPoint.length)
+      continue;
+    const tags = fields.slice(6, fields.indexOf('-')).map((tag) => tag.split(':')[0]);
+    found = { mountPoint, isShared: tags.includes('shared'), isSlave: tags.includes('master') };
+  }
+  return found;
+}
+
+function unescaped(path: string): string {
+  return path.replaceAll(/\\([0-7]{3})/g, (_escape, code: string) =>
+    String.fromCharCode(Number.parseInt(code, 8)),
+  );
 }

@@ -9,7 +9,7 @@
  * Invariant: a connection is accepted only if the calling process can be found and meets all of these
  * conditions:
  * - It runs as the same user as this process, or as root.
- * - It is in the same PID namespace as this process. This excludes containers.
+ * - It is in the same PID namespace as this process. This excludes containers without `hostPID`.
  * - It is not a Gantry component that opens connections on behalf of cluster users.
  */
 import { readdir, readFile, readlink } from 'node:fs/promises';

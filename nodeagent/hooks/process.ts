@@ -1,5 +1,6 @@
 /**
- * Sets the container's user, security settings, terminal and stdin. The task's settings override the image's.
+ * Sets the container's user, security settings, PID and IPC namespaces, terminal and stdin.
+ * The task's settings override the image's.
  */
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import { groupsOf, userOf } from '../images/image-config.ts';
@@ -25,9 +26,11 @@ export const processHook: StartHook = async (start) => {
       reason: 'ContainerCannotRun',
       message: `the image's USER ${imageConfig.User ?? ''} was not found in its /etc/passwd or /etc/group`,
     };
-  const isShared = record.task.spec.shareProcessNamespace ?? false;
+  const { shareProcessNamespace: isShared, hostPID, hostIPC } = record.task.spec;
+  if (hostPID) spec.hostPID = true;
+  if (hostIPC) spec.hostIPC = true;
   if (isShared) spec.sharedProcesses = {};
-  const target = isShared ? undefined : targetOf(start);
+  const target = isShared || hostPID ? undefined : targetOf(start);
   if (target?.life.state === 'running') spec.processesOf = target.life.pid;
   else if (target)
     return {

@@ -21,11 +21,13 @@ import type { Postponement, Start, StartHook } from './hook.ts';
 import { imageHook } from './image.ts';
 import { limitsHook } from './limits.ts';
 import { logHook } from './logs.ts';
+import { mountPointsHook } from './mount-points.ts';
 import { namesHook } from './names.ts';
 import { networkHook } from './network.ts';
 import { portsHook } from './ports.ts';
 import { processHook } from './process.ts';
 import { sharedDirectoriesHook } from './shared-directories.ts';
+import { allowedSysctlsHook, sysctlsHook } from './sysctls.ts';
 import { terminationHook } from './termination.ts';
 import { usersHook } from './users.ts';
 import { volumesHook } from './volumes.ts';
@@ -35,12 +37,14 @@ import { volumesHook } from './volumes.ts';
  * cgroup is created last, so that no cgroup is left behind if an earlier step rejects the start.
  */
 export const startHooks: readonly StartHook[] = [
+  allowedSysctlsHook,
   portsHook,
   devicesHook,
   imageHook,
   processHook,
   networkHook,
   usersHook,
+  sysctlsHook,
   executorHook,
   environmentHook,
   argumentsHook,
@@ -52,6 +56,7 @@ export const startHooks: readonly StartHook[] = [
   fetchHook,
   namesHook,
   terminationHook,
+  mountPointsHook,
   fenceHook,
   cgroupHook,
 ];

@@ -31,7 +31,8 @@ export const volumesHook: StartHook = async (start) => {
   if (wrong) return { reason: 'CreateContainerConfigError', message: wrong };
   try {
     const mounts = volumeMounts.map((mount) => withSubPath(mount, variables));
-    spec.mounts = [...(spec.mounts ?? []), ...(await volumes.mount(cid, mounts))];
+    const warn = (message: string): void => start.onEvent('Warning', 'MountNotPropagated', message);
+    spec.mounts = [...(spec.mounts ?? []), ...(await volumes.mount(cid, mounts, warn))];
     return undefined;
   } catch (error) {
     return { reason: 'FailedMount', message: messageOf(error) };

@@ -60,6 +60,8 @@ export interface NodeFacts {
    * image. (In Gantry, a container may omit its image and run the programs installed on the node.)
    */
   sharedDirectories?: readonly AllowedPath[];
+  /** The unsafe sysctls that tasks may set, as names or as prefixes that end in `*`. Defaults to none. */
+  allowedUnsafeSysctls?: readonly string[];
   /** The cluster DNS settings for tasks. Unset if this node has no DNS server. */
   resolution?: TaskResolution;
   /**

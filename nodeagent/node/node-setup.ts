@@ -181,6 +181,7 @@ async function factsOf(setup: Omit<NodeSetup, 'facts'>, context: AgentContext): 
     allowsAnyHostPath: flags.hostPathPolicy === 'any',
     hostRoot,
     sharedDirectories,
+    allowedUnsafeSysctls: flags.allowedUnsafeSysctls,
     bootId: bootId(),
     programs,
     fetchCaches: new FetchCaches({ rootDirectory, client, clock }),

@@ -45,6 +45,8 @@ export async function prepareRootless(
       "the path of the agent's data directory contains a comma, colon or backslash, so the image cannot be mounted",
     );
   if (security.privileged) return refused('privileged containers are not supported');
+  if (spec.hostPID || spec.hostIPC) return refused('hostPID and hostIPC are not supported');
+  if (spec.mounts.some(({ propagation }) => propagation)) return refused('mountPropagation is not supported');
   for (const name of ['upper', 'work', 'root']) await mkdir(join(directory, name), { mode: 0o755 });
   const host = await readHostFacts();
   const seccomp = await chosenSeccomp(security, { host, directory: seccompDirectory });

@@ -46,6 +46,12 @@ export interface ContainerSpec {
    * `userRange` is the range of host UIDs and GIDs for the task's user namespace, if the task has one.
    */
   sharedProcesses?: { userRange?: UserRange };
+  /** Whether the container uses the node's PID namespace. */
+  hostPID?: boolean;
+  /** Whether the container uses the node's IPC namespace and /dev/shm. */
+  hostIPC?: boolean;
+  /** The kernel parameters to set in the container's IPC namespace, by name. */
+  ipcSysctls?: Record<string, string>;
   /** The container's privileges. Defaults to those of a container without a securityContext. */
   security?: ContainerSecurity;
   /** The ID range of the container's user namespace. If unset, it uses the host's user namespace. */
@@ -59,15 +65,23 @@ export interface ContainerSpec {
   deviceEdits?: ContainerEdits[];
 }
 
-/**
- * A file or directory on the node that is mounted into the container at `destination`. The agent owns the
- * file or directory.
- */
+/** A file or directory on the node that is mounted into the container at `destination`. */
 export interface BindMount {
   source: string;
   destination: string;
   readOnly: boolean;
+  /** Whether `readOnly` also applies to the mounts below the source. */
+  recursiveReadOnly?: boolean;
+  /** How later mounts below the source propagate. If unset, they do not. */
+  propagation?: Propagation;
+  /**
+   * What the source is. The agent may create mount points in a `projected` volume, whose files it writes, and
+   * in a `directory` that it created for tasks. In a `hostPath`, devices and setuid programs work.
+   */
+  volume?: 'projected' | 'directory' | 'hostPath';
 }
+
+export type Propagation = 'HostToContainer' | 'Bidirectional';
 
 export interface NetworkNamespace {
   path: string;

@@ -40,15 +40,22 @@ const defaultCapabilities: readonly string[] = [
   'KILL',
 ];
 
+/** What tools for debugging a node also need: `chroot` into its file system, and raw sockets. */
+const hostPIDCapabilities: readonly string[] = ['SYS_CHROOT', 'NET_RAW'];
+
 export function containerSecurity(
-  spec: Pick<TaskSpec, 'securityContext' | 'hostNetwork'>,
+  spec: Pick<TaskSpec, 'securityContext' | 'hostNetwork' | 'hostPID'>,
   { securityContext: own = {} }: Pick<Container, 'securityContext'>,
 ): ContainerSecurity {
   const { securityContext: common = {} } = spec;
   const privileged = own.privileged ?? false;
   // Add NET_RAW if the task has its own network namespace, because simple ping implementations need raw
   // sockets.
-  const usual = spec.hostNetwork === false ? [...defaultCapabilities, 'NET_RAW'] : defaultCapabilities;
+  const usual = [
+    ...defaultCapabilities,
+    ...(spec.hostNetwork === false ? ['NET_RAW'] : []),
+    ...(spec.hostPID ? hostPIDCapabilities : []),
+  ];
   const { fsGroup, supplementalGroups = [] } = common;
   return {
     capabilities: (privileged ? capabilityNames : chosenCapabilities(own.capabilities ?? {}, usual)).map(

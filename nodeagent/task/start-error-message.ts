@@ -14,6 +14,7 @@ export function startErrorMessage(rawMessage: string, directories: readonly stri
     .replace(/^(?:runc|crun) create failed: /, '')
     .replace(/^error mounting "[^"]*" to rootfs at "([^"]*)": .*: ([^:]+)$/s, mountProblem)
     .replace(/^(?:unable to get oom kill count|container init was OOM-killed.*)$/s, tooLittleMemory)
+    .replace(/^.*mount_setattr .*: Invalid argument\s*$/s, cannotMapIds)
     // Strip the system call and path from a Node.js error. For example, `ENOSPC: no space left on device,
     // mkdir '/var/lib/…'` becomes `ENOSPC: no space left on device`.
     .replace(/^(E[A-Z0-9]+: [^,']+), \w+ '.*'$/s, '$1');
@@ -25,6 +26,9 @@ export function startErrorMessage(rawMessage: string, directories: readonly stri
 }
 
 const tooLittleMemory = 'the memory limit is too low for the container to start';
+
+const cannotMapIds =
+  "a volume's file system cannot be mounted in a user namespace; set hostUsers: true in the task's spec";
 
 function mountProblem(_match: string, place: string, problem: string): string {
   const hint =

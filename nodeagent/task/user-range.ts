@@ -1,5 +1,7 @@
 /** Allocates host UID and GID ranges for tasks' user namespaces. Does no I/O. */
 import { createHash } from 'node:crypto';
+import { allCapabilities, capabilityName } from '../../api/kinds/tasks/capabilities-and-signals.ts';
+import { sysctlNamespace } from '../../api/kinds/tasks/sysctls.ts';
 import type { TaskSpec } from '../../api/kinds/tasks/task.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import type { ContainerRoot, UserRange } from '../runtime/runtime.ts';
@@ -42,21 +44,48 @@ export function userRangeOf(record: Holder, tasks: () => readonly Holder[]): Use
   return record.userRange;
 }
 
-type UserNamespaceSpec = Pick<TaskSpec, 'hostUsers' | 'hostNetwork' | 'containers' | 'securityContext'>;
+type UserNamespaceSpec = Pick<
+  TaskSpec,
+  'hostUsers' | 'hostNetwork' | 'hostPID' | 'hostIPC' | 'containers' | 'securityContext' | 'volumes'
+>;
+type UserNamespaceContainer = Pick<Container, 'securityContext' | 'volumeMounts'>;
+
+/** The capabilities that the kernel honours only in the node's user namespace. */
+const nodeCapabilities: readonly string[] = [
+  allCapabilities,
+  'AUDIT_CONTROL',
+  'AUDIT_READ',
+  'BPF',
+  'IPC_LOCK',
+  'LINUX_IMMUTABLE',
+  'PERFMON',
+  'SYSLOG',
+  'SYS_BOOT',
+  'SYS_MODULE',
+  'SYS_NICE',
+  'SYS_RAWIO',
+  'SYS_RESOURCE',
+  'SYS_TIME',
+  'WAKE_ALARM',
+];
+/** The capabilities that have no effect on the node's network from inside a user namespace. */
+const networkCapabilities: readonly string[] = ['NET_ADMIN', 'NET_RAW'];
 
 /**
  * Reports whether a container should run in a user namespace, on a node that supports them. The result is
- * false if the container uses the host's files, devices or privileged ports. These need privileges on the
- * host, which root in a user namespace does not have. For example, it cannot bind port 80 on the host
+ * false if the container uses the host's files, processes, devices or privileged ports. These need privileges
+ * on the host, which root in a user namespace does not have. For example, it cannot bind port 80 on the host
  * network.
  */
 export function usesUserNamespace(
-  { hostUsers, hostNetwork = true, containers, securityContext: common = {} }: UserNamespaceSpec,
-  { securityContext = {} }: Pick<Container, 'securityContext'>,
+  spec: UserNamespaceSpec,
+  container: UserNamespaceContainer,
   { root, user }: { root: ContainerRoot; user: { uid: number; gid: number } },
 ): boolean {
-  if (root.from !== 'image' || securityContext.privileged) return false;
+  const { hostUsers, hostNetwork = true, containers, securityContext: common = {} } = spec;
+  if (root.from !== 'image' || container.securityContext?.privileged) return false;
   if (hostUsers !== undefined) return !hostUsers;
+  if (needsHostUsers(spec, container)) return false;
   const ports = containers.flatMap((container) => container.ports ?? []);
   const isPrivileged = (port = 0): boolean => port > 0 && port < 1024;
   const isLow = ports.some(
@@ -66,5 +95,27 @@ export function usesUserNamespace(
   return (
     !(isLow && hostNetwork) &&
     [user.uid, user.gid, fsGroup, ...supplementalGroups].every((id) => id < rangeSize)
+  );
+}
+
+/** Reports whether the container asks for access to the node that would not work in a user namespace. */
+function needsHostUsers(
+  { hostPID, hostIPC, hostNetwork = true, volumes = [], securityContext: common }: UserNamespaceSpec,
+  { volumeMounts = [], securityContext }: UserNamespaceContainer,
+): boolean {
+  if (hostPID || hostIPC) return true;
+  // An idmapped mount has no submounts, and /proc, /sys, /dev and NFS cannot be idmapped at all.
+  const usesNodeMounts = volumeMounts.some(
+    ({ name, mountPropagation = 'None' }) =>
+      mountPropagation !== 'None' || volumes.some((volume) => volume.name === name && volume.hostPath),
+  );
+  const added = (securityContext?.capabilities?.add ?? []).map(capabilityName);
+  return (
+    usesNodeMounts ||
+    added.some(
+      (name) => nodeCapabilities.includes(name) || (hostNetwork && networkCapabilities.includes(name)),
+    ) ||
+    // Only recent kernels let the root of a user namespace set these.
+    (common?.sysctls ?? []).some(({ name = '' }) => sysctlNamespace(name) === 'ipc')
   );
 }

@@ -20,7 +20,7 @@ import type { Client } from '../../client/client.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { withApiTimeout } from './api-timeout.ts';
 import { forgetVolume, persistentDirectoryIn, recordVolume } from './stored-volumes.ts';
-import { removeFiles } from './task-directory.ts';
+import { removeTaskDirectory } from './task-directory.ts';
 
 export interface ClaimDirectoriesOptions {
   rootDirectory: string;
@@ -103,7 +103,7 @@ export class ClaimDirectories {
 
   /** Permanently deletes a volume's data. */
   async remove(name: string): Promise<void> {
-    await removeFiles(join(this.directory, name));
+    await removeTaskDirectory(join(this.directory, name));
     await forgetVolume(this.#options.rootDirectory, name);
   }
 

@@ -6,10 +6,23 @@
  * Invariant: `..data` always points to a complete version, so a reader never sees a mix of two versions.
  */
 import { createHash } from 'node:crypto';
-import { chmod, chown, mkdir, readdir, readlink, rename, rm, symlink, writeFile } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import {
+  chmod,
+  chown,
+  lstat,
+  mkdir,
+  readdir,
+  readlink,
+  rename,
+  rm,
+  stat,
+  symlink,
+  writeFile,
+} from 'node:fs/promises';
+import { dirname, join, relative } from 'node:path';
 import type { Projection } from '../../api/kinds/tasks/task-volumes.ts';
 import type { ConfigData } from './config-source.ts';
+import { hasCode } from './system-errors.ts';
 
 export interface ProjectedFile {
   /** The path relative to the volume root, without `..`. */
@@ -44,7 +57,7 @@ export async function writeProjected(directory: string, files: readonly Projecte
     await symlink(version, link);
     await rename(link, join(directory, '..data'));
   }
-  await linkNames(directory, new Set(files.map(({ path }) => firstPart(path))));
+  await linkNames(directory);
   for (const name of await readdir(directory))
     if (name.startsWith('..') && name !== '..data' && name !== version)
       await rm(join(directory, name), { recursive: true, force: true });
@@ -74,15 +87,45 @@ async function writeVersion(
   await rename(draft, join(directory, version));
 }
 
-async function linkNames(directory: string, wanted: ReadonlySet<string>): Promise<void> {
-  const present = (await readdir(directory)).filter((name) => !name.startsWith('..'));
-  for (const name of present) if (!wanted.has(name)) await rm(join(directory, name), { force: true });
-  for (const name of wanted)
-    if (!present.includes(name)) await symlink(join('..data', name), join(directory, name));
+/**
+ * Links the entries of the current version into the volume's directory `path`. Mount points of nested volumes
+ * stay, and a directory on the way to one gets links of its own.
+ */
+async function linkNames(volume: string, path = ''): Promise<void> {
+  const directory = join(volume, path);
+  const targetOf = (name: string): string => relative(directory, join(volume, '..data', path, name));
+  const wanted = await readdir(join(volume, '..data', path)).catch((error: unknown): string[] => {
+    if (hasCode(error, 'ENOENT', 'ENOTDIR')) return [];
+    throw error;
+  });
+  const present = await readdir(directory, { withFileTypes: true });
+  for (const entry of present.filter(({ name }) => path !== '' || !name.startsWith('..'))) {
+    const file = join(directory, entry.name);
+    if (entry.isDirectory()) await linkNames(volume, join(path, entry.name));
+    else if (!wanted.includes(entry.name) && (await readlink(file).catch(() => '')) === targetOf(entry.name))
+      await rm(file, { force: true });
+  }
+  for (const name of wanted.filter((each) => !present.some((entry) => entry.name === each)))
+    await symlink(targetOf(name), join(directory, name)).catch((error: unknown) => {
+      if (!hasCode(error, 'EEXIST')) throw error;
+    });
 }
 
-function firstPart(path: string): string {
-  return path.split('/').find((part) => part !== '' && part !== '.') ?? path;
+/**
+ * Prepares the volume for a mount point in its directory `path`. Replaces each link on the way with a
+ * directory of links, because a mount point inside a version would be deleted by the next update.
+ */
+export async function pinDirectories(volume: string, path: string): Promise<void> {
+  let directory = '';
+  for (const part of path.split('/')) {
+    directory = join(directory, part);
+    const place = join(volume, directory);
+    if (directory.startsWith('..') || !(await stat(place).catch(() => undefined))?.isDirectory()) return;
+    if (!(await lstat(place)).isSymbolicLink()) continue;
+    await rm(place, { force: true });
+    await mkdir(place, { recursive: true, mode: 0o755 });
+    await linkNames(volume, directory);
+  }
 }
 
 function hashOf(files: readonly ProjectedFile[]): string {

@@ -5,6 +5,7 @@
 import { constants } from 'node:fs';
 import { type FileHandle, mkdir, open, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
+import type { Propagation } from '../runtime/runtime.ts';
 import { runStartCommand } from '../start-command.ts';
 import { hasCode } from './system-errors.ts';
 
@@ -107,10 +108,20 @@ export function handlePath({ fd }: FileHandle): string {
  * The mount source is the descriptor's entry in /proc/PID/fd, which always refers to the file that was
  * opened. Without `--no-canonicalize`, mount(8) would resolve that entry to an ordinary path. A task could
  * have replaced a directory in that path with a symlink, and so get a different file mounted.
+ *
+ * Without `propagation`, the mount is private, so that later mounts below the source do not appear at
+ * `place`.
  */
-export async function bindHandle(handle: FileHandle, place: string): Promise<void> {
+export async function bindHandle(
+  handle: FileHandle,
+  place: string,
+  propagation?: Propagation,
+): Promise<void> {
   await mkdir(dirname(place), { recursive: true, mode: 0o711 });
   if ((await handle.stat()).isDirectory()) await mkdir(place);
   else await writeFile(place, '');
-  await runStartCommand('mount', ['--no-canonicalize', '--bind', handlePath(handle), place]);
+  const mode = propagation
+    ? { HostToContainer: '--make-slave', Bidirectional: '--make-shared' }[propagation]
+    : '--make-private';
+  await runStartCommand('mount', ['--no-canonicalize', '--bind', mode, handlePath(handle), place]);
 }

@@ -2,7 +2,7 @@
  * Manages a task's directory on the node, `<volumes>/<uid>/`, and the mounts below that directory. The
  * directory is removed when the task terminates. Removal is idempotent.
  */
-import { readdir, rm } from 'node:fs/promises';
+import { readdir, realpath, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { runCommand, tryCommand } from '../command.ts';
 import { mountPoints } from '../mounts.ts';
@@ -52,15 +52,27 @@ export async function removeFiles(directory: string): Promise<void> {
 
 const unmountRounds = 10;
 
+/**
+ * Unmounts everything below a directory. A mount with submounts is made private and then detached as a whole.
+ * Its submounts may have propagated from elsewhere on the node, and unmounting them would unmount the
+ * originals too.
+ */
 export async function unmountBelow(directory: string): Promise<void> {
-  let left = await mountsBelow(directory);
-  for (let rounds = 0; left.length > 0; rounds++, left = await mountsBelow(directory)) {
+  // The mount table lists paths without symlinks.
+  const real = await realpath(directory).catch(() => directory);
+  let left = await mountsBelow(real);
+  for (let rounds = 0; left.length > 0; rounds++, left = await mountsBelow(real)) {
     if (rounds === unmountRounds) throw new Error(`failed to unmount ${left[0]}`);
-    for (const path of left) {
-      const { exitCode } = await tryCommand('umount', [path]);
-      if (exitCode !== 0) await tryCommand('umount', ['--lazy', path]);
+    for (const path of outermost(left)) {
+      if ((await tryCommand('umount', [path])).exitCode === 0) continue;
+      if ((await tryCommand('mount', ['--make-rprivate', path])).exitCode === 0)
+        await tryCommand('umount', ['--lazy', path]);
     }
   }
+}
+
+function outermost(paths: readonly string[]): string[] {
+  return paths.filter((path) => !paths.some((other) => path.startsWith(`${other}/`)));
 }
 
 /**
@@ -78,5 +90,6 @@ export async function removeStrayDirectories(
 
 /** Lists the mount points below a directory, innermost first. */
 export async function mountsBelow(directory: string): Promise<string[]> {
-  return (await mountPoints()).filter((path) => path.startsWith(`${directory}/`)).reverse();
+  const prefix = join(directory, '/');
+  return (await mountPoints()).filter((path) => path !== prefix && path.startsWith(prefix)).reverse();
 }

@@ -1,29 +1,31 @@
 /**
  * Manages one task's volumes. Each volume is created on first use, in `<volumes>/<uid>/volumes/<name>`. A
- * subPath or hostPath is not mounted into the container directly. It is first bind-mounted to
- * `<volumes>/<uid>/mounts/<cid>/<n>`, a location that only the agent controls. PersistentVolumes are managed
- * by local-volumes.ts.
+ * subPath is not mounted into the container directly. It is first bind-mounted to
+ * `<volumes>/<uid>/mounts/<cid>/<n>`, a location that only the agent controls. A whole hostPath is mounted
+ * directly, with its submounts (docs/design/0057). PersistentVolumes are managed by local-volumes.ts.
  *
  * Invariant: every operation is safe to interrupt and repeat. Removing the task's directory cleans up
  * everything.
  */
 
-import { chmod, chown, type FileHandle, mkdir } from 'node:fs/promises';
-import { join } from 'node:path';
+import { chmod, chown, type FileHandle, mkdir, readlink } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
 import { rootCertificates } from '../../api/kinds/names.ts';
 import { parseConfigPins } from '../../api/kinds/tasks/config-pins.ts';
 import type { Volume, VolumeMount } from '../../api/kinds/tasks/task-volumes.ts';
 import { resourceAmounts } from '../../api/meta/quantity.ts';
 import type { NodeFacts } from '../node/node-facts.ts';
-import type { BindMount } from '../runtime/runtime.ts';
+import { isAtOrBelow } from '../runtime/oci/node-files.ts';
+import type { BindMount, Propagation } from '../runtime/runtime.ts';
 import { runStartCommand } from '../start-command.ts';
 import type { TaskRecord } from '../task/task-record.ts';
 import { apiAccessVolume, hasApiAccess } from './api-access.ts';
 import { type ConfigData, type ConfigKind, type ConfigSource, formatConfigRef } from './config-source.ts';
 import type { HostPathRequest } from './host-path.ts';
 import { openNodePath } from './host-root.ts';
+import { checkPropagation, propagationOf, recursionOf, shareDirectory } from './mount-modes.ts';
 import { currentVersion, type ProjectedFile, writeProjected } from './projected-files.ts';
-import { bindHandle, openBelow } from './safe-path.ts';
+import { bindHandle, handlePath, openBelow } from './safe-path.ts';
 import { hasCode } from './system-errors.ts';
 import {
   containerDirectory,
@@ -44,6 +46,17 @@ import { applyFsGroup } from './volume-group.ts';
 
 /** The tmpfs size for a Secret volume. A Secret is at most 1 MiB, and two versions exist during an update. */
 const maxSecretBytes = 8 * 1024 ** 2;
+
+interface MountSource extends Pick<BindMount, 'source' | 'volume'> {
+  /** The path of the files on the node. It differs from `source` if the agent has bind-mounted them there. */
+  origin: string;
+}
+
+/** Where and how the agent bind-mounts a part of a volume for one container. */
+interface BindTarget {
+  place: string;
+  propagation: Propagation | undefined;
+}
 
 export class TaskVolumes {
   readonly #node: NodeFacts;
@@ -70,18 +83,35 @@ export class TaskVolumes {
     this.#directory = taskDirectory(node, record.uid);
   }
 
-  /** Sets up a container's volumes and returns its bind mounts. Throws if a volume cannot be set up. */
-  async mount(cid: string, mounts: readonly VolumeMount[]): Promise<BindMount[]> {
+  /**
+   * Sets up a container's volumes and returns its bind mounts. Throws if a volume cannot be set up. Calls
+   * `warn` if the node cannot propagate mounts to the container.
+   */
+  async mount(
+    cid: string,
+    mounts: readonly VolumeMount[],
+    warn: (message: string) => void = () => {},
+  ): Promise<BindMount[]> {
     // An earlier attempt to start this container may have mounted volumes before it was postponed. Remove
     // those mounts first.
     await this.release(cid);
     const bound: BindMount[] = [];
     for (const [index, mount] of mounts.entries()) {
-      const source = await this.#source(mount, join(containerDirectory(this.#directory, cid), `${index}`));
+      const { origin, ...source } = await this.#source(
+        mount,
+        join(containerDirectory(this.#directory, cid), `${index}`),
+      );
       const volume = this.#volume(mount.name);
       const readOnly =
         mount.readOnly || isWrittenByAgent(volume) || (volume.persistentVolumeClaim?.readOnly ?? false);
-      bound.push({ source, destination: mount.mountPath, readOnly });
+      const propagation = await checkPropagation(mount, origin, warn);
+      bound.push({
+        ...source,
+        destination: mount.mountPath,
+        readOnly,
+        ...(propagation ? { propagation } : {}),
+        ...(recursionOf(mount) ? { recursiveReadOnly: true } : {}),
+      });
     }
     // Sort by path, so that nested mounts come after their parents.
     return bound.sort((a, b) => (a.destination < b.destination ? -1 : 1));
@@ -92,26 +122,46 @@ export class TaskVolumes {
     await removeTaskDirectory(containerDirectory(this.#directory, cid));
   }
 
-  async #source({ name, subPath, readOnly }: VolumeMount, place: string): Promise<string> {
+  async #source(mount: VolumeMount, place: string): Promise<MountSource> {
+    const { name, subPath, readOnly } = mount;
     const volume = this.#volume(name);
     if (volume.foreign) throw new Error(`volume ${name}: volume type ${volume.foreign} is not supported`);
-    const fromNode = (hostPathRequest: Pick<HostPathRequest, 'path' | 'type'>): Promise<string> => {
-      // The API server admits a hostPath volume only in a privileged namespace, but a claim in any namespace.
-      const allowsAny = volume.hostPath !== undefined && this.#node.allowsAnyHostPath === true;
-      const request = { ...hostPathRequest, subPath, readOnly };
-      return bindOpened(() => openNodePath(request, this.#node, { allowsAny }), place);
-    };
-    if (volume.hostPath) return fromNode(volume.hostPath);
+    const target = { place, propagation: propagationOf(mount) };
+    // The API server admits a hostPath volume only in a privileged namespace, but a claim in any namespace.
+    const allowsAny = volume.hostPath !== undefined && this.#node.allowsAnyHostPath === true;
+    const fromNode = (request: Pick<HostPathRequest, 'path' | 'type'>): Promise<FileHandle> =>
+      openNodePath({ ...request, subPath, readOnly }, this.#node, { allowsAny });
+    if (volume.hostPath) {
+      const handle = await fromNode(volume.hostPath);
+      const source = subPath ? bindOpened(handle, target) : this.#wholeHostPath(handle, target.propagation);
+      return { ...(await source), volume: 'hostPath' };
+    }
     const { persistentVolumeClaim: claim } = volume;
     const path = claim && this.#claimPath(claim.claimName);
     const own = path === undefined ? undefined : await this.#node.claims?.open(path);
     if (path !== undefined && own === undefined)
-      return fromNode({ path, type: (await this.#node.claims?.typeOf(path)) ?? 'Directory' });
+      return bindOpened(
+        await fromNode({ path, type: (await this.#node.claims?.typeOf(path)) ?? 'Directory' }),
+        target,
+      );
     const directory = await this.#make(volume, own);
-    if (!subPath) return directory;
-    if (volume.emptyDir || own)
-      return bindOpened(() => openBelow(directory, subPath, { create: true }), place);
-    return bindProjected(volume, { directory, subPath, place });
+    if (target.propagation && !claim && this.#node.cgroups) await shareDirectory(directory);
+    const isProjected = isWrittenByAgent(volume);
+    if (!subPath)
+      return { source: directory, origin: directory, volume: isProjected ? 'projected' : 'directory' };
+    const source = isProjected
+      ? bindProjected(volume, { directory, subPath, target })
+      : bindOpened(await openBelow(directory, subPath, { create: true }), target);
+    return { ...(await source), volume: 'directory' };
+  }
+
+  /** Returns the real path of an open hostPath, and closes the handle. */
+  async #wholeHostPath(handle: FileHandle, propagation: Propagation | undefined): Promise<MountSource> {
+    const source = await readlink(handlePath(handle)).finally(() => handle.close());
+    // The agent changes the propagation only of its own directories, whose mounts it removes with the node.
+    const isOwn = this.#node.ownDirectories?.some((directory) => isAtOrBelow(dirname(source), directory));
+    if (propagation && isOwn) await shareDirectory(source);
+    return { source, origin: source };
   }
 
   #claimPath(claim: string): string {
@@ -274,24 +324,24 @@ async function mountTmpfs(directory: string, options: readonly string[]): Promis
  */
 async function bindProjected(
   volume: Volume,
-  { directory, subPath, place }: { directory: string; subPath: string; place: string },
-): Promise<string> {
+  { directory, subPath, target }: { directory: string; subPath: string; target: BindTarget },
+): Promise<MountSource> {
   const version = (await currentVersion(directory)) ?? '';
   try {
-    return await bindOpened(() => openBelow(join(directory, version), subPath), place);
+    return await bindOpened(await openBelow(join(directory, version), subPath), target);
   } catch (error) {
     if (!hasCode(error, 'ENOENT')) throw error;
     if (!isOptional(volume)) throw new Error(missingFile(volume, subPath), { cause: error });
-    await mkdir(place, { recursive: true, mode: 0o755 });
-    return place;
+    await mkdir(target.place, { recursive: true, mode: 0o755 });
+    return { source: target.place, origin: target.place };
   }
 }
 
-async function bindOpened(opened: () => Promise<FileHandle>, place: string): Promise<string> {
-  const handle = await opened();
+/** Bind-mounts an open file or directory, and closes the handle. */
+async function bindOpened(handle: FileHandle, { place, propagation }: BindTarget): Promise<MountSource> {
   try {
-    await bindHandle(handle, place);
-    return place;
+    await bindHandle(handle, place, propagation);
+    return { source: place, origin: await readlink(handlePath(handle)) };
   } finally {
     await handle.close();
   }

@@ -30,3 +30,12 @@ it('a DaemonSet runs a pod on every node, rolls out and survives a drain', async
   // The old pods take a second to terminate.
   await expect.poll(nodes, patience).toEqual(['n1', 'n2']);
 });
+
+it('kubectl debug gives a pod the processes and files of a node, even a cordoned one', async () => {
+  await kubectl('cordon n2');
+  const debug = `debug node/n2 --image=busybox --image-pull-policy=Never --profile=general -- ls /host${process.cwd()} /proc/${process.pid}/stat`;
+  await expect(kubectl(debug)).rejects.toThrow('spec.hostPID: must not be true');
+  const [pod] = /node-debugger-\S+/.exec(await kubectl(`-n kube-system ${debug}`)) ?? [];
+  await kubectl(`-n kube-system wait pod/${pod} --for=jsonpath={.status.phase}=Succeeded --timeout=60s`);
+  expect(await kubectl(`-n kube-system logs ${pod}`)).toContain('package.json');
+});

@@ -140,16 +140,6 @@ const container = closed('A container in the pod.', {
       restartPolicy: text('Whether a resize restarts the container: NotRequired or RestartContainer.'),
     }),
   ),
-  volumeMounts: listOf(
-    closed('A volume mounted into the container.', {
-      mountPropagation: text(
-        'How mounts propagate between the node and the container. Only None is supported; HostToContainer and Bidirectional have no effect.',
-      ),
-      recursiveReadOnly: text(
-        'Whether a read-only mount is recursively read-only: Disabled, IfPossible or Enabled. Enabled is not supported.',
-      ),
-    }),
-  ),
   volumeDevices: listOf(
     named('A raw block device for the container. Not supported.', {
       devicePath: text('The path of the device in the container.'),
@@ -213,18 +203,9 @@ const spec = closed('The containers to run, and the constraints on where to run 
       "Whether processes also get the groups that their user belongs to in the image's /etc/group.",
     ),
     seLinuxChangePolicy: text('How SELinux labels are applied to volumes.'),
-    sysctls: listOf(
-      named('A kernel parameter for the pod. Has no effect.', { value: text('The value of the parameter.') }),
-    ),
   }),
   serviceAccount: text('A deprecated alias for serviceAccountName.'),
   hostNetwork: emptyWhenAbsent(flag("If true, the containers use the node's network namespace.")),
-  hostPID: flag(
-    "If true, the containers use the node's PID namespace. Not supported: a pod that sets it is rejected.",
-  ),
-  hostIPC: flag(
-    "If true, the containers use the node's IPC namespace. Not supported: a pod that sets it is rejected.",
-  ),
   hostUsers: flag("Whether the containers use the node's user namespace."),
   hostnameOverride: text(
     'Accepted for compatibility with Kubernetes, but has no effect. To set the hostname of the pod, use spec.hostname.',

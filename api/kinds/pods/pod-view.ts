@@ -12,6 +12,7 @@
 import type { AnyObject } from '../../meta/object-meta.ts';
 import type { View } from '../define-kind.ts';
 import { apiVersionOf, names, podAnnotation } from '../names.ts';
+import { hostAccessKeys, withoutHostAccess } from '../tasks/host-access.ts';
 import { withApiAccess, withoutApiAccess } from './api-access.ts';
 import { withContainerDefaults, withoutContainerDefaults } from './container-defaults.ts';
 import { applyDifference, computeDifference } from './difference.ts';
@@ -42,7 +43,10 @@ export const podView: View = {
       const value = before?.spec?.[field];
       return value === undefined ? [] : [[field, value]];
     });
-    const taskSpec = { ...asTaskSpec(spec), ...Object.fromEntries(kept) } as Json;
+    const taskSpec = {
+      ...asTaskSpec(withoutIgnoredFields(spec, before)),
+      ...Object.fromEntries(kept),
+    } as Json;
     return {
       ...rest,
       apiVersion: apiVersionOf(names.Task),
@@ -57,6 +61,18 @@ export const podView: View = {
     };
   },
 };
+
+/**
+ * Removes the host access fields, such as `sysctls`, that the stored task has only in its annotation. The
+ * task was admitted and started without them, so a later write of the Pod must not put them into effect.
+ */
+function withoutIgnoredFields(spec: Json, before: AnyObject | undefined): Json {
+  const more = before?.metadata.annotations?.[podAnnotation];
+  if (!before?.spec || more === undefined) return spec;
+  const shown = hostAccessKeys(applyDifference(asPodSpec(before.spec), JSON.parse(more)) as Json);
+  const inEffect = hostAccessKeys(before.spec);
+  return withoutHostAccess(spec, (key) => shown.has(key) && !inEffect.has(key));
+}
 
 export function withPodViewDefaults(spec: Json): Json {
   return withContainerDefaults(withApiAccess(spec));

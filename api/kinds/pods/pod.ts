@@ -7,6 +7,7 @@ import type { Cause } from '../../meta/api-error.ts';
 import { defineKind, type KindDefinition } from '../define-kind.ts';
 import { names } from '../names.ts';
 import { rateWarnings } from '../tasks/bandwidth.ts';
+import { withoutHostAccess } from '../tasks/host-access.ts';
 import { type Task, type TaskSpec, taskKind } from '../tasks/task.ts';
 import { taskAddress } from '../tasks/task-address.ts';
 import { immutableSpec } from '../tasks/task-changes.ts';
@@ -74,11 +75,13 @@ function asNetworkedSpec(spec: Pod['spec']): TaskSpec {
   return { hostNetwork: false, ...asTaskSpec(spec) } as TaskSpec;
 }
 
-function validatePod({ spec }: Pod, old?: Pod): Cause[] {
+function validatePod({ metadata, spec }: Pod, old?: Pod): Cause[] {
   const refused = forbiddenFieldCauses(spec);
   if (refused.length > 0) return refused;
   const taskSpec = asNetworkedSpec(spec);
-  const causes = [...validateTemplateSpec(taskSpec, 'spec'), ...validateEphemeral(taskSpec)];
+  // The host access fields of a stored Pod cannot change, and may be invalid if they are not in effect.
+  const checked = metadata.uid === undefined ? taskSpec : withoutHostAccess(taskSpec);
+  const causes = [...validateTemplateSpec(checked, 'spec'), ...validateEphemeral(taskSpec)];
   if (old && !isDeepStrictEqual(fixedPodSpec(spec), fixedPodSpec(old.spec))) {
     causes.push({
       field: 'spec',

@@ -29,13 +29,10 @@ interface Rule {
   unless?: (value: unknown) => boolean;
 }
 
-const noExtraPrivileges = 'Gantry does not support this privileged setting; remove the field';
 const isLinux = (value: unknown): boolean => (value as Json)['name'] === 'linux';
 const isBuiltInProfile = (value: unknown): boolean => (value as Json)['type'] !== 'Localhost';
 
 const podRules: readonly Rule[] = [
-  { field: 'hostPID', because: noExtraPrivileges, pod: 'refused' },
-  { field: 'hostIPC', because: noExtraPrivileges, pod: 'refused' },
   {
     field: 'setHostnameAsFQDN',
     because: "using the pod's fully qualified domain name as its hostname is not supported",
@@ -73,7 +70,6 @@ const securityRules: readonly Rule[] = [
     unless: isBuiltInProfile,
   },
   { field: 'windowsOptions', because: 'only Linux nodes are supported' },
-  { field: 'sysctls', because: noExtraPrivileges, pod: 'runs' },
 ];
 
 const containerRules: readonly Rule[] = [
@@ -86,19 +82,6 @@ const mainContainerRules: readonly Rule[] = [
     because:
       'only init containers may set restartPolicy; set spec.restartPolicy instead, which applies to all containers',
     pod: 'refused',
-  },
-];
-const mountRules: readonly Rule[] = [
-  {
-    field: 'mountPropagation',
-    because: 'mount propagation between the node and the container is not supported',
-    unless: (value) => value === 'None',
-    pod: 'runs',
-  },
-  {
-    field: 'recursiveReadOnly',
-    because: 'recursive read-only mounts are not supported; use readOnly instead',
-    unless: (value) => value !== 'Enabled',
   },
 ];
 const variableRules: readonly Rule[] = [
@@ -181,7 +164,6 @@ function foundInContainer(container: Json, path: string): UnsupportedField[] {
   return [
     ...find(container, containerRules, path),
     ...find(container['securityContext'], securityRules, `${path}.securityContext`),
-    ...inList(container['volumeMounts'], `${path}.volumeMounts`, (mount, at) => find(mount, mountRules, at)),
     ...inList(container['env'], `${path}.env`, ({ valueFrom }, at) =>
       find(valueFrom, variableRules, `${at}.valueFrom`),
     ),

@@ -4,7 +4,7 @@
  */
 import Type, { type Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
-import { choice, closedObject, count, flag, oneOf, optional, text } from '../shapes.ts';
+import { choice, closedObject, count, flag, list, oneOf, optional, text } from '../shapes.ts';
 import { allCapabilities, capabilityName, capabilityNames } from './capabilities-and-signals.ts';
 
 const seccompShape = closedObject(
@@ -20,6 +20,14 @@ const seccompShape = closedObject(
     ),
   },
   { description: 'The seccomp profile, which restricts the system calls that a container may make.' },
+);
+
+const sysctlsShape = list(
+  closedObject({
+    name: optional(text('The name of the parameter, such as net.ipv4.tcp_keepalive_time. Required.')),
+    value: optional(text('The value of the parameter.')),
+  }),
+  "Kernel parameters of the task's network and IPC namespaces. Parameters outside the safe set need a privileged namespace and the node agent's --allowed-unsafe-sysctls flag.",
 );
 
 const userFields = {
@@ -59,6 +67,7 @@ export const taskSecurityShape = closedObject(
         "Whether processes also get the groups that their user has in the image's /etc/group (Merge) or not (Strict).",
       ),
     ),
+    sysctls: optional(sysctlsShape),
   },
   {
     description:

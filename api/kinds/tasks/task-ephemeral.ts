@@ -7,6 +7,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
 import { closedObject, optional, text } from '../shapes.ts';
+import { validateMountModes } from './host-access.ts';
 import { containerShape, duplicates, validateContainer } from './task-container.ts';
 import type { TemplateSpec } from './task-spec.ts';
 import { validateContainerFiles } from './task-volumes.ts';
@@ -49,6 +50,7 @@ export function validateEphemeral(spec: DebuggedSpec): Cause[] {
       return [
         ...validateContainer(container, at),
         ...validateContainerFiles(container, volumes, at),
+        ...validateMountModes(container, at),
         ...forbiddenFieldCauses(container, at),
         ...nameCauses(container, others, at),
       ];

@@ -22,6 +22,7 @@ import {
 } from '../shapes.ts';
 import { bandwidthCauses } from './bandwidth.ts';
 import { gpuMilli, wholeDevice } from './devices.ts';
+import { validateHostAccess, validateMountModes } from './host-access.ts';
 import { taskSecurityShape, validateTaskSecurity } from './security-context.ts';
 import { type Affinity, affinityShape, type NodeSelectorTerm, validateAffinity } from './task-affinity.ts';
 import {
@@ -109,8 +110,14 @@ export const templateSpecFields = {
   securityContext: optional(taskSecurityShape),
   hostUsers: optional(
     choice(
-      "Whether the containers use the node's user namespace. If unset, containers that run an image get their own user namespace on nodes that support it.",
+      "Whether the containers use the node's user namespace. If unset, containers that run an image get their own user namespace on nodes that support it, unless they need access to the node, such as hostPID or a hostPath volume.",
     ),
+  ),
+  hostPID: optional(
+    flag("If true, the containers use the node's PID namespace. Requires a privileged namespace."),
+  ),
+  hostIPC: optional(
+    flag("If true, the containers use the node's IPC namespace. Requires a privileged namespace."),
   ),
   shareProcessNamespace: optional(
     flag(
@@ -289,6 +296,7 @@ export function validateTemplateSpec(spec: TemplateSpec, path: string): Cause[] 
       validateContainer(container, `${path}.containers[${index}]`),
     ),
     ...validateTaskSecurity(spec.securityContext ?? {}, `${path}.securityContext`),
+    ...validateHostAccess(spec, path),
     ...validateFiles(spec, path),
     ...validateTaskNames(spec, path),
     ...hostPortClashes(spec, path),
@@ -304,9 +312,10 @@ export function validateTemplateSpec(spec: TemplateSpec, path: string): Cause[] 
 function validateFiles(spec: TemplateSpec, path: string): Cause[] {
   const { volumes = [], containers, initContainers = [] } = spec;
   const of = (list: readonly Container[], field: string): Cause[] =>
-    list.flatMap((container, index) =>
-      validateContainerFiles(container, volumes, `${path}.${field}[${index}]`),
-    );
+    list.flatMap((container, index) => [
+      ...validateContainerFiles(container, volumes, `${path}.${field}[${index}]`),
+      ...validateMountModes(container, `${path}.${field}[${index}]`),
+    ]);
   return [
     ...validateVolumes(volumes, `${path}.volumes`),
     ...of(initContainers, 'initContainers'),

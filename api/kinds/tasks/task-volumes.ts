@@ -189,6 +189,16 @@ export const volumeMountShape = closedObject({
       "Like subPath, but each $(NAME) is replaced with the value of the container's environment variable NAME.",
     ),
   ),
+  mountPropagation: optional(
+    text(
+      "Whether later mounts below the volume propagate: None (the default), HostToContainer (the container sees the node's mounts) or Bidirectional (the node also sees the container's mounts). Bidirectional requires a privileged container.",
+    ),
+  ),
+  recursiveReadOnly: optional(
+    text(
+      'Whether readOnly also applies to the file systems that are mounted below the volume: Disabled (the default), IfPossible or Enabled. With Enabled, the container does not start on a node that lacks support.',
+    ),
+  ),
 });
 
 const keyRefShape = (description: string) =>
@@ -349,10 +359,9 @@ export function validateContainerFiles(
   volumes: readonly Volume[],
   path: string,
 ): Cause[] {
-  const names = new Set(volumes.map(({ name }) => name));
   const taken = new Set<string>();
   const causes = volumeMounts.flatMap((mount, index) => {
-    const found = validateMount(mount, names, `${path}.volumeMounts[${index}]`);
+    const found = validateMount(mount, volumes, `${path}.volumeMounts[${index}]`);
     if (taken.has(mount.mountPath))
       found.push({ field: `${path}.volumeMounts[${index}].mountPath`, message: 'must be unique' });
     taken.add(mount.mountPath);
@@ -367,11 +376,12 @@ export function validateContainerFiles(
 
 function validateMount(
   { name, mountPath, subPath, subPathExpr }: VolumeMount,
-  volumes: ReadonlySet<string>,
+  volumes: readonly Volume[],
   path: string,
 ): Cause[] {
   const causes: Cause[] = [];
-  if (!volumes.has(name))
+  const volume = volumes.find((each) => each.name === name);
+  if (!volume)
     causes.push({
       field: `${path}.name`,
       message: `Not found: ${JSON.stringify(name)}`,
@@ -382,10 +392,10 @@ function validateMount(
       field: `${path}.mountPath`,
       message: "must be an absolute path other than '/', and must not contain '..'",
     });
-  else if (/^\/(proc|sys)(\/|$)/.test(mountPath))
+  else if (/^\/(proc|sys)(\/|$)/.test(mountPath) && !volume?.hostPath)
     causes.push({
       field: `${path}.mountPath`,
-      message: 'must not be /proc, /sys or a path below them',
+      message: 'must not be /proc, /sys or a path below them, unless the volume is a hostPath',
     });
   for (const [field, within] of Object.entries({ subPath, subPathExpr }))
     if (within !== undefined && !isRelativePath(within))

@@ -90,12 +90,15 @@ export const batchCronJobKind = defineKind<BatchCronJob>({
       spec.suspend ??= false;
       defaultPodTemplate(spec.jobTemplate.spec.template);
     },
-    validate: ({ spec }) => [...timingCauses(spec), ...templateCauses(spec.jobTemplate.spec)],
+    validate: ({ spec }, old) => [
+      ...timingCauses(spec),
+      ...templateCauses(spec.jobTemplate.spec, old?.spec.jobTemplate.spec),
+    ],
   },
 });
 
-function templateCauses(spec: BatchJobSpec): Cause[] {
-  const causes = batchSpecCauses(spec);
+function templateCauses(spec: BatchJobSpec, old?: BatchJobSpec): Cause[] {
+  const causes = batchSpecCauses(spec, old);
   if (spec.selector || spec.manualSelector)
     causes.push({
       field: 'spec.selector',

@@ -10,7 +10,7 @@ import { selectorCauses, templateCauses } from './pod-template.ts';
 
 export function batchJobCauses(job: BatchJob, old?: BatchJob): Cause[] {
   const { metadata, spec } = job;
-  const causes = batchSpecCauses(spec);
+  const causes = batchSpecCauses(spec, old?.spec);
   if (metadata.name.length > maxJobNameLength)
     causes.push({ field: 'metadata.name', message: `must be no more than ${maxJobNameLength} characters` });
   if (spec.manualSelector && spec.selector === undefined) causes.push(requiredValue('spec.selector'));
@@ -24,8 +24,8 @@ export function batchJobCauses(job: BatchJob, old?: BatchJob): Cause[] {
 }
 
 /** Validates the spec of a Job, or of a CronJob's job template. */
-export function batchSpecCauses(spec: BatchJobSpec): Cause[] {
-  const causes = [...policyCauses(spec), ...templateCauses({ spec })];
+export function batchSpecCauses(spec: BatchJobSpec, old?: BatchJobSpec): Cause[] {
+  const causes = [...policyCauses(spec), ...templateCauses({ spec }, old?.template)];
   const { restartPolicy } = spec.template.spec;
   if (restartPolicy === 'Always')
     causes.push(requiredValue('spec.template.spec.restartPolicy', 'valid values: "OnFailure", "Never"'));

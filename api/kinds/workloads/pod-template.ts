@@ -10,6 +10,7 @@ import { type Pod, podSchema } from '../pods/pod-schema.ts';
 import { asTaskSpec } from '../pods/pod-view.ts';
 import { validateSelector } from '../selector-rules.ts';
 import { closedObject, labelSelectorShape, objectMetaShape, withDefault } from '../shapes.ts';
+import { withoutHostAccess } from '../tasks/host-access.ts';
 import { defaultTemplateSpec, type TemplateSpec, validateTemplateSpec } from '../tasks/task-spec.ts';
 
 const { spec: podSpecSchema } = (podSchema as TObject).properties as { spec: TSchema };
@@ -67,14 +68,17 @@ export function labelCauses(selector: LabelSelector, { metadata: { labels = {} }
   return [{ field: 'spec.template.metadata.labels', message }];
 }
 
-/** Validates a template by the rules that apply to the pods created from it. */
-export function templateCauses({
-  spec,
-}: {
-  spec: Pick<Identity, 'volumeClaimTemplates'> & { template: PodTemplate };
-}): Cause[] {
+/**
+ * Validates a template by the rules that apply to the pods created from it. `old` is the stored template. It
+ * may have invalid host access fields, which must not block other changes to the workload.
+ */
+export function templateCauses(
+  { spec }: { spec: Pick<Identity, 'volumeClaimTemplates'> & { template: PodTemplate } },
+  old?: PodTemplate,
+): Cause[] {
   const taskSpec = asTaskSpec(spec.template.spec) as TemplateSpec;
-  return validateTemplateSpec(withClaims(taskSpec, spec), 'spec.template.spec');
+  const checked = isDeepStrictEqual(spec.template.spec, old?.spec) ? withoutHostAccess(taskSpec) : taskSpec;
+  return validateTemplateSpec(withClaims(checked, spec), 'spec.template.spec');
 }
 
 /**

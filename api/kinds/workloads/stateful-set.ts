@@ -175,7 +175,7 @@ export const statefulSetKind = defineKind<StatefulSet>({
     validate: (set, old) => [
       ...selectorCauses(set),
       ...restartPolicyCauses(set),
-      ...templateCauses(set),
+      ...templateCauses(set, old?.spec.template),
       ...ownCauses(set),
       ...runPolicyCauses(set, old),
       ...claimTemplateCauses(set.spec.volumeClaimTemplates, 'spec'),

@@ -3,7 +3,7 @@
  * those labels (docs/security/pod-security.md).
  */
 import { queueLabel } from '../../kinds/jobs/job-labels.ts';
-import { names } from '../../kinds/names.ts';
+import { names, systemNamespace } from '../../kinds/names.ts';
 import type { Cause } from '../../meta/api-error.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { authorize, forbidden } from '../access/authorize.ts';
@@ -55,6 +55,14 @@ export interface Rule {
    */
   advice: string;
   violations: (place: TaskSpecLocation) => Cause[];
+}
+
+/**
+ * Returns the labels that set a Namespace's policy. kube-system is privileged unless it has a label, because
+ * node add-ons install there (docs/design/0057).
+ */
+export function policyLabelsOf({ metadata: { name, labels = {} } }: AnyObject): Labels {
+  return name === systemNamespace ? { [levelLabel('enforce')]: 'privileged', ...labels } : labels;
 }
 
 export function forbidsHostNetwork(labels: Labels, mode: Mode = 'enforce'): boolean {

@@ -15,7 +15,7 @@ import { type TaskSpecLocation, taskSpecsOf, workloadSpecsOf } from './job-specs
 import {
   admitPolicyLabels,
   forbidsHostNetwork,
-  type Labels,
+  policyLabelsOf,
   type Rule,
   rulesOf,
   securityPrefix,
@@ -39,12 +39,14 @@ export function admitSecurity(call: Call, object: AnyObject, old?: AnyObject): v
     return;
   }
   const isTask = kind === kindId(names.Task);
-  const placesOf = (one: AnyObject): TaskSpecLocation[] =>
-    isTask ? taskPlaces(one, old !== undefined) : [...taskSpecsOf(kind, one), ...workloadSpecsOf(kind, one)];
+  const placesOf = (one: AnyObject): TaskSpecLocation[] => {
+    if (!isTask) return [...taskSpecsOf(kind, one), ...workloadSpecsOf(kind, one)];
+    return old ? taskPlaces(one, true).map(withoutSysctls) : taskPlaces(one, false);
+  };
   const places = placesOf(object);
   if (places.length === 0 || (old && isDeepStrictEqual(placesOf(old), places))) return;
   const { namespace = '' } = object.metadata;
-  const labels = call.backend.cache.kind(names.Namespace).get(namespace)?.fact(labelsOf) ?? {};
+  const labels = call.backend.cache.kind(names.Namespace).get(namespace)?.fact(policyLabelsOf) ?? {};
   const broken = brokenRules(rulesOf(labels, 'enforce'), places);
   // Reject the object if it violates the namespace's enforced security policy, unless it is a Kubernetes
   // workload such as a Deployment. As in Kubernetes, a violating workload only gets a warning here, and its
@@ -85,8 +87,12 @@ function taskPlaces(task: AnyObject, isStored: boolean): TaskSpecLocation[] {
   return [{ spec: { ...rest, hostNetwork: spec.hostNetwork ?? true }, path: 'spec' }];
 }
 
-function labelsOf({ metadata: { labels = {} } }: AnyObject): Labels {
-  return labels;
+/**
+ * Removes the sysctls from the spec of a task that is being updated. An update cannot change them, and a
+ * stored Pod can show sysctls that are not in effect (docs/design/0057).
+ */
+function withoutSysctls({ spec, path }: TaskSpecLocation): TaskSpecLocation {
+  return { spec: { ...spec, securityContext: { ...spec.securityContext, sysctls: [] } }, path };
 }
 
 interface BrokenRule {
@@ -127,7 +133,10 @@ function forbiddenError(
  * existing tasks that violate the new rules. Those tasks keep running.
  */
 function existingTaskWarnings({ backend }: Call, namespace: AnyObject, old: AnyObject): string[] {
-  const [rules, before] = [rulesOf(labelsOf(namespace), 'enforce'), rulesOf(labelsOf(old), 'enforce')];
+  const [rules, before] = [
+    rulesOf(policyLabelsOf(namespace), 'enforce'),
+    rulesOf(policyLabelsOf(old), 'enforce'),
+  ];
   const added = rules.filter(
     ({ name, advice }) => !before.some((one) => one.name === name && one.advice === advice),
   );

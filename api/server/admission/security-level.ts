@@ -8,6 +8,7 @@
  * defaults in Gantry.
  */
 import { capabilityName } from '../../kinds/tasks/capabilities-and-signals.ts';
+import { isSafeSysctl } from '../../kinds/tasks/sysctls.ts';
 import type { TaskSpec } from '../../kinds/tasks/task.ts';
 import type { Container } from '../../kinds/tasks/task-spec.ts';
 import type { Cause } from '../../meta/api-error.ts';
@@ -17,7 +18,14 @@ export type SecurityLevel = (typeof securityLevels)[number];
 
 type Spec = Pick<
   TaskSpec,
-  'containers' | 'initContainers' | 'ephemeralContainers' | 'securityContext' | 'volumes' | 'hostNetwork'
+  | 'containers'
+  | 'initContainers'
+  | 'ephemeralContainers'
+  | 'securityContext'
+  | 'volumes'
+  | 'hostNetwork'
+  | 'hostPID'
+  | 'hostIPC'
 >;
 
 /** The Linux capabilities that the baseline level allows a container to add. */
@@ -36,6 +44,7 @@ export function securityViolations(level: SecurityLevel, spec: Spec, path: strin
   if (level === 'privileged') return [];
   const restricted = level === 'restricted';
   return [
+    ...hostAccessViolations(spec, path),
     ...(spec.volumes ?? []).flatMap(({ hostPath }, index) =>
       hostPath
         ? [
@@ -85,6 +94,18 @@ function containersOf(spec: Spec, path: string): [Container, string][] {
   return (['initContainers', 'containers', 'ephemeralContainers'] as const).flatMap((field) =>
     (spec[field] ?? []).map((each, index): [Container, string] => [each, `${path}.${field}[${index}]`]),
   );
+}
+
+function hostAccessViolations(spec: Spec, path: string): Cause[] {
+  const namespaces = (['hostPID', 'hostIPC'] as const).filter((field) => spec[field]);
+  return [
+    ...namespaces.map((field) => violation(`${path}.${field}`, 'must not be true')),
+    ...(spec.securityContext?.sysctls ?? []).flatMap(({ name = '' }, index) =>
+      isSafeSysctl(name)
+        ? []
+        : [violation(`${path}.securityContext.sysctls[${index}].name`, `${name} is not a safe sysctl`)],
+    ),
+  ];
 }
 
 function baselineViolations({ securityContext = {} }: Container, path: string): Cause[] {

@@ -9,7 +9,9 @@ import type { ContainerSpec } from '../runtime.ts';
 import {
   type ContainerConfig,
   type LinuxResources,
+  mountPropagation,
   type NamespaceMode,
+  type NamespaceOptions,
   namespaceMode,
   profileType,
   type SandboxConfig,
@@ -57,12 +59,21 @@ export function sandboxConfig(spec: ContainerSpec, { agent }: Pick<EngineFacts, 
     labels: { [labels.agent]: agent, [labels.task]: task, [labels.cid]: spec.cid },
     linux: {
       cgroupParent: spec.cgroupPath,
+      ...(spec.ipcSysctls ? { sysctls: spec.ipcSysctls } : {}),
       securityContext: {
-        namespaceOptions: { network: networkMode(spec), pid: processMode(spec) },
+        namespaceOptions: namespacesOf(spec),
         privileged: spec.security?.privileged ?? false,
         seccomp: { profileType: profileType.runtimeDefault },
       },
     },
+  };
+}
+
+function namespacesOf(spec: ContainerSpec): NamespaceOptions {
+  return {
+    network: networkMode(spec),
+    pid: processMode(spec),
+    ...(spec.hostIPC ? { ipc: namespaceMode.node } : {}),
   };
 }
 
@@ -75,7 +86,8 @@ function networkMode({ networkNamespace }: ContainerSpec): NamespaceMode {
 }
 
 /** Returns the CRI PID namespace mode. Containers that share processes use the sandbox's namespace. */
-function processMode({ sharedProcesses }: ContainerSpec): NamespaceMode {
+function processMode({ sharedProcesses, hostPID }: ContainerSpec): NamespaceMode {
+  if (hostPID) return namespaceMode.node;
   return sharedProcesses ? namespaceMode.pod : namespaceMode.container;
 }
 
@@ -162,10 +174,8 @@ function securityOf(
     },
     privileged,
     namespaceOptions: {
-      network: networkMode(spec),
-      ...(processesOf === undefined
-        ? { pid: processMode(spec) }
-        : { pid: namespaceMode.target, targetId: processesOf }),
+      ...namespacesOf(spec),
+      ...(processesOf === undefined ? {} : { pid: namespaceMode.target, targetId: processesOf }),
     },
     runAsUser: { value: spec.user.uid },
     runAsGroup: { value: spec.user.gid },
@@ -187,10 +197,11 @@ function securityOf(
  */
 function mountsOf(spec: ContainerSpec, host: HostFacts): ContainerConfig['mounts'] {
   const edits = (spec.deviceEdits ?? []).flatMap(({ mounts = [] }) => mounts);
-  const own = spec.mounts.map(({ source, destination, readOnly }) => ({
+  const own = spec.mounts.map(({ source, destination, readOnly, propagation }) => ({
     hostPath: source,
     containerPath: destination,
     readonly: readOnly,
+    ...(propagation ? { propagation: mountPropagation[propagation] } : {}),
   }));
   return [
     ...nodeMounts(spec, host).map((path) => ({ hostPath: path, containerPath: path, readonly: true })),

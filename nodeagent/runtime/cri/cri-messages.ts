@@ -28,7 +28,9 @@ message PodSandboxMetadata { string name = 1; string uid = 2; string namespace =
 message LinuxSandboxSecurityContext {
   NamespaceOption namespace_options = 1; bool privileged = 6; SecurityProfile seccomp = 9;
 }
-message LinuxPodSandboxConfig { string cgroup_parent = 1; LinuxSandboxSecurityContext security_context = 2; }
+message LinuxPodSandboxConfig {
+  string cgroup_parent = 1; LinuxSandboxSecurityContext security_context = 2; map<string, string> sysctls = 3;
+}
 message PodSandboxConfig {
   PodSandboxMetadata metadata = 1; string hostname = 2; string log_directory = 3;
   map<string, string> labels = 6; LinuxPodSandboxConfig linux = 8;
@@ -44,7 +46,8 @@ message ListPodSandboxResponse { repeated PodSandbox items = 1; }
 
 message ContainerMetadata { string name = 1; uint32 attempt = 2; }
 message ImageSpec { string image = 1; }
-message Mount { string container_path = 1; string host_path = 2; bool readonly = 3; }
+enum MountPropagation { PROPAGATION_PRIVATE = 0; PROPAGATION_HOST_TO_CONTAINER = 1; PROPAGATION_BIDIRECTIONAL = 2; }
+message Mount { string container_path = 1; string host_path = 2; bool readonly = 3; MountPropagation propagation = 5; }
 message Device { string container_path = 1; string host_path = 2; string permissions = 3; }
 message LinuxContainerResources {
   int64 cpu_period = 1; int64 cpu_quota = 2; int64 cpu_shares = 3; int64 memory_limit_in_bytes = 4;
@@ -135,10 +138,13 @@ export type Method = keyof typeof methods;
 export interface NamespaceOptions {
   network?: NamespaceMode;
   pid?: NamespaceMode;
+  ipc?: NamespaceMode;
   targetId?: string;
 }
 export type NamespaceMode = (typeof namespaceMode)[keyof typeof namespaceMode];
 export const namespaceMode = { pod: 0, container: 1, node: 2, target: 3 } as const;
+
+export const mountPropagation = { HostToContainer: 1, Bidirectional: 2 } as const;
 
 export interface SecurityProfile {
   profileType: 0 | 1 | 2;
@@ -153,6 +159,7 @@ export interface SandboxConfig {
   labels: Record<string, string>;
   linux: {
     cgroupParent: string;
+    sysctls?: Record<string, string>;
     securityContext: {
       namespaceOptions: NamespaceOptions;
       privileged: boolean;
@@ -178,7 +185,7 @@ export interface ContainerConfig {
   command: string[];
   workingDir: string;
   envs: { key: string; value: string }[];
-  mounts: { containerPath: string; hostPath: string; readonly: boolean }[];
+  mounts: { containerPath: string; hostPath: string; readonly: boolean; propagation?: number }[];
   devices: { containerPath: string; hostPath: string; permissions: string }[];
   labels: Record<string, string>;
   logPath: string;

@@ -10,8 +10,9 @@
  * Invariant: a container's directory is created first and deleted last, so `list` never misses a container. A
  * pod sandbox never outlives its containers and their directories.
  */
+import { existsSync } from 'node:fs';
 import { mkdir, readdir, rm, symlink, writeFile } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { dirname, join, relative } from 'node:path';
 import { ApiError, hasReason } from '../../../api/meta/api-error.ts';
 import type { ExecRequest } from '../../../api/meta/streams/stream-requests.ts';
 import { type Clock, sleep, systemClock } from '../../../lib/clock.ts';
@@ -25,11 +26,13 @@ import { mountsBelow } from '../../volumes/task-directory.ts';
 import type { Attachment, Command } from '../command.ts';
 import { defaultSecurity } from '../oci/config-json.ts';
 import { type HostFacts, readHostFacts, withPrivatePaths } from '../oci/host-facts.ts';
+import { isAtOrBelow } from '../oci/node-files.ts';
 import type { PrivateFileScan } from '../oci/private-file-scan.ts';
 import { chosenSeccomp } from '../oci/seccomp-choice.ts';
 import { signalProcess } from '../process-id.ts';
 import {
   type AttachStreamOptions,
+  type BindMount,
   type ContainerSpec,
   type ContainerStartFailure,
   type ContainerState,
@@ -116,7 +119,7 @@ export class CriRuntime implements Runtime {
       const { agent } = this.#engine;
       const hostPaths = await withMountsBelow(host.hostPaths);
       const facts = { host: { ...host, hostPaths }, agent, image, seccompFile, processesOf };
-      const config = containerConfig(spec, facts);
+      const config = containerConfig({ ...spec, mounts: await withReadOnlySubmounts(spec.mounts) }, facts);
       await this.#limitGroup(containerGroup(spec), spec.limits);
       await this.#sandboxes.create(spec, config);
       return undefined;
@@ -374,4 +377,24 @@ function notRun(output: string): BoundedOutcome {
  */
 async function withMountsBelow(paths: readonly string[]): Promise<string[]> {
   return [...paths, ...(await Promise.all(paths.map(mountsBelow))).flat()];
+}
+
+/**
+ * Implements recursive read-only mounts, which containerd 1 lacks, with one read-only mount for each file
+ * system below the source. Skips those that are hidden, on the node or by another of the container's mounts.
+ */
+async function withReadOnlySubmounts(mounts: readonly BindMount[]): Promise<BindMount[]> {
+  const all = [...mounts];
+  for (const mount of mounts.filter(({ recursiveReadOnly }) => recursiveReadOnly)) {
+    const nested = mounts.filter(
+      (other) => other !== mount && isAtOrBelow(other.destination, mount.destination),
+    );
+    for (const source of new Set(await mountsBelow(mount.source))) {
+      const destination = join(mount.destination, relative(mount.source, source));
+      const isHidden =
+        !existsSync(source) || nested.some((other) => isAtOrBelow(destination, other.destination));
+      if (!isHidden) all.push({ source, destination, readOnly: true });
+    }
+  }
+  return all;
 }

@@ -74,9 +74,9 @@ export function configJson(
       rlimits: [{ type: 'RLIMIT_NOFILE', soft: Math.min(1024, openFiles), hard: openFiles }],
     },
     root: { path: rootPath, readonly: spec.readOnlyRoot },
-    hostname: spec.hostname,
+    ...(usesHostName(spec) ? {} : { hostname: spec.hostname }),
     mounts: [
-      ...systemMounts(privileged, sysfs),
+      ...systemMounts(privileged, sysfs).map((mount) => (spec.hostIPC ? withHostMemory(mount) : mount)),
       ...bindMounts(spec, host),
       ...spec.mounts.map(taskMount),
       ...devices.mounts,
@@ -85,6 +85,8 @@ export function configJson(
     linux: {
       cgroupsPath: `${spec.cgroupPath}/${spec.cid}`,
       ...namespacesOf(spec, needsIdMappings),
+      ...(spec.ipcSysctls ? { sysctl: spec.ipcSysctls } : {}),
+      ...(sharesMounts(spec) ? { rootfsPropagation: 'rshared' } : {}),
       devices: devices.devices,
       resources: {
         ...linuxResources(spec.limits, host),
@@ -96,17 +98,28 @@ export function configJson(
   };
 }
 
-function namespacesOf(
-  { userRange, processesOf, sharedProcesses, networkNamespace }: ContainerSpec,
-  needsIdMappings: boolean,
-): object {
+/** Reports whether mounts that the container makes propagate to the node. */
+export function sharesMounts({ mounts }: { mounts: readonly BindMount[] }): boolean {
+  return mounts.some(({ propagation }) => propagation === 'Bidirectional');
+}
+
+/**
+ * A container that shares the node's processes and network also has its host name, which exporters report.
+ */
+function usesHostName({ hostPID = false, networkNamespace }: ContainerSpec): boolean {
+  return hostPID && networkNamespace === undefined;
+}
+
+function namespacesOf(spec: ContainerSpec, needsIdMappings: boolean): object {
+  const { userRange, processesOf, sharedProcesses, networkNamespace, hostPID, hostIPC } = spec;
   const shared = processesOf === undefined ? {} : { path: `/proc/${processesOf}/ns/pid` };
-  const types = ['ipc', 'uts', 'mount', 'cgroup'];
+  const pid = hostPID ? [] : [{ type: 'pid', ...shared }];
+  const types = [...(hostIPC ? [] : ['ipc']), ...(usesHostName(spec) ? [] : ['uts']), 'mount', 'cgroup'];
   const { path, users = sharedProcesses?.userRange && `/proc/${processesOf}/ns/user` } =
     networkNamespace ?? {};
   const network = path === undefined ? [] : [{ type: 'network', path }];
   const user = userRange ? [{ type: 'user', ...(users === undefined ? {} : { path: users }) }] : [];
-  const namespaces = [{ type: 'pid', ...shared }, ...types.map((type) => ({ type })), ...user, ...network];
+  const namespaces = [...pid, ...types.map((type) => ({ type })), ...user, ...network];
   if (!userRange || (users !== undefined && !needsIdMappings)) return { namespaces };
   const mappings = [{ containerID: 0, hostID: userRange.base, size: userRangeSize }];
   return { namespaces, uidMappings: mappings, gidMappings: mappings };
@@ -182,13 +195,35 @@ function systemMounts(privileged: boolean, sysfs: string | undefined): Mount[] {
     ...mount,
     options: options.filter((option) => option !== 'ro'),
   });
-  const devices = { destination: '/dev', type: 'bind', source: '/dev', options: ['rbind', 'rw'] };
+  // `rslave` keeps the mounts in the container's /dev from the node, even if another mount is Bidirectional.
+  const devices = { destination: '/dev', type: 'bind', source: '/dev', options: ['rbind', 'rslave', 'rw'] };
   const proc = ownMounts.filter(({ destination }) => destination === '/proc');
   return [...proc, devices, writable(ownSys), writable(cgroupMount)];
 }
 
-function taskMount({ source, destination, readOnly }: BindMount): Mount {
-  const options = ['rbind', 'rprivate', 'nosuid', 'nodev', readOnly ? 'ro' : 'rw'];
+/** Replaces the container's own /dev/shm, which holds POSIX shared memory, with the node's. */
+function withHostMemory(mount: Mount): Mount {
+  if (mount.destination !== '/dev/shm') return mount;
+  return taskMount({ source: '/dev/shm', destination: '/dev/shm', readOnly: false });
+}
+
+const propagationOptions = { None: 'rprivate', HostToContainer: 'rslave', Bidirectional: 'rshared' };
+
+function taskMount({
+  source,
+  destination,
+  readOnly,
+  recursiveReadOnly,
+  propagation,
+  volume,
+}: BindMount): Mount {
+  const options = [
+    'rbind',
+    propagationOptions[propagation ?? 'None'],
+    ...(volume === 'hostPath' ? [] : ['nosuid', 'nodev']),
+    readOnly ? 'ro' : 'rw',
+    ...(recursiveReadOnly ? ['rro'] : []),
+  ];
   return { destination, type: 'bind', source, options };
 }
 
@@ -219,6 +254,6 @@ function bindMounts(spec: ContainerSpec, host: HostFacts): Mount[] {
     type: 'bind',
     source: path,
     // `rro` makes submounts read-only too; `ro` alone would leave them writable.
-    options: ['rbind', 'ro', 'rro', 'nosuid', 'nodev'],
+    options: ['rbind', 'rslave', 'ro', 'rro', 'nosuid', 'nodev'],
   }));
 }

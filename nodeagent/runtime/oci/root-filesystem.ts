@@ -9,6 +9,7 @@ import { chown, mkdir, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { runStartCommand } from '../../start-command.ts';
 import type { BindMount, ContainerRoot, UserRange } from '../runtime.ts';
+import { sharesMounts } from './config-json.ts';
 import { type MappedMount, mountMapped } from './id-mapping.ts';
 
 export interface RootfsOptions {
@@ -50,7 +51,11 @@ export async function prepareContainerFiles(
   places: RootfsOptions,
 ): Promise<ContainerFiles> {
   const { userRange } = places;
-  if (!userRange) return { rootPath: await makeRoot(root, places), mounts: [...mounts] };
+  if (!userRange) {
+    const rootPath = await makeRoot(root, places);
+    const needsMount = root.from === 'host' && sharesMounts({ mounts });
+    return { rootPath: needsMount ? await asMount(rootPath, places) : rootPath, mounts: [...mounts] };
+  }
   const mapped = await mountPoints(mounts, places.mounts);
   const pairs: MappedMount[] = mapped.map(({ source: target }, index) => ({
     source: mounts[index]!.source,
@@ -65,6 +70,16 @@ export async function prepareContainerFiles(
   const image = await directoryIn(places.mounts, 'image');
   await mountMapped(userRange, [{ source: root.rootfs, target: image }, ...pairs]);
   return { rootPath: await mountOverlay(image, places), mounts: mapped, ...sysfs };
+}
+
+/**
+ * Makes a root directory a mount of its own. runc makes the mount that holds the root private. Without this
+ * step, that would be the node's file system, and volumes on it would not propagate.
+ */
+async function asMount(rootPath: string, { mounts }: RootfsOptions): Promise<string> {
+  const place = await directoryIn(mounts, 'root');
+  await runStartCommand('mount', ['--bind', '--make-private', rootPath, place]);
+  return place;
 }
 
 async function directoryIn(place: string, name: string): Promise<string> {

@@ -51,4 +51,18 @@ describe('the user IDs of a task', () => {
     expect(wants({ containers: [low], hostUsers: false })).toBe(true);
     expect(wants({ containers: [low], hostNetwork: false })).toBe(true);
   });
+
+  it("are the node's if the container needs the node's processes, mounts or capabilities", () => {
+    const volumes = [{ name: 'v', hostPath: { path: '/proc' } }];
+    const mounting = { volumeMounts: [{ name: 'v', mountPath: '/v' }] };
+    const adding = (name: string) => ({ securityContext: { capabilities: { add: [name] } } });
+    expect(wants({ hostPID: true })).toBe(false);
+    expect(wants({ volumes }, mounting)).toBe(false);
+    expect(wants({ volumes })).toBe(true);
+    expect(wants({ volumes, hostUsers: false }, mounting)).toBe(true);
+    expect(wants({ hostNetwork: true }, adding('NET_RAW'))).toBe(false);
+    expect(wants({ hostNetwork: false }, adding('NET_RAW'))).toBe(true);
+    expect(wants({ hostNetwork: false }, adding('SYS_TIME'))).toBe(false);
+    expect(wants({}, adding('NET_BIND_SERVICE'))).toBe(true);
+  });
 });

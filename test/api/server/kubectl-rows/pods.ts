@@ -119,10 +119,10 @@ export const pods: Row[] = [
     },
   },
   {
-    verb: 'create of a pod that cannot be honoured',
+    verb: 'create of a pod that its namespace forbids',
     act: async (k) => {
       const file = await k.file('refused', pod('refused', { hostPID: true }));
-      await k.fails(/Pod "refused" is invalid: spec\.hostPID: Forbidden/, `create -f ${file}`);
+      await k.fails(/"refused" is forbidden: .* spec\.hostPID: must not be true/, `create -f ${file}`);
     },
   },
   {

@@ -84,7 +84,7 @@ describe('a pod that is created', () => {
   });
 
   test.each<[object, string]>([
-    [{ hostPID: true }, 'spec.hostPID'],
+    [{ containers: [{ ...container, restartPolicy: 'Always' }] }, 'spec.containers[0].restartPolicy'],
     [
       { containers: [{ ...container, securityContext: { capabilities: { add: ['FLY'] } } }] },
       'spec.containers[0].securityContext.capabilities.add[0]',
