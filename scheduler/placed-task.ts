@@ -4,9 +4,11 @@
  * object spread. Every scheduling decision creates one record, and a spread would take longer than the
  * decision itself.
  */
+
 import { isDeepStrictEqual } from 'node:util';
 import { awayFromAnnotation, withoutNodeExclusion } from '../api/kinds/disruptions/node-exclusion.ts';
 import { requestsOutsideUnit } from '../api/kinds/reservations/reservation-units.ts';
+import { effectivePriority } from '../api/kinds/scheduling/priority-bands.ts';
 import type { Task } from '../api/kinds/tasks/task.ts';
 import { isServing } from '../api/kinds/tasks/task-phase.ts';
 import { isDynamicHostPort } from '../api/kinds/tasks/task-request.ts';
@@ -69,7 +71,7 @@ export function boundTo(node: string, task: Task): PlacedTask {
     ports: footprint.ports,
     identity: footprint.identity,
     devices: footprint.devices,
-    priority: task.spec.priority ?? 0,
+    priority: effectivePriority(task.spec),
     job: footprint.job,
     gang: footprint.gang,
     startedMs: startedMsOf(task),

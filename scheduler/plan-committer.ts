@@ -191,7 +191,7 @@ function evictionsOf({ queued, preemption }: Displacement): Eviction[] {
     .filter(({ isReservation }) => !isReservation)
     .map((victim) => ({
       ...taskOf(victim),
-      ...(byMoves && victim.priority >= victimLimit(queued.task.priority)
+      ...(byMoves && victim.priority >= victimLimit(queued.task)
         ? {
             reason: 'Moved',
             message: `evicted to free capacity for task ${queued.task.key} on node ${node}; the evicted task was chosen because it fits on another node`,

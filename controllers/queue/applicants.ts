@@ -6,8 +6,10 @@
 import { frameworkLabel, jobNameLabel, queueLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { concurrencyIgnoringQueue, isFinished } from '../../api/kinds/jobs/job-state.ts';
 import { isStandalone, waitsForQueue } from '../../api/kinds/jobs/queued-task.ts';
+import { isOfWorkload } from '../../api/kinds/pods/pod-owner.ts';
 import { nonPreemptingAnnotation, reservationFor } from '../../api/kinds/reservations/reservation-units.ts';
 import { Framework, Job, type Namespace, type Queue, type Task } from '../../api/kinds/resources.ts';
+import { defaultPriorityClassName, effectivePriority } from '../../api/kinds/scheduling/priority-bands.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
 import { controllerOf } from '../../api/meta/object-meta.ts';
@@ -26,21 +28,32 @@ export function termsOf({ metadata, spec }: Queue): QueueTerms {
   };
 }
 
+/** The PriorityClasses of the cluster. */
+export interface Priorities {
+  values: ReadonlyMap<string, number>;
+  globalDefault: string | undefined;
+}
+
 /**
  * Converts a job to an `Applicant`, which describes the job's request for queue capacity to the admission
- * algorithm. `priorityOf` returns the value of the named PriorityClass, or of the default class if the name
- * is undefined.
+ * algorithm.
  */
-export function applicantOf(job: Job, priorityOf: (className: string | undefined) => number): Applicant {
+export function applicantOf(job: Job, { values, globalDefault }: Priorities): Applicant {
   const { metadata, spec, status } = job;
   const { tasks = 0, reserved = 0, held = 0 } = status.admission ?? {};
   const requests = sizeOf(job);
   const given = resourceAmounts(status.admission?.requests);
   const wanted = wantedNow(job);
+  const priorityClassName =
+    spec.template.spec.priorityClassName ??
+    spec.priorityClassName ??
+    globalDefault ??
+    (isOfWorkload(spec.template.metadata ?? {}) ? undefined : defaultPriorityClassName);
   return {
     queue: spec.queue ?? '',
     uid: metadata.uid ?? '',
-    priority: priorityOf(spec.template.spec.priorityClassName ?? spec.priorityClassName),
+    priority: effectivePriority({ priority: values.get(priorityClassName ?? ''), priorityClassName }),
+    priorityClassName,
     createdMs: Date.parse(metadata.creationTimestamp ?? '') || 0,
     wanted,
     minMember: Math.max(1, Math.min(spec.gang?.minMember ?? 1, wanted)),
@@ -73,7 +86,8 @@ export function standaloneApplicant(task: Task): Applicant {
   return {
     queue: metadata.labels?.[queueLabel] ?? '',
     uid: metadata.uid ?? '',
-    priority: isPatient ? Number.MIN_SAFE_INTEGER : (spec.priority ?? 0),
+    priority: isPatient ? Number.MIN_SAFE_INTEGER : effectivePriority(spec),
+    priorityClassName: spec.priorityClassName,
     createdMs: Date.parse(metadata.creationTimestamp ?? '') || 0,
     wanted,
     minMember: 1,

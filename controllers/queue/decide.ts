@@ -7,7 +7,6 @@ import { queueLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { isStandalone } from '../../api/kinds/jobs/queued-task.ts';
 import { reservationOf, unitCapacities, unitIn } from '../../api/kinds/reservations/reservation-units.ts';
 import type { Job, PriorityClass, Queue, Task } from '../../api/kinds/resources.ts';
-import { defaultPriorityClassName } from '../../api/kinds/scheduling/priority-bands.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { resourceList } from '../../api/meta/quantity.ts';
 import {
@@ -59,11 +58,12 @@ export function decideQueues({
   tasks,
   preexisting = [],
 }: QueueView): QueueDecision[] {
-  const priorities = new Map(priorityClasses.map(({ metadata, value }) => [metadata.name, value]));
-  const usual = priorityClasses.find(({ globalDefault }) => globalDefault)?.metadata.name;
-  const priorityOf = (name = usual ?? defaultPriorityClassName): number => priorities.get(name) ?? 0;
+  const priorities = {
+    values: new Map(priorityClasses.map(({ metadata, value }) => [metadata.name, value])),
+    globalDefault: priorityClasses.find(({ globalDefault }) => globalDefault)?.metadata.name,
+  };
   const inOrder = [...queues].sort((left, right) => (left.metadata.name < right.metadata.name ? -1 : 1));
-  const applicants = jobs.map((job) => ({ job, applicant: applicantOf(job, priorityOf) }));
+  const applicants = jobs.map((job) => ({ job, applicant: applicantOf(job, priorities) }));
   const standalone = tasks
     .filter((task) => isStandalone(task) && !isTerminal(task.status.phase))
     .map((task) => ({ task, applicant: standaloneApplicant(task) }));

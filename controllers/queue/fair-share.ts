@@ -25,6 +25,7 @@ export interface Applicant {
   queue: string;
   uid: string;
   priority: number;
+  priorityClassName?: string | undefined;
   createdMs: number;
   /**
    * The job's desired parallelism: how many tasks it would run at once if the queue had unlimited capacity.
@@ -265,10 +266,11 @@ class ShareAllocator {
     for (const job of this.#jobsOf(queue)) {
       if (this.#countOf(job) >= job.wanted) continue;
       const last = this.#jobsOf(queue).findLast((one) => this.#countOf(one) > 0);
-      // Stop if no job with admitted tasks has a priority low enough for this job to preempt. Jobs are sorted
-      // by descending priority, so the remaining jobs cannot preempt anything either.
-      const limit = victimLimit(job.priority);
-      if (!last || last.priority >= limit) return;
+      // Stop if no job with admitted tasks has a lower priority than this job. Jobs are sorted by descending
+      // priority, so the remaining jobs cannot preempt anything either.
+      if (!last || last.priority >= job.priority) return;
+      const limit = victimLimit(job);
+      if (last.priority >= limit) continue;
       const lowerPriority = this.#jobsWithTasks(queue).filter(({ priority }) => priority < limit);
       while (this.#countOf(job) < job.wanted) {
         const portion = Math.max(1, job.minMember - this.#countOf(job));

@@ -11,7 +11,11 @@ import type { Taint } from '../../api/kinds/nodes/node.ts';
 import { poolLabel } from '../../api/kinds/nodes/node-labels.ts';
 import { matchesNodeTerms, tolerates } from '../../api/kinds/nodes/node-match.ts';
 import type { Job, Node, NodePool, Reservation, Task } from '../../api/kinds/resources.ts';
-import { affectsClusterAutoscaling, victimLimit } from '../../api/kinds/scheduling/priority-bands.ts';
+import {
+  affectsClusterAutoscaling,
+  effectivePriority,
+  victimLimit,
+} from '../../api/kinds/scheduling/priority-bands.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';
@@ -125,7 +129,10 @@ function capacityOfNodes(
   request: ForecastRequest,
   { nodes, tasksOn, passing }: ForecastCluster,
 ): MachineCapacity[] {
-  const limit = victimLimit(request.priority);
+  const limit = victimLimit({
+    priority: request.priority,
+    priorityClassName: request.spec.priorityClassName,
+  });
   const isFetchedFor = affectsClusterAutoscaling(request.priority);
   return nodes
     .filter((node) => isOpen(node) && isSuitable(request.spec, node))
@@ -218,7 +225,9 @@ function admits({ nodeSelector = {}, affinity }: ForecastRequest['spec'], { meta
  * on demand.
  */
 function staysFor({ spec, status }: Task, limit: number): boolean {
-  return !isTerminal(status.phase) && (spec.priority ?? 0) >= limit && !spec.lent && spec.unit === undefined;
+  return (
+    !isTerminal(status.phase) && effectivePriority(spec) >= limit && !spec.lent && spec.unit === undefined
+  );
 }
 
 /**

@@ -2,11 +2,13 @@
  * The Reservation controller. It creates and deletes each Reservation's units (placeholder tasks that hold
  * capacity) and reports their state in the status.
  */
+
 import { isDeepStrictEqual } from 'node:util';
 import { reservationLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { isStandalone } from '../../api/kinds/jobs/queued-task.ts';
 import { currentOrNextWindow, isDaily } from '../../api/kinds/reservations/reservation-window.ts';
 import { Job, Node, NodePool, PriorityClass, Reservation, Task } from '../../api/kinds/resources.ts';
+import { effectivePriority } from '../../api/kinds/scheduling/priority-bands.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';
@@ -177,7 +179,13 @@ function forecastFor(reservation: Reservation, { cache, clock }: Context, atMs: 
     return currentOrNextWindow(other.spec, clock.now())?.untilMs ?? clock.now();
   };
   return forecast(
-    { spec: reservation.spec, priority: cache(PriorityClass).get(priorityClassName)?.value ?? 0 },
+    {
+      spec: reservation.spec,
+      priority: effectivePriority({
+        priorityClassName,
+        priority: cache(PriorityClass).get(priorityClassName)?.value,
+      }),
+    },
     {
       nodes: cache(Node).list(),
       pools: cache(NodePool).list(),

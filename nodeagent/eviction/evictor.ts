@@ -4,6 +4,7 @@
  * every disk measurement, it also evicts tasks that exceed their own storage limits, even if the node has
  * free space.
  */
+import { effectivePriority } from '../../api/kinds/scheduling/priority-bands.ts';
 import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
 import type { NewCondition } from '../../api/meta/conditions.ts';
 import { type Clock, systemClock } from '../../lib/clock.ts';
@@ -199,7 +200,7 @@ function candidate({ record, measured, disk }: TaskUsage): Candidate {
   const requests = taskRequests(spec);
   return {
     uid: record.uid,
-    priority: spec.priority ?? 0,
+    priority: effectivePriority(spec),
     requestedMemoryBytes: requests['memory'] ?? 0,
     memoryBytes: measured.usage.workingSetBytes,
     requestedDiskBytes: requests['ephemeral-storage'] ?? 0,

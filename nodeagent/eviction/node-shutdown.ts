@@ -9,7 +9,7 @@
  * becomes ready again when the agent next starts. An ordinary exit of the agent is not a node shutdown, and
  * leaves tasks running.
  */
-import { nextBandToEvict } from '../../api/kinds/scheduling/priority-bands.ts';
+import { effectivePriority, nextBandToEvict } from '../../api/kinds/scheduling/priority-bands.ts';
 import { type Clock, sleep } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { allContainersTerminated, type Eviction, type TaskRecord } from '../task/task-record.ts';
@@ -71,7 +71,7 @@ export class NodeShutdown {
       const left = agent.records.filter(
         (record) => !allContainersTerminated(record) && !tried.has(record.uid),
       );
-      const next = nextBandToEvict(left, ({ task }) => task.spec.priority ?? 0);
+      const next = nextBandToEvict(left, ({ task }) => effectivePriority(task.spec));
       if (!next) break;
       const shareMs = Math.max(0, deadlineMs - clock.monotonicMs()) * next.share;
       logger.info(

@@ -8,11 +8,13 @@
  * The forecasts are saved to a file and survive agent restarts. Without that file, the node lends nothing
  * until it has new forecasts.
  */
+
 import { readFile, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { defaultForecastDecay, defaultForecastSafety } from '../../api/kinds/autoscaling/usage-forecast.ts';
 import { sumAllocatedResources } from '../../api/kinds/reservations/allocated-resources.ts';
 import type { Task } from '../../api/kinds/resources.ts';
+import { effectivePriority } from '../../api/kinds/scheduling/priority-bands.ts';
 import {
   hasDedicatedCapacity,
   reclaimedResourceNames,
@@ -336,7 +338,7 @@ function guestOf(
 ): OvercommitTask {
   return {
     uid: record.uid,
-    priority: record.task.spec.priority ?? 0,
+    priority: effectivePriority(record.task.spec),
     requestedMemoryBytes: requestsOf([record])[reclaimedResourceNames.memory] ?? 0,
     memoryBytes: workingSetBytes,
     workNanos: cpuNanos,

@@ -9,7 +9,7 @@
  * PerNode jobs are like DaemonSets. Their tasks are not evicted, because they serve the node itself.
  */
 import { Job, Node, Task } from '../../api/kinds/resources.ts';
-import { nextBandToEvict } from '../../api/kinds/scheduling/priority-bands.ts';
+import { effectivePriority, nextBandToEvict } from '../../api/kinds/scheduling/priority-bands.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
@@ -181,7 +181,7 @@ class Drain {
   }
 
   async #drainNextBand(waiting: readonly Task[]): Promise<void> {
-    const next = nextBandToEvict(waiting, ({ spec }) => spec.priority ?? 0);
+    const next = nextBandToEvict(waiting, ({ spec }) => effectivePriority(spec));
     if (!next) return;
     const nowMs = this.#passedMs();
     if (next.band !== this.#band.name) {

@@ -94,7 +94,6 @@ function allSyntheticLoads(choice: LoadChoice): (NamedLoad & { fails: boolean })
 
 /**
  * Gives the tasks of a workload trace the defaults of batch tasks: batch priority and restartPolicy Never.
- * The priority matters because node pools do not provision machines for best-effort tasks.
  */
 function batched(trace: readonly SimTask[]): SimTask[] {
   return trace.map(({ task, ...one }) => {

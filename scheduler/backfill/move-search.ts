@@ -165,7 +165,7 @@ function mayLeave(
 }
 
 function isDisplaced(priority: number, pendingTask: SchedulingTask): boolean {
-  return priority < victimLimit(pendingTask.priority);
+  return priority < victimLimit(pendingTask);
 }
 
 /**

@@ -5,7 +5,7 @@
  */
 
 import type { Task } from '../../api/kinds/resources.ts';
-import { affectsClusterAutoscaling } from '../../api/kinds/scheduling/priority-bands.ts';
+import { affectsClusterAutoscaling, effectivePriority } from '../../api/kinds/scheduling/priority-bands.ts';
 import { BudgetUse } from '../core/budgets.ts';
 import { isTied } from '../core/class-index.ts';
 import type { NodeFacts } from '../core/snapshot/node-facts.ts';
@@ -135,8 +135,7 @@ function asUnboundTask(task: Task): SchedulingTask {
 function isLeftBehind(task: Task): boolean {
   if (task.metadata.deletionTimestamp !== undefined) return true;
   if (task.spec.reservation !== undefined) return false;
-  const priority = task.spec.priority;
-  if (priority !== undefined && !affectsClusterAutoscaling(priority)) return true;
+  if (!affectsClusterAutoscaling(effectivePriority(task.spec))) return true;
   return isTied({ nodeAffinity: task.spec.affinity?.nodeAffinity ?? {} });
 }
 

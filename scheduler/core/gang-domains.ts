@@ -79,7 +79,7 @@ export function clearableDomains(
   if (key === undefined) return [];
   const free = capacitiesIn(snapshot, task, { key, available: freeOn(snapshot) });
   const freeOf = (value: string): number => free.get(value) ?? 0;
-  const limit = victimLimit(task.priority);
+  const limit = victimLimit(task);
   const available: AvailableAmount = (resource, slot) => clearable(cluster, { resource, slot, limit });
   return [...capacitiesIn(snapshot, task, { key, available })]
     .filter(([, capacity]) => capacity >= count)

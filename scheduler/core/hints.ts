@@ -38,11 +38,12 @@ export function mayBecomeSchedulable(
 export function mayEnablePreemption(
   { filters }: Profile,
   cluster: Pick<PreemptionState, 'snapshot' | 'residents'>,
-  { event, task: { priority, requests }, refusedBy }: HintQuery,
+  { event, task, refusedBy }: HintQuery,
 ): boolean {
   if (event.type === 'ClaimChanged' || event.type === 'TaskPlaced' || event.type === 'NodeRemoved')
     return false;
-  const limit = victimLimit(priority);
+  const { requests } = task;
+  const limit = victimLimit(task);
   // A task was removed from the node. If the pending task was allowed to preempt that task, the removal is no
   // reason to retry. The last preemption attempt already counted the removed task's resources as available.
   if (event.type === 'TaskReleased' && event.priority !== undefined && event.priority < limit) return false;

@@ -3,8 +3,8 @@
  * kube-scheduler's DefaultPreemption with Borg's priority bands. The module only selects victims and evicts
  * nothing.
  *
- * A victim must have a lower priority than the preemptor. Tasks in the production priority band never preempt
- * each other.
+ * A victim must have a lower priority than the preemptor. Production tasks and tasks of the default class
+ * preempt only tasks of lower bands (see `victimLimit`).
  *
  * To choose the victims, the module simulates removing every possible victim from the node. It then adds the
  * tasks back one at a time, keeping each one if the preemptor still fits. Tasks that a disruption budget
@@ -106,7 +106,7 @@ export function candidateOn(
   cluster: PreemptionState,
 ): PreemptionCandidate | undefined {
   const fit = new PreemptorFit(task, slot, cluster);
-  const victims = victimsOn(slot, { fit, limit: victimLimit(task.priority) }, cluster);
+  const victims = victimsOn(slot, { fit, limit: victimLimit(task) }, cluster);
   fit.restore();
   return victims && withGangs(task, victims, cluster);
 }

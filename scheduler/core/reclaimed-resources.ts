@@ -21,11 +21,13 @@ import type { Snapshot } from './snapshot/snapshot.ts';
  *  - No node offers reclaimed resources.
  */
 export function onReclaimedResources(task: SchedulingTask, snapshot: Snapshot): SchedulingTask | undefined {
-  const { requests, gang, reservation, signature } = task;
+  const { requests, gang, reservation, signature, priority, job, lentRoom, livesLong } = task;
   const { cpu = 0, memory = 0 } = requests;
   const isLent =
     (cpu > 0 && snapshot.resource(reclaimedResourceNames.cpu) !== undefined) ||
     (memory > 0 && snapshot.resource(reclaimedResourceNames.memory) !== undefined);
-  if (!isLent || gang || reservation !== undefined || !mayBorrow(task)) return undefined;
+  if (!isLent || gang || reservation !== undefined) return undefined;
+  if (!mayBorrow({ priority, job, lentRoom, restartPolicy: livesLong ? 'Always' : undefined }))
+    return undefined;
   return { ...task, requests: asReclaimedRequests(requests), signature: `${signature}\nlent` };
 }

@@ -132,7 +132,8 @@ function checked(point: Point, returned: unknown): unknown {
 
 function pluginTask({ identity, requests, priority, nodeSelector }: SchedulingTask) {
   const { namespace, labels } = identity;
-  return { namespace, labels, requests, priority, nodeSelector };
+  // Plugins see the integer in the task's spec, not the fraction by which `best-effort` ranks below 0.
+  return { namespace, labels, requests, priority: priority | 0, nodeSelector };
 }
 
 function nodeAt(snapshot: Snapshot, slot: number, readsFree: boolean): PluginNode {

@@ -4,8 +4,13 @@
  * other is to allow the pending task to run on reclaimed resources.
  */
 
+import { isOfWorkload } from '../../api/kinds/pods/pod-owner.ts';
 import type { Node, Task } from '../../api/kinds/resources.ts';
-import { hasDedicatedCapacity, mayBorrow } from '../../api/kinds/scheduling/reclaimed-resources.ts';
+import {
+  hasDedicatedCapacity,
+  mayBorrow,
+  reclaimedResourcesAnnotation,
+} from '../../api/kinds/scheduling/reclaimed-resources.ts';
 import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';
 import {
@@ -18,9 +23,10 @@ import {
 import type { Idea } from './counterfactual.ts';
 import type { WhatIfCluster } from './what-if-cluster.ts';
 
-export function overcommitIdeas(cluster: WhatIfCluster, { spec }: Task): Idea[] {
+export function overcommitIdeas(cluster: WhatIfCluster, { metadata, spec }: Task): Idea[] {
   if (hasDedicatedCapacity(spec)) return [];
-  if (!mayBorrow(spec)) return cluster.nodes.some(({ status }) => status.reclaimable) ? [borrowing] : [];
+  if (!mayBorrow(spec))
+    return cluster.nodes.some(({ status }) => status.reclaimable) ? [borrowing(metadata)] : [];
   const reserved = reservedByOwners(cluster);
   const { cpu = 0, memory = 0 } = taskRequests(spec);
   return cluster.nodes.flatMap((node) => {
@@ -31,11 +37,16 @@ export function overcommitIdeas(cluster: WhatIfCluster, { spec }: Task): Idea[] 
   });
 }
 
-const borrowing: Idea = {
-  kind: 'borrow',
-  text: 'if the task were allowed to use resources that other tasks request but do not use (set lentRoom: Allowed in the task spec)',
-  assumption: { lent: true, task: (task) => ({ ...task, spec: { ...task.spec, lentRoom: 'Allowed' } }) },
-};
+function borrowing(metadata: Task['metadata']): Idea {
+  const how = isOfWorkload(metadata)
+    ? `annotate the pod template with ${reclaimedResourcesAnnotation}: Allowed`
+    : 'set lentRoom: Allowed in the task spec';
+  return {
+    kind: 'borrow',
+    text: `if the task were allowed to use resources that other tasks request but do not use (${how})`,
+    assumption: { lent: true, task: (task) => ({ ...task, spec: { ...task.spec, lentRoom: 'Allowed' } }) },
+  };
+}
 
 /**
  * Returns the total resource requests of the tasks on each node. Counts only tasks whose unused resources can

@@ -5,7 +5,7 @@
 
 import { desiredNodeCount } from '../../api/kinds/autoscaling/pool-size.ts';
 import type { Job, Node, NodePool, Task } from '../../api/kinds/resources.ts';
-import { affectsClusterAutoscaling } from '../../api/kinds/scheduling/priority-bands.ts';
+import { affectsClusterAutoscaling, effectivePriority } from '../../api/kinds/scheduling/priority-bands.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
 import { resourceAmounts } from '../../api/meta/quantity.ts';
 import { leftBeside, newMachine, perNodeJobsOn } from '../cluster-autoscaler/new-machine.ts';
@@ -21,7 +21,7 @@ export function whyNoMachine(
 ): string | undefined {
   const all = pools.filter(({ metadata }) => !metadata.deletionTimestamp);
   if (all.length === 0) return undefined;
-  if (task.spec.priority !== undefined && !affectsClusterAutoscaling(task.spec.priority))
+  if (!affectsClusterAutoscaling(effectivePriority(task.spec)))
     return 'best-effort tasks use only spare capacity and do not trigger a node pool scale-up';
   const helpful = all.filter((pool) => wouldHelp(cluster, task, pool));
   if (helpful.length === 0) return `no node pool can run this task: ${lacksOf(cluster, task, all)}`;

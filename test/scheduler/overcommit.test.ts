@@ -4,7 +4,7 @@ import type { ResourceList } from '../../api/meta/quantity.ts';
 import { SchedulerCore, type SchedulerCoreOptions } from '../../scheduler/scheduler-core.ts';
 import { nodeOf, type TestTaskOptions, taskOf } from './core-cluster.ts';
 
-const [production, batch, bestEffort] = [200_000, 100_000, 0];
+const [production, batch, bestEffort] = [200_000, 100_000, -1];
 const cpu = (amount: string, priority = batch): TestTaskOptions => ({
   requests: { cpu: amount },
   priority,
@@ -87,6 +87,15 @@ it('production tasks, gangs, tasks with lentRoom Never and tasks without a job n
   cell.add('alone', { requests: { cpu: '1' }, priority: batch });
   cell.add('together', { ...cpu('1'), job: 'ring', gang: { minMember: 1 } });
   expect(cell.settle()).toEqual({});
+});
+
+it('a service uses reclaimed resources only if it opts in', () => {
+  const cell = new FullNode();
+  cell.lend({ cpu: '4' });
+  cell.add('service', { ...cpu('1'), restartPolicy: 'Always' });
+  cell.add('deployed', { ...cpu('1', 0), restartPolicy: 'Always' });
+  cell.add('willing', { ...cpu('1'), restartPolicy: 'Always', lentRoom: 'Allowed' });
+  expect(cell.settle()).toEqual({ willing: 'lent' });
 });
 
 it('production tasks are placed without regard to overcommitted tasks, and preempt none of them', () => {

@@ -18,13 +18,13 @@ describe('bands', () => {
   it.each([
     ['monitoring displaces production', 300_000, 200_000, true],
     ['production displaces batch', 200_000, 100_000, true],
-    ['batch displaces best-effort', 100_000, 0, true],
+    ['batch displaces best-effort', 100_000, -1, true],
     ['production never displaces production', 299_999, 200_000, false],
     ['batch displaces lesser batch', 150_000, 100_000, true],
     ['no task displaces one of equal priority', 100_000, 100_000, false],
-    ['best-effort displaces nothing', 0, 0, false],
+    ['the priority 0 displaces no task of the priority 0', 0, 0, false],
   ])('%s', (_name, priority, other, expected) => {
-    expect(other < victimLimit(priority)).toBe(expected);
+    expect(other < victimLimit({ priority })).toBe(expected);
   });
 });
 
@@ -35,6 +35,30 @@ describe('preemption', () => {
     const found = new PreemptionIndex(cell.profile, cell.state).find(schedulingTask(taskOf('p', words)));
     return found && [found.node, ...namesOf(found.victims)];
   };
+
+  const inClass = (priorityClassName: string, priority: number) => ({ priorityClassName, priority });
+  const ranks = {
+    'no class': { priority: 0 },
+    'a class of 1000': inClass('important', 1000),
+    'a class of 100000': inClass('urgent', 100_000),
+    'a class of -1': inClass('filler', -1),
+    batch: inClass('batch', 100_000),
+    'best-effort': inClass('best-effort', 0),
+  };
+  it.each<[keyof typeof ranks, string[]]>([
+    ['a class of 100000', ['no class', 'a class of 1000', 'a class of -1', 'best-effort']],
+    ['batch', ['a class of -1', 'best-effort']],
+    ['a class of 1000', ['no class', 'a class of -1', 'best-effort']],
+    ['no class', ['a class of -1', 'best-effort']],
+    ['best-effort', ['a class of -1']],
+    ['a class of -1', []],
+  ])('a task with %s preempts only tasks with %j', (name, expected) => {
+    const victims = Object.entries(ranks).filter(([, rank]) => {
+      const cell = new CoreCluster({ n1: full }).run('a', 'n1', { ...cpu('2'), ...rank });
+      return find(cell, { ...cpu('1'), ...ranks[name] }) !== undefined;
+    });
+    expect(victims.map(([victim]) => victim)).toEqual(expected);
+  });
 
   it('skips nodes that the task could not use even if they were empty', () => {
     const cell = new CoreCluster({ n1: { ...full, cordoned: true }, n2: { ...full, labels: { zone: 'b' } } })

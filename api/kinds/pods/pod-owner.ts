@@ -25,6 +25,11 @@ export function workloadAnnotationValue({
   return [apiVersion, kind, name, uid].join(' ');
 }
 
+/** Returns whether a task or a task template belongs to a Kubernetes workload. */
+export function isOfWorkload({ annotations }: Pick<Metadata, 'annotations'>): boolean {
+  return annotations?.[workloadAnnotation] !== undefined;
+}
+
 export function shownOwners(metadata: Metadata): Pick<Metadata, 'ownerReferences'> {
   const workload = annotatedWorkload(metadata);
   if (!metadata.ownerReferences || !workload) return {};

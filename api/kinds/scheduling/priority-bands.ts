@@ -3,24 +3,35 @@
  * so that clients need not load its schema.
  */
 
-/** The lowest priority of each band, from the highest band to the lowest (Borg, EuroSys'15 section 2.5). */
+/**
+ * The bands, from the highest to the lowest (Borg, EuroSys'15 section 2.5). `priority` is the value of the
+ * built-in class of that name, and `lowest` is the effective priority at which the band begins.
+ */
 export const bands = [
   {
     name: 'monitoring',
     priority: 300_000,
+    lowest: 300_000,
     description: 'For monitoring and other infrastructure that observes the other workloads.',
   },
   {
     name: 'production',
     priority: 200_000,
+    lowest: 200_000,
     description: 'For user-facing services. Tasks in this band never preempt each other.',
   },
   {
     name: 'batch',
     priority: 100_000,
-    description: 'For work that can wait and be restarted. This is the default class.',
+    lowest: 0,
+    description: 'For work that can wait and be restarted. This is the default class of Gantry jobs.',
   },
-  { name: 'best-effort', priority: 0, description: 'For work that runs only on spare capacity.' },
+  {
+    name: 'best-effort',
+    priority: 0,
+    lowest: Number.NEGATIVE_INFINITY,
+    description: 'For work that runs only on spare capacity.',
+  },
 ] as const;
 
 /** The system PriorityClasses that Kubernetes add-ons refer to. Both are in the highest band. */
@@ -39,10 +50,25 @@ export const systemClasses = [
 
 export type Band = (typeof bands)[number]['name'];
 
+/** The class of a Gantry job or task that names none. A Kubernetes pod gets no class (docs/design/0056). */
 export const defaultPriorityClassName = 'batch' satisfies Band;
 
+export interface Prioritized {
+  priority?: number | undefined;
+  priorityClassName?: string | undefined;
+}
+
+/**
+ * Returns the number by which tasks are compared, which all other functions in this file expect. It is the
+ * task's priority, with one exception. The class `best-effort` has the value 0, like a pod without a class,
+ * but must yield to such a pod. It therefore ranks between 0 and -1.
+ */
+export function effectivePriority({ priority = 0, priorityClassName }: Prioritized): number {
+  return priority === 0 && priorityClassName === 'best-effort' ? -0.5 : priority;
+}
+
 export function bandOf(priority: number): Band {
-  return bands.find((band) => priority >= band.priority)?.name ?? 'best-effort';
+  return bands.find(({ lowest }) => priority >= lowest)?.name ?? 'best-effort';
 }
 
 /**
@@ -59,12 +85,14 @@ export function bandRank(priority: number): number {
 }
 
 /**
- * Returns the preemption threshold for a task with this priority: the task may preempt only tasks whose
- * priority is below the threshold. Production tasks never preempt other production tasks.
+ * Returns a task's preemption threshold: the task may preempt only tasks whose effective priority is below it.
+ * Production tasks never preempt each other. Tasks of the default class preempt only lower bands too, because
+ * nobody chose to rank them above the pods that have no class or a class with a small value.
  */
-export function victimLimit(priority: number): number {
-  const band = bands.find(({ name }) => name === bandOf(priority));
-  return band?.name === 'production' ? band.priority : priority;
+export function victimLimit({ priority = 0, priorityClassName }: Prioritized): number {
+  const band = bands.find(({ lowest }) => priority >= lowest);
+  const sparesOwnBand = band?.name === 'production' || priorityClassName === defaultPriorityClassName;
+  return band && sparesOwnBand ? band.lowest : priority;
 }
 
 /**

@@ -9,7 +9,7 @@ import { forbidden, unsupported } from '../causes.ts';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
 import { flag, objectShape, oneOf, optional, text, withDefault } from '../shapes.ts';
-import { bandOf } from './priority-bands.ts';
+import { bandOf, effectivePriority } from './priority-bands.ts';
 
 export { type Band, bandOf, bands, defaultPriorityClassName } from './priority-bands.ts';
 
@@ -95,7 +95,8 @@ export const priorityClassKind = defineKind<PriorityClass>({
       priority: 1,
       description:
         'The priority band (a named range of priorities, such as production or batch) that contains the value.',
-      cell: ({ value }) => bandOf(value),
+      cell: ({ metadata, value }) =>
+        bandOf(effectivePriority({ priority: value, priorityClassName: metadata.name })),
     },
   ],
   strategy: {

@@ -62,16 +62,25 @@ export function hasDedicatedCapacity({ priority = 0 }: { priority?: number }): b
 }
 
 /**
+ * The annotation with which the pod template of a Kubernetes workload sets `lentRoom`, a field that Pods do not
+ * have.
+ */
+export const reclaimedResourcesAnnotation = 'gantry.dev/reclaimed-resources';
+export const reclaimedResourcesPolicies = ['Allowed', 'Never'] as const;
+
+/**
  * Returns whether the task may run on reclaimed resources, which other tasks have requested but do not use. A
- * task that runs on them risks eviction. Nothing recreates an evicted task that has no job, so such a task
- * must opt in with `lentRoom: Allowed`.
+ * task that runs on them risks eviction, so by default only the tasks of batch jobs do. A service would be
+ * interrupted, and nothing would recreate a task that has no job. Those must opt in with `lentRoom: Allowed`.
  */
 export function mayBorrow(task: {
   priority?: number;
-  job?: string;
-  lentRoom?: 'Allowed' | 'Never';
+  job?: string | undefined;
+  restartPolicy?: string | undefined;
+  lentRoom?: 'Allowed' | 'Never' | undefined;
 }): boolean {
-  const { job, lentRoom = job === undefined ? 'Never' : 'Allowed' } = task;
+  const isBatch = task.job !== undefined && task.restartPolicy !== 'Always';
+  const { lentRoom = isBatch ? 'Allowed' : 'Never' } = task;
   return lentRoom === 'Allowed' && !hasDedicatedCapacity(task);
 }
 

@@ -179,7 +179,7 @@ export const templateSpecFields = {
   lentRoom: optional(
     oneOf(
       ['Allowed', 'Never'],
-      'Whether a task in the batch or best-effort priority band may run on reclaimed resources: cpu and memory that other tasks request but do not use. The task is evicted if those tasks need the resources back. Defaults to Allowed if the task belongs to a job, because the job replaces evicted tasks. Otherwise defaults to Never.',
+      'Whether a task in the batch or best-effort priority band may run on reclaimed resources: cpu and memory that other tasks request but do not use. The task is evicted if those tasks need the resources back. Defaults to Allowed for the tasks of a Batch job, which replaces evicted tasks. Defaults to Never for services and for tasks without a job.',
     ),
   ),
   activeDeadlineSeconds: optional(

@@ -13,13 +13,11 @@ import {
   systemNamespace,
 } from '../../kinds/names.ts';
 import type { ServiceAccount } from '../../kinds/resources.ts';
-import { defaultPriorityClassName } from '../../kinds/scheduling/priority-bands.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { authorize } from '../access/authorize.ts';
 import { nodeDenialReason } from '../access/node-restriction.ts';
 import { type Call, forbiddenToNode } from '../call.ts';
-import type { CachedObject } from '../objects/cached-object.ts';
 import { kindId } from '../objects/keys.ts';
 import { invalidError } from '../schema/field-errors.ts';
 import { componentNames } from '../user.ts';
@@ -42,6 +40,7 @@ import { admitSecretUse } from './secret-use.ts';
 import { populateServiceAccountSecret } from './service-account-secrets.ts';
 import { admitService } from './service-address.ts';
 import { admitRequestChange, admitSigningRequest } from './signing-requests.ts';
+import { assignPriority } from './task-priority.ts';
 
 /** The kinds that LimitRanges apply to. */
 const limited = [names.Task, names.PersistentVolumeClaim].map(kindId);
@@ -142,7 +141,7 @@ function refuseEphemeral({ served }: Call, { metadata, spec }: AnyObject): void 
 }
 
 function admitTask(call: Call, task: AnyObject): void {
-  const { backend, served } = call;
+  const { served } = call;
   refuseEphemeral(call, task);
   const spec = (task.spec ??= {});
   for (const field of ['nodeName', 'devices', 'claimPaths', 'unit', 'lent']) {
@@ -155,27 +154,8 @@ function admitTask(call: Call, task: AnyObject): void {
       },
     ]);
   }
-  const classes = backend.cache.kind(names.PriorityClass);
-  const className = String(
-    spec['priorityClassName'] ?? classes.fact(globalDefault) ?? defaultPriorityClassName,
-  );
-  const priorityClass = classes.get(className)?.fact(priorityOf);
-  if (!priorityClass) {
-    throw invalidError(served.kind, task.metadata.name, [
-      {
-        field: 'spec.priorityClassName',
-        message: `Not found: ${JSON.stringify(className)}: no PriorityClass with this name exists; available classes: ${classes.keys.join(', ')}`,
-        reason: 'FieldValueInvalid',
-      },
-    ]);
-  }
+  assignPriority(call, task);
   admitAccount(call, task);
-  if (spec['priority'] !== undefined && spec['priority'] !== priorityClass.value)
-    call.warnings.push(
-      `spec.priority: ${spec['priority']} is overridden by ${priorityClass.value}, the value of PriorityClass ${JSON.stringify(className)}; to choose a priority, set spec.priorityClassName instead`,
-    );
-  spec['priorityClassName'] = className;
-  spec['priority'] = priorityClass.value;
 }
 
 function mayBind({ user, backend }: Call, { metadata }: AnyObject): boolean {
@@ -199,14 +179,4 @@ function admitAccount({ backend }: Call, { metadata, spec = {} }: AnyObject): vo
   const requested = spec['imagePullSecrets'] as unknown[] | undefined;
   if (!requested?.length && imagePullSecrets.length > 0) spec['imagePullSecrets'] = imagePullSecrets;
   if (name !== undefined && mounts === false) spec['automountServiceAccountToken'] ??= false;
-}
-
-function globalDefault(classes: Iterable<CachedObject>): string | undefined {
-  for (const object of classes) if (object.fact(priorityOf).globalDefault) return object.key;
-  return undefined;
-}
-
-function priorityOf(priorityClass: AnyObject): { value: unknown; globalDefault: boolean } {
-  const { value, globalDefault } = priorityClass as AnyObject & Record<string, unknown>;
-  return { value, globalDefault: globalDefault === true };
 }

@@ -356,7 +356,7 @@ function taskBindError(
     return conflict(
       names.Task,
       name,
-      'the task may not use reclaimed resources (requested by other tasks but unused). It must be in the batch or best-effort priority band, and must opt in with spec.lentRoom: Allowed, which is the default only for tasks of a job',
+      'the task may not use reclaimed resources (requested by other tasks but unused). It must be in the batch or best-effort priority band, and must opt in with spec.lentRoom: Allowed, which is the default only for tasks of a batch job',
     );
   if (Object.hasOwn(tasks, `${metadata.namespace}/${name}`))
     return conflict(

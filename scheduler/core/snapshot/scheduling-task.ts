@@ -8,6 +8,7 @@ import {
   reservationFor,
   reservationOf,
 } from '../../../api/kinds/reservations/reservation-units.ts';
+import { effectivePriority } from '../../../api/kinds/scheduling/priority-bands.ts';
 import { asReclaimedRequests } from '../../../api/kinds/scheduling/reclaimed-resources.ts';
 import { type DeviceShares, gpuMilli } from '../../../api/kinds/tasks/devices.ts';
 import type { Gang } from '../../../api/kinds/tasks/gang.ts';
@@ -74,7 +75,7 @@ export interface SchedulingTask extends Footprint {
   /** The task's `namespace/name`. */
   key: string;
   uid: string;
-  /** Tasks with a higher priority are scheduled first. */
+  /** The effective priority (see `effectivePriority`). Tasks with a higher one are scheduled first. */
   priority: number;
   /** The priority class, which determines whether the task may preempt other tasks. */
   priorityClassName?: string;
@@ -167,7 +168,7 @@ function commonPartOf(task: Task): CommonPart {
     ...(spec.schedulingGates?.length ? { gates: spec.schedulingGates.map(({ name }) => name) } : {}),
     ...(reservation === undefined ? {} : { reservation }),
     ...(spec.lentRoom === undefined ? {} : { lentRoom: spec.lentRoom }),
-    priority: spec.priority ?? 0,
+    priority: effectivePriority(spec),
     ...(spec.priorityClassName === undefined ? {} : { priorityClassName: spec.priorityClassName }),
     nodeSelector: spec.nodeSelector ?? {},
     nodeAffinity: spec.affinity?.nodeAffinity ?? {},

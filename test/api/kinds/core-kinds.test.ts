@@ -6,6 +6,7 @@ import { names } from '../../../api/kinds/names.ts';
 import { nodeKind } from '../../../api/kinds/nodes/node.ts';
 import { builtinKinds } from '../../../api/kinds/registry.ts';
 import { builtinResources } from '../../../api/kinds/resources.ts';
+import { effectivePriority } from '../../../api/kinds/scheduling/priority-bands.ts';
 import { bandOf, priorityClassKind } from '../../../api/kinds/scheduling/priority-class.ts';
 import { configMapKind } from '../../../api/kinds/storage/config-map.ts';
 import { secretKind } from '../../../api/kinds/storage/secret.ts';
@@ -125,8 +126,9 @@ describe('priorities', () => {
     [200_000, 'production'],
     [199_999, 'batch'],
     [100_000, 'batch'],
-    [99_999, 'best-effort'],
-    [0, 'best-effort'],
+    [99_999, 'batch'],
+    [0, 'batch'],
+    [effectivePriority({ priority: 0, priorityClassName: 'best-effort' }), 'best-effort'],
     [-1, 'best-effort'],
   ])('of %d are in the band %s', (priority, band) => {
     expect(bandOf(priority)).toBe(band);

@@ -99,6 +99,24 @@ test('a job without a priority class has the default one, as its tasks do', () =
   expect(decide({ queues: [small], jobs, priorityClasses })).toEqual({ a: 0, b: 2 });
 });
 
+test.each([
+  ['the default class', undefined, 2],
+  ['a class with a positive value', 'important', 0],
+])(
+  'a job with %s (%s) leaves a Deployment without a class %d of its 2 pods',
+  (_name, priorityClassName, left) => {
+    const priorityClasses = [
+      { metadata: { name: 'batch' }, value: 100_000 },
+      { metadata: { name: 'important' }, value: 1000 },
+    ] as PriorityClass[];
+    const metadata = { annotations: { 'gantry.dev/workload': 'apps/v1 ReplicaSet web uid' } };
+    const web = job('web', { replicas: 2, template: { ...(templateOf('1') as object), metadata } }, given(2));
+    const jobs = [web, job('other', { replicas: 2, priorityClassName })];
+    const { web: kept = 2 } = decide({ queues: [small], jobs, priorityClasses });
+    expect(kept).toBe(left);
+  },
+);
+
 test('a queue that is being deleted admits no new tasks and keeps the admitted ones', () => {
   const doomed = { ...small, metadata: { name: 'q', deletionTimestamp: '2030-01-01T00:00:00Z' } };
   const jobs = [job('old', { replicas: 2 }, given(1)), job('new', {})];

@@ -5,7 +5,7 @@ import { eventually } from '../../kit/eventually.ts';
 import { LocalAgent } from './local-agent.ts';
 
 const hard = (text: string) => parseThresholds({ hard: text, soft: '', softGrace: '', minimumReclaim: '' });
-const bestEffort = 0;
+const bestEffort = -1;
 const batch = 100_000;
 const production = 200_000;
 

@@ -41,8 +41,13 @@ describe('eviction order', () => {
   it.each<[string, Record<string, Partial<Candidate>>, string]>([
     [
       'the lower band, however little it uses',
-      { prod: memory(900, 0, 200_000), best: memory(1, 100, 5), batch: memory(500, 0) },
+      { prod: memory(900, 0, 200_000), best: memory(1, 100, -5), batch: memory(500, 0) },
       'best batch prod',
+    ],
+    [
+      'a batch task above its request before a pod without a class that stays within its own',
+      { pod: memory(500, 600, 0), batch: memory(20, 10) },
+      'batch pod',
     ],
     ['monitoring last', { mon: memory(9, 0, 300_000), prod: memory(1, 2, 200_000) }, 'prod mon'],
     [

@@ -62,7 +62,7 @@ describe('a node that shuts down', () => {
     agent.add('monitor', 300_000, 1);
     agent.add('web', 200_000, 100);
     agent.add('batch', 100_000, 100);
-    agent.add('spare', 0, 1);
+    agent.add('spare', -1, 1);
     expect(agent.shutdown.notReady).toBeUndefined();
     void agent.shutdown.begin();
     await agent.clock.advance(40_000);

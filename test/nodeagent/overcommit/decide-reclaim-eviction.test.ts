@@ -62,7 +62,7 @@ test('evicts the lowest band first, then tasks above their request, then the lea
   const first = (...overcommitted: OvercommitTask[]): string | undefined =>
     evictionForMemory(view(0), { overcommitted, reserveBytes })?.uid;
   const old = guest('old', { workNanos: 9e9 });
-  expect(first(guest('batch'), { ...old, priority: 0 })).toBe('old');
+  expect(first(guest('batch'), { ...old, priority: -1 })).toBe('old');
   expect(first(guest('young'), { ...old, requestedMemoryBytes: 1 })).toBe('old');
   expect(first(old, guest('young'))).toBe('young');
   expect(first(old, guest('tiny', { memoryBytes: mebibyte }))).toBe('old');

@@ -149,13 +149,20 @@ describe('a pool scales down', () => {
     expect(leaving(cell, minute)).toHaveLength(1);
   });
 
+  it('but not by a machine whose pod has no PriorityClass and fits nowhere else', () => {
+    const cell = cellOf(1);
+    cell.run(serviceOf('web', { priority: 0 }), 'big-0');
+    leaving(cell);
+    expect(leaving(cell, minute)).toEqual([]);
+  });
+
   it('by machines that run only DaemonSet or best-effort tasks', () => {
     const cell = cellOf(2);
     const matchFields = [{ key: 'metadata.name' as const, operator: 'In' as const, values: ['big-0'] }];
     const required = { nodeSelectorTerms: [{ matchFields }] };
     const affinity = { nodeAffinity: { requiredDuringSchedulingIgnoredDuringExecution: required } };
     cell.run(serviceOf('agent', { affinity }), 'big-0');
-    cell.run(batchTaskOf('scraps', { priority: 0 }), 'big-1');
+    cell.run(batchTaskOf('scraps', { priority: 0, priorityClassName: 'best-effort' }), 'big-1');
     leaving(cell);
     expect(leaving(cell, minute)).toEqual(['big-0', 'big-1']);
   });

@@ -27,6 +27,17 @@ describe('a pool scales up', () => {
     expect(cell.wanted(10_000)).toEqual({ big: 3 });
   });
 
+  it.each([
+    [{ priority: 0 }, 1],
+    [{ priority: 1000, priorityClassName: 'important' }, 1],
+    [{ priority: 0, priorityClassName: 'best-effort' }, 0],
+    [{ priority: -1, priorityClassName: 'filler' }, 0],
+  ])('for a task with %j by %d', (rank, machines) => {
+    const cell = new AutoscaledCluster(poolOf('big'));
+    cell.wait(batchTaskOf('t', rank));
+    expect(cell.wanted()).toEqual({ big: machines });
+  });
+
   it('never beyond its max', () => {
     const cell = new AutoscaledCluster(poolOf('big', { max: 2 }));
     cell.wait(...many(40, 't'));

@@ -119,13 +119,15 @@ test('an existing Reservation of a high class can change its count, not its size
 
 test.each(bareTasks)('a $kind gets the priority of its class, regardless of spec.priority', async (maker) => {
   const { url, body, headers } = await team.make(maker, { priority: 1_000_000_000 });
-  expect(body.spec.priority).toBe(100_000);
-  expect(String(headers['warning'])).toContain('spec.priority: 1000000000 is overridden by 100000');
+  const [priority, priorityClassName] = maker.kind === 'Pod' ? [0, undefined] : [100_000, 'batch'];
+  expect(body.spec.priority).toBe(priority);
+  expect(String(headers['warning'])).toContain(`spec.priority: 1000000000 is overridden by ${priority},`);
   for (const spec of [{ priority: 1_000_000_000 }, { priorityClassName: 'monitoring' }]) {
     expect((await patch(url, { spec })).status).toBe(422);
     for (const part of ['resize', 'ephemeralcontainers']) await patch(`${url}/${part}`, { spec });
   }
-  expect((await server.get(url)).body.spec).toMatchObject({ priority: 100_000, priorityClassName: 'batch' });
+  const { spec } = (await server.get(url)).body;
+  expect([spec.priority, spec.priorityClassName]).toEqual([priority, priorityClassName]);
 });
 
 test('a template cannot name a class that an administrator may create later', async () => {

@@ -16,7 +16,7 @@ const plans = '/apis/gantry.dev/v1/plans';
 
 async function addTask(server: TestServer, name: string, band: string, cpu: string): Promise<void> {
   const draft = structuredClone(taskDraft(name, { cpu })) as { spec: object };
-  Object.assign(draft.spec, { priorityClassName: band, job: 'any' });
+  Object.assign(draft.spec, { priorityClassName: band, job: 'any', restartPolicy: 'Never' });
   const { status, body } = await server.post(tasks, draft);
   if (status !== 201) throw new Error(body.message);
 }
@@ -37,6 +37,14 @@ describe('a task on reclaimed resources', () => {
     expect((await bind(server, 'service', 'n1')).body.binds).toEqual([{}]);
   });
   afterAll(() => server.close());
+
+  it('cannot be a service that has not opted in', async () => {
+    const draft = structuredClone(taskDraft('web', { cpu: '1' })) as { spec: object };
+    Object.assign(draft.spec, { job: 'any', restartPolicy: 'Always' });
+    await server.post(tasks, draft);
+    const { body } = await bind(server, 'web', 'n1', true);
+    expect(JSON.stringify(body.binds)).toContain('the task may not use reclaimed resources');
+  });
 
   it('is marked with spec.lent and leaves the guaranteed capacity of its node free', async () => {
     await addTask(server, 'guest', 'best-effort', '1500m');
