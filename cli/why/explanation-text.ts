@@ -5,6 +5,7 @@ import type { Explanation, Note } from '../../operations/why/explain.ts';
 import type { PoolExplanation } from '../../operations/why/pool-why.ts';
 import type { QueueExplanation } from '../../operations/why/queue-why.ts';
 import type { ReservationExplanation } from '../../operations/why/reservation-why.ts';
+import type { WorkflowExplanation } from '../../operations/why/workflow-why.ts';
 import { machineRows } from '../describe/node-pool.ts';
 import { boundTaskText, pendingTaskText } from './task-text.ts';
 
@@ -22,6 +23,8 @@ export function explanationText(explanation: Explanation | Note, nowMs: number):
       return poolText(explanation, nowMs);
     case 'Reservation':
       return reservationText(explanation);
+    case 'Workflow':
+      return workflowText(explanation);
     case 'QueuedJob':
       return queuedJobText(explanation);
     case 'TaskStatus':
@@ -64,6 +67,15 @@ function reservationText(explanation: ReservationExplanation): string {
       ? ''
       : `  the earliest time at which all placeholder tasks could be placed is ${earliest}\n`,
   ].join('');
+}
+
+function workflowText({ workflow, phase, steps }: WorkflowExplanation): string {
+  const rows = steps.map((step) => {
+    const details =
+      step.job === undefined || step.phase === 'Complete' ? '' : `see gantry why job/${step.job}`;
+    return [`  ${step.name}`, step.phase, [step.message, details].filter((part) => part !== '').join('; ')];
+  });
+  return `workflow ${workflow} is ${phase}\n${formatTable(rows)}`;
 }
 
 function queuedJobText({ job, message, ideas }: QueueExplanation): string {

@@ -1,4 +1,4 @@
-/** `gantry why`: explains the state of a task, workload, autoscaler, node pool, reservation or connection. */
+/** `gantry why`: explains the state of a task, workload, workflow, autoscaler, node pool or other object. */
 import { UsageError } from '../../lib/usage-error.ts';
 import { parseReference } from '../../operations/objects/task-name.ts';
 import { explain } from '../../operations/why/explain.ts';

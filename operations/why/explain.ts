@@ -13,6 +13,7 @@ import {
   Reservation,
   type Resource,
   StatefulSet,
+  Workflow,
 } from '../../api/kinds/resources.ts';
 import { type Condition, conditionOf } from '../../api/meta/conditions.ts';
 import { type KubeObject, keyOf } from '../../api/meta/object-meta.ts';
@@ -23,6 +24,7 @@ import { explainPool, type PoolExplanation } from './pool-why.ts';
 import { explainQueuedJob, type QueueExplanation } from './queue-why.ts';
 import { explainReservation, type ReservationExplanation } from './reservation-why.ts';
 import { type ExplainOptions, explainTask, type TaskExplanation } from './task-why.ts';
+import { explainWorkflow, type WorkflowExplanation } from './workflow-why.ts';
 
 interface AutoscalerExplanation {
   type: 'Autoscaler';
@@ -71,6 +73,7 @@ export type Explanation = (
   | ReservationExplanation
   | QueueExplanation
   | TaskExplanation
+  | WorkflowExplanation
 ) & {
   /** The message of the job's ReplicaFailure condition. */
   replicaFailure?: string | undefined;
@@ -101,6 +104,8 @@ export async function explain(object: ObjectReference, request: ExplainRequest):
   if (kind === NodePool.kind) return explainPool(await client.get(NodePool, { name }));
   if (kind === Reservation.kind)
     return explainReservation(await client.get(Reservation, { namespace, name }));
+  if (kind === Workflow.kind && group === Workflow.group)
+    return explainWorkflow(await client.get(Workflow, { namespace, name }));
   if (kind === HorizontalPodAutoscaler.kind)
     return explainAutoscaler(await client.get(HorizontalPodAutoscaler, { namespace, name }), clock.now());
   if (onNote && kind !== undefined && !isTaskKind(kind))

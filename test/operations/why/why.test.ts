@@ -1,7 +1,7 @@
 /** Tests `gantry why` for a user who may read one namespace but not the whole cluster. */
 
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { Job, RoleBinding, Task } from '../../../api/kinds/resources.ts';
+import { Job, RoleBinding, Task, Workflow } from '../../../api/kinds/resources.ts';
 import { explanationText } from '../../../cli/why/explanation-text.ts';
 import type { Client } from '../../../client/client.ts';
 import { type TestCluster, testCluster } from '../../../cluster/testing/test-cluster.ts';
@@ -50,4 +50,39 @@ test("for a queued job, why shows the queue's admission message", async () => {
   const body = { status: { conditions } };
   await cluster.client.patch(Job, job.metadata, { type: 'merge', body }, { subresource: 'status' });
   expect(await whyOutput(Job.kind, 'training')).toBe(`job default/training is waiting: ${message}\n`);
+});
+
+test('for a workflow, why shows what each step does or waits for', async () => {
+  const job = { type: 'Batch', template: { spec } };
+  const steps = [['fetch'], ['check'], ['train', 'fetch'], ['report', 'check']].map(([name, ...after]) => ({
+    name,
+    after,
+    job,
+  }));
+  await cluster.client.create(Workflow, { metadata: { namespace, name: 'etl' }, spec: { steps } } as never);
+  const status = {
+    phase: 'Running',
+    steps: [
+      { name: 'fetch', phase: 'Running' },
+      { name: 'check', phase: 'Failed', message: 'too many failures' },
+      { name: 'train', phase: 'Waiting' },
+      { name: 'report', phase: 'Skipped' },
+    ],
+  };
+  const key = { namespace, name: 'etl' };
+  await cluster.client.patch(Workflow, key, { type: 'merge', body: { status } }, { subresource: 'status' });
+  const { clock } = cluster;
+  const reference = { group: Workflow.group, kind: Workflow.kind, name: 'etl', text: 'workflow/etl' };
+  const text = explanationText(
+    await explain(reference, { client, clock, namespace, onWarning() {} }),
+    clock.now(),
+  );
+  expect(text.replaceAll(/ +/g, ' ').split('\n')).toEqual([
+    'workflow default/etl is Running',
+    ' fetch Running see gantry why job/etl-fetch',
+    ' check Failed too many failures; see gantry why job/etl-check',
+    ' train Waiting waits for fetch',
+    ' report Skipped depends on check, which did not complete',
+    '',
+  ]);
 });
