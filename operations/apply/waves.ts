@@ -1,8 +1,8 @@
 /**
  * Splits a list of objects into consecutive batches, called waves. The objects in one wave can be written
  * concurrently. Some kinds are prerequisites for other objects: namespaces, CustomResourceDefinitions,
- * classes, roles and service accounts. An object of one of these kinds is written before the objects of other
- * kinds that follow it in the list.
+ * classes, roles, service accounts, LimitRanges and ResourceQuotas. An object of one of these kinds is written
+ * before the objects of other kinds that follow it in the list.
  */
 
 import type { ObjectKey } from '../../client/client.ts';
@@ -42,5 +42,5 @@ function isSame(left: Placed['resource'], right: Placed['resource']): boolean {
 }
 
 function isFoundation({ kind, namespaced }: Placed['resource']): boolean {
-  return !namespaced || kind === 'ServiceAccount' || kind === 'Role';
+  return !namespaced || ['ServiceAccount', 'Role', 'LimitRange', 'ResourceQuota'].includes(kind);
 }

@@ -20,6 +20,10 @@ test.each([
     'objects that admission depends on are applied before their dependents',
     'ConfigMap/a | ServiceAccount/a | Role/a | RoleBinding/a Job/a | Queue/a | Job/b',
   ],
+  [
+    'limits and quotas are applied before the pods that they cover',
+    'LimitRange/a | Pod/a | ResourceQuota/a | Pod/b',
+  ],
   ['the same object twice is written twice, in order', 'ConfigMap/a ConfigMap/b | ConfigMap/a'],
 ])('%s', (_fact, expected) => {
   expect(waves(expected.replaceAll(' | ', ' '))).toBe(expected);
