@@ -14,7 +14,7 @@ import {
   taskIndexLabel,
   templateHashLabel,
 } from '../../api/kinds/jobs/job-labels.ts';
-import { workloadAnnotation } from '../../api/kinds/names.ts';
+import { podAnnotation, workloadAnnotation } from '../../api/kinds/names.ts';
 import { annotatedWorkload, workloadAnnotationValue } from '../../api/kinds/pods/pod-owner.ts';
 import type { Job, Task } from '../../api/kinds/resources.ts';
 import { controllerOf, ownerReference } from '../../api/meta/object-meta.ts';
@@ -51,7 +51,10 @@ export function templateHash({ spec }: Job): string {
 }
 
 function hashOf(spec: Job['spec']): string {
-  const { metadata, spec: taskSpec } = spec.template;
+  const { metadata: whole, spec: taskSpec } = spec.template;
+  // Pod-only fields do not change how a task runs, so recording them in a template must replace no task.
+  const { [podAnnotation]: podOnlyFields, ...annotations } = whole?.annotations ?? {};
+  const metadata = podOnlyFields === undefined ? whole : { ...whole, annotations };
   const priorityClassName = taskSpec.priorityClassName ?? spec.priorityClassName;
   const text = JSON.stringify(withSortedKeys({ metadata, spec: { ...taskSpec, priorityClassName } }));
   return createHash('sha256').update(text).digest('hex').slice(0, 10);

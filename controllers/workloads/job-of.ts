@@ -7,10 +7,16 @@
  */
 import { createHash } from 'node:crypto';
 import { maxJobNameLength } from '../../api/kinds/jobs/job-labels.ts';
-import { followAnnotation, workloadAnnotation } from '../../api/kinds/names.ts';
+import { followAnnotation, podAnnotation, workloadAnnotation } from '../../api/kinds/names.ts';
+import { defaultPodSpec } from '../../api/kinds/pods/pod-defaults.ts';
 import { annotatedWorkload, workloadAnnotationValue } from '../../api/kinds/pods/pod-owner.ts';
+import { asTaskSpec, podOnlyFieldsOf } from '../../api/kinds/pods/pod-spec.ts';
 import { withUnsupportedFieldGates } from '../../api/kinds/pods/unsupported-fields.ts';
 import type { Job } from '../../api/kinds/resources.ts';
+import {
+  reclaimedResourcesAnnotation,
+  reclaimedResourcesPolicies,
+} from '../../api/kinds/scheduling/reclaimed-resources.ts';
 import { settingsAnnotation } from '../../api/kinds/tasks/config-pins.ts';
 import type { PodTemplate } from '../../api/kinds/workloads/pod-template.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
@@ -100,28 +106,42 @@ export function asKnownTo<T extends KubeObject>(job: Job | undefined, workload: 
   return isSame ? { ...workload, metadata: { ...workload.metadata, uid: known.uid } } : workload;
 }
 
-/** Converts a pod template to a task template. */
+/**
+ * Converts a pod template to a task template. The fields that tasks do not have are kept in an annotation, from
+ * which the API server restores them when it serves a task as a Pod.
+ */
 export function taskTemplateOf({ metadata, spec }: PodTemplate, haveNetworks: boolean): JobSpec['template'] {
+  // The API server sets the priority of each pod, and ephemeral containers are only ever added to running pods.
   const {
-    securityContext = {},
-    dnsPolicy,
     nodeName,
-    serviceAccount: _,
-    ...rest
+    priority: _priority,
+    ephemeralContainers: _debug,
+    ...podSpec
   } = withUnsupportedFieldGates(spec);
+  defaultPodSpec(podSpec as PodTemplate['spec']);
+  const converted = asTaskSpec(podSpec);
+  const podOnlyFields = podOnlyFieldsOf(podSpec, converted);
   // Strip the annotation that pins tasks to specific ConfigMap and Secret revisions. A pod template must not
   // set this annotation, because nothing checks that the template's author may read those revisions.
-  const { labels = {}, annotations: { [settingsAnnotation]: _pins, ...annotations } = {} } = metadata;
-  const placed = (taskSpec: TaskSpec): TaskSpec =>
-    typeof nodeName === 'string' ? pinnedToNode(nodeName, taskSpec) : taskSpec;
+  const {
+    labels = {},
+    annotations: { [settingsAnnotation]: _pins, [podAnnotation]: _fields, ...annotations } = {},
+  } = metadata;
+  const lentRoom = reclaimedResourcesPolicies.find(
+    (policy) => policy === annotations[reclaimedResourcesAnnotation],
+  );
+  const taskSpec = {
+    ...(haveNetworks ? { hostNetwork: false } : {}),
+    serviceAccountName: 'default',
+    ...converted,
+    ...(lentRoom ? { lentRoom } : {}),
+  } as TaskSpec;
   return {
-    metadata: { labels, annotations },
-    spec: placed({
-      ...(haveNetworks ? { hostNetwork: false } : {}),
-      serviceAccountName: 'default',
-      ...rest,
-      ...(Object.keys(securityContext).length > 0 ? { securityContext } : {}),
-      ...(dnsPolicy === 'ClusterFirst' ? {} : { dnsPolicy }),
-    } as TaskSpec),
+    metadata: {
+      labels,
+      annotations:
+        podOnlyFields === undefined ? annotations : { ...annotations, [podAnnotation]: podOnlyFields },
+    },
+    spec: typeof nodeName === 'string' ? pinnedToNode(nodeName, taskSpec) : taskSpec,
   } as JobSpec['template'];
 }

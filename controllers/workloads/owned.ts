@@ -9,8 +9,8 @@ import { ignoringChanges, isApiRejection } from '../ignoring-changes.ts';
 import { jobNamesOf } from './job-of.ts';
 import type { Events } from './owner-events.ts';
 
-/** Ignore Pod fields that tasks do not support, instead of rejecting the write. */
-const parameters = { fieldValidation: 'Ignore' } as const;
+/** Fail if the API server does not know a field, so that no pod runs without a part of its template. */
+const parameters = { fieldValidation: 'Strict' } as const;
 
 /**
  * Creates or updates the workload's Gantry Job. If the API server refuses the job, records a FailedCreate

@@ -2,11 +2,12 @@
  * Builds the container's environment. Later sources override earlier ones: the image, Service variables, the
  * task's identity and node, and finally the container's `envFrom` and `env`.
  */
-import { taskHostName } from '../../api/kinds/tasks/task-address.ts';
+
 import { listeningPort } from '../../api/kinds/tasks/task-request.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import type { EnvVariable } from '../../api/kinds/tasks/task-volumes.ts';
 import { messageOf } from '../../lib/errors.ts';
+import { containerHostName } from '../dns/container-host-name.ts';
 import { executorVariables } from '../executors/executor-environment.ts';
 import type { NodeFacts } from '../node/node-facts.ts';
 import type { TaskRecord } from '../task/task-record.ts';
@@ -108,7 +109,7 @@ export function ownVariables(
   const { metadata, spec } = task;
   const first = ports[0];
   return {
-    HOSTNAME: taskHostName(task),
+    HOSTNAME: containerHostName(task),
     GANTRY_TASK_NAME: metadata.name,
     GANTRY_TASK_NAMESPACE: metadata.namespace ?? '',
     GANTRY_TASK_UID: metadata.uid ?? '',

@@ -5,6 +5,7 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { taskHostName } from '../../api/kinds/tasks/task-address.ts';
+import { containerHostName, hostNameProblem } from '../dns/container-host-name.ts';
 import { hostsFile } from '../dns/hosts-file.ts';
 import { parseResolvConf, type ResolvConf, resolvConfText, taskResolvConf } from '../dns/resolv-conf.ts';
 import { kubernetesZone } from '../dns/zone.ts';
@@ -15,6 +16,8 @@ import { isPlainProcess, type Start, type StartHook } from './hook.ts';
 export const namesHook: StartHook = async (start) => {
   if (isPlainProcess(start)) return undefined;
   const { node, record, spec, cid } = start;
+  const problem = hostNameProblem(record.task);
+  if (problem !== undefined) return { reason: 'CreateContainerConfigError', message: problem };
   // Give each container its own copy of /etc/hosts, /etc/hostname and /etc/resolv.conf. If containers shared
   // a file, starting one container could replace the file while another container was about to mount it.
   const directory = join(containerDirectory(taskDirectory(node, record.uid), cid), 'names');
@@ -50,10 +53,10 @@ function filesOf({ node, record }: Pick<Start, 'node' | 'record'>): Record<strin
   const facts = { namespace, resolution, node: nodeResolvConf(hostNetwork) };
   return {
     'resolv.conf': resolvConfText(taskResolvConf(spec, facts)),
-    hostname: `${hostname}\n`,
+    hostname: `${containerHostName(record.task)}\n`,
     hosts: hostsFile({
       addresses: allAddresses(record.address === undefined ? node : record),
-      names,
+      names: spec.hostnameOverride === undefined ? names : [spec.hostnameOverride],
       nodeHosts,
       ...(spec.hostAliases ? { hostAliases: spec.hostAliases } : {}),
     }),

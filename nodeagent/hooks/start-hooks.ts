@@ -6,8 +6,9 @@
  * Invariant: a hook may be interrupted at any point and run again. Anything that a hook creates is cleaned up
  * by the task runner or the runtime driver.
  */
-import { taskHostName } from '../../api/kinds/tasks/task-address.ts';
+
 import { messageOf } from '../../lib/errors.ts';
+import { containerHostName } from '../dns/container-host-name.ts';
 import type { ContainerSpec } from '../runtime/runtime.ts';
 import { argumentsHook } from './arguments.ts';
 import { cgroupHook } from './cgroup.ts';
@@ -74,7 +75,7 @@ export async function prepare(start: Start): Promise<{ spec: ContainerSpec } | {
     if (refusal) return { refusal };
   }
   const { cid, root, record, container, spec } = start;
-  const hostname = taskHostName(record.task);
+  const hostname = containerHostName(record.task);
   const readOnlyRoot = container.securityContext?.readOnlyRootFilesystem ?? false;
   return { spec: { mounts: [], ...spec, cid, root, hostname, readOnlyRoot } as ContainerSpec };
 }

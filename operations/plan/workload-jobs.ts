@@ -1,6 +1,6 @@
 /** Predicts the Gantry Jobs that the controllers would create for a manifest's Kubernetes workloads. */
 import { isDeepStrictEqual } from 'node:util';
-import { workloadAnnotation } from '../../api/kinds/names.ts';
+import { podAnnotation, workloadAnnotation } from '../../api/kinds/names.ts';
 import { BatchJob, Job, type Node, StatefulSet } from '../../api/kinds/resources.ts';
 import type { PodTemplate } from '../../api/kinds/workloads/pod-template.ts';
 import { controllerOf, type KubeObject } from '../../api/meta/object-meta.ts';
@@ -64,6 +64,10 @@ function changed(known: Job, { spec }: Job): Job {
 
 function unversioned({ metadata, spec }: Job['spec']['template']): unknown {
   const { [podHashLabel]: _hash, [revisionLabel]: _revision, ...labels } = metadata.labels ?? {};
-  const { [workloadAnnotation]: _version, ...annotations } = metadata.annotations ?? {};
+  const {
+    [workloadAnnotation]: _version,
+    [podAnnotation]: _fields,
+    ...annotations
+  } = metadata.annotations ?? {};
   return { labels, annotations, spec };
 }

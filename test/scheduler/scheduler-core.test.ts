@@ -215,6 +215,15 @@ describe('a preemptor', () => {
     expect(displaced(play)).toEqual([['p', 'scrap']]);
   });
 
+  it('does not preempt if its own preemptionPolicy is Never', () => {
+    const play = new Play('n1');
+    play.add('scrap', { ...cpu('2'), nodeName: 'n1' });
+    play.add('patient', { ...important('1'), preemptionPolicy: 'Never' });
+    expect(displaced(play)).toEqual([]);
+    play.add('p', important('1'));
+    expect(displaced(play)).toEqual([['p', 'scrap']]);
+  });
+
   it("preempts a victim itself after another preemptor's eviction of it failed", () => {
     const play = new Play('n1');
     play.add('scrap', { ...cpu('2'), nodeName: 'n1' });

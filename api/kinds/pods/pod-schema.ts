@@ -14,7 +14,7 @@ import {
   taskSpecShape,
   taskStatusShape,
 } from '../tasks/task-schema.ts';
-import { unsupportedVolumeTypes } from '../tasks/unsupported-volumes.ts';
+import { taskOnlyFields, unsupportedPodVolumeTypes } from './pod-spec.ts';
 
 export interface Pod extends KubeObject {
   spec: Omit<TaskSpec, 'job' | 'index' | 'attempt' | 'runPolicy'> & {
@@ -82,7 +82,7 @@ const securityFields: Record<string, Schema> = {
   runAsUser: count('The UID to run the container processes as.'),
   runAsGroup: count('The GID to run the container processes as.'),
   runAsNonRoot: flag('If true, a container that would run as root fails to start.'),
-  seLinuxOptions: open('The SELinux context for the containers.'),
+  seLinuxOptions: open('The SELinux context for the containers. Has no effect.'),
   seccompProfile: closed(
     'The seccomp profile, which restricts the system calls that the containers may make.',
     {
@@ -90,10 +90,13 @@ const securityFields: Record<string, Schema> = {
       localhostProfile: text('The profile on the node to use if type is Localhost.'),
     },
   ),
-  appArmorProfile: closed('The AppArmor profile. Localhost profiles are not supported.', {
-    type: text('The type of profile: RuntimeDefault, Unconfined or Localhost.'),
-    localhostProfile: text('The profile on the node to use if type is Localhost.'),
-  }),
+  appArmorProfile: closed(
+    'The AppArmor profile. RuntimeDefault has no effect, and Localhost is not supported.',
+    {
+      type: text('The type of profile: RuntimeDefault, Unconfined or Localhost.'),
+      localhostProfile: text('The profile on the node to use if type is Localhost.'),
+    },
+  ),
   windowsOptions: open('Windows-specific settings. Not supported, because all nodes run Linux.'),
 };
 
@@ -158,8 +161,6 @@ const container = closed('A container in the pod.', {
   ),
 });
 
-/** The Pod volume types that Gantry's nodes do not support. */
-export const unsupportedPodVolumeTypes = [...unsupportedVolumeTypes, 'ephemeral', 'gitRepo', 'image'];
 const openSources = (sources: readonly string[]): Record<string, Schema> =>
   Object.fromEntries(
     sources.map((source) => [
@@ -202,21 +203,12 @@ const spec = closed('The containers to run, and the constraints on where to run 
     supplementalGroupsPolicy: text(
       "Whether processes also get the groups that their user belongs to in the image's /etc/group.",
     ),
-    seLinuxChangePolicy: text('How SELinux labels are applied to volumes.'),
+    seLinuxChangePolicy: text('How SELinux labels are applied to volumes. Has no effect.'),
   }),
   serviceAccount: text('A deprecated alias for serviceAccountName.'),
   hostNetwork: emptyWhenAbsent(flag("If true, the containers use the node's network namespace.")),
   hostUsers: flag("Whether the containers use the node's user namespace."),
-  hostnameOverride: text(
-    'Accepted for compatibility with Kubernetes, but has no effect. To set the hostname of the pod, use spec.hostname.',
-  ),
   shareProcessNamespace: flag('If true, the containers share one PID namespace.'),
-  setHostnameAsFQDN: flag(
-    "Accepted for compatibility with Kubernetes, but has no effect. In Kubernetes, it sets the pod's hostname to its fully qualified domain name.",
-  ),
-  preemptionPolicy: text(
-    'Whether the pod may preempt pods of lower priority. Has no effect; the PriorityClass determines the policy.',
-  ),
   runtimeClassName: text(
     'The RuntimeClass of the pod. Not supported: a pod that sets this field gets a scheduling gate and stays Pending.',
   ),
@@ -257,27 +249,6 @@ const status = closed('The most recently observed state of the pod, as reported 
   resourceClaimStatuses: listOf(open('The status of a ResourceClaim.'), 'name'),
 });
 
-/**
- * The Task spec fields that a Pod does not have, such as the task's position in its job and its allocated
- * devices.
- */
-export const taskOnlyFields = [
-  'job',
-  'index',
-  'attempt',
-  'gang',
-  'devices',
-  'claimPaths',
-  'lent',
-  'lentRoom',
-  'runPolicy',
-  'offline',
-  'executor',
-  'executorOf',
-  'reservation',
-  'unit',
-] as const;
-
 export const podSchema: TSchema = objectShape(
   names.Pod,
   {
@@ -290,9 +261,6 @@ export const podSchema: TSchema = objectShape(
   },
   'A task, presented as a Kubernetes Pod. The Pod and the task are the same object.',
 );
-
-/** The Task spec schema, used to determine which Pod fields a task can store. */
-export const taskSpecSchema: Schema = taskSpecShape as unknown as Schema;
 
 /**
  * Builds the schema of a Pod field from the schema of the same field in a Task (`known`) and the extras that

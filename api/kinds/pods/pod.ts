@@ -7,6 +7,7 @@ import type { Cause } from '../../meta/api-error.ts';
 import { defineKind, type KindDefinition } from '../define-kind.ts';
 import { names } from '../names.ts';
 import { rateWarnings } from '../tasks/bandwidth.ts';
+import { gatedPlacementCauses, withoutGatedPlacement } from '../tasks/gated-placement.ts';
 import { withoutHostAccess } from '../tasks/host-access.ts';
 import { type Task, type TaskSpec, taskKind } from '../tasks/task.ts';
 import { taskAddress } from '../tasks/task-address.ts';
@@ -17,7 +18,8 @@ import { specWarnings } from '../tasks/task-warnings.ts';
 import { podColumns } from './pod-columns.ts';
 import { defaultPodSpec } from './pod-defaults.ts';
 import { type Pod, podSchema } from './pod-schema.ts';
-import { asTaskSpec, podView, withoutPodViewDefaults, withPodViewDefaults } from './pod-view.ts';
+import { asTaskSpec } from './pod-spec.ts';
+import { podView, withoutPodViewDefaults, withPodViewDefaults } from './pod-view.ts';
 import { fieldsWithoutEffect, forbiddenFieldCauses } from './unsupported-fields.ts';
 
 /** The cast is safe because the Task strategy reads only fields that are the same in a Task and a Pod. */
@@ -52,19 +54,28 @@ export const podKind = defineKind<Pod>({
       if (old) pod.spec = withPodViewDefaults(withoutPodViewDefaults(pod.spec)) as Pod['spec'];
     },
     validate: validatePod,
-    warnings: ({ metadata, spec }) => {
-      const taskSpec = asNetworkedSpec(spec);
-      return [
-        ...specWarnings(taskSpec, 'spec'),
-        ...rateWarnings(metadata.annotations, 'metadata', taskSpec),
-        ...fieldsWithoutEffect(spec),
-      ];
-    },
+    warnings: (pod) => podWarnings(pod, ''),
   },
 });
 
-function fixedPodSpec(spec: Pod['spec']): unknown {
-  return immutableSpec(withoutPodViewDefaults(spec));
+/**
+ * Returns the API warnings for a Pod or a pod template. `prefix` is the field path of a template with a
+ * trailing dot, such as `spec.template.`, and is empty for a Pod.
+ */
+export function podWarnings(
+  { metadata, spec }: { metadata: Partial<Pod['metadata']>; spec: Pod['spec'] },
+  prefix: string,
+): string[] {
+  const taskSpec = asNetworkedSpec(spec);
+  return [
+    ...specWarnings(taskSpec, `${prefix}spec`),
+    ...rateWarnings(metadata.annotations, `${prefix}metadata`, taskSpec),
+    ...fieldsWithoutEffect(spec, `${prefix}spec`),
+  ];
+}
+
+function fixedPodSpec(spec: Pod['spec'], old: Pod['spec']): unknown {
+  return immutableSpec(withoutGatedPlacement(withoutPodViewDefaults(spec), old));
 }
 
 /**
@@ -76,13 +87,13 @@ function asNetworkedSpec(spec: Pod['spec']): TaskSpec {
 }
 
 function validatePod({ metadata, spec }: Pod, old?: Pod): Cause[] {
-  const refused = forbiddenFieldCauses(spec);
+  const refused = forbiddenFieldCauses(spec, 'spec');
   if (refused.length > 0) return refused;
   const taskSpec = asNetworkedSpec(spec);
   // The host access fields of a stored Pod cannot change, and may be invalid if they are not in effect.
   const checked = metadata.uid === undefined ? taskSpec : withoutHostAccess(taskSpec);
   const causes = [...validateTemplateSpec(checked, 'spec'), ...validateEphemeral(taskSpec)];
-  if (old && !isDeepStrictEqual(fixedPodSpec(spec), fixedPodSpec(old.spec))) {
+  if (old && !isDeepStrictEqual(fixedPodSpec(spec, old.spec), fixedPodSpec(old.spec, old.spec))) {
     causes.push({
       field: 'spec',
       message:
@@ -90,5 +101,7 @@ function validatePod({ metadata, spec }: Pod, old?: Pod): Cause[] {
       reason: 'FieldValueForbidden',
     });
   }
-  return old ? [...causes, ...addedGateCauses(spec, old.spec)] : causes;
+  return old
+    ? [...causes, ...addedGateCauses(spec, old.spec), ...gatedPlacementCauses(spec, old.spec)]
+    : causes;
 }

@@ -5,8 +5,12 @@
  * - If the pod can run without the field, the field is ignored with a warning.
  * - If the pod needs the field, the user gets a warning and the pod waits behind a scheduling gate named
  *   after the field.
- * - If the field would give the pod more access to its node, the request is rejected.
+ * - If the field is invalid in Gantry, or would give the pod more access to its node, the request is rejected.
+ *
+ * The same rules apply to a Pod and to the pod template of a workload. Every Pod field that a task does not
+ * have needs a rule here, except for volume types (see pod-spec.ts).
  */
+import { isJsonObject } from '../../../lib/json.ts';
 import type { Cause } from '../../meta/api-error.ts';
 import { forbidden } from '../causes.ts';
 import { serviceSigner } from '../tasks/service-identity.ts';
@@ -27,18 +31,19 @@ interface Rule {
    * `false` and empty values count as harmless.
    */
   unless?: (value: unknown) => boolean;
+  /** True if tasks have the field too, and only some of its values are unsupported. */
+  inTasks?: true;
 }
 
 const isLinux = (value: unknown): boolean => (value as Json)['name'] === 'linux';
-const isBuiltInProfile = (value: unknown): boolean => (value as Json)['type'] !== 'Localhost';
+const isNotOfType =
+  (type: string) =>
+  (value: unknown): boolean =>
+    (value as Json)['type'] !== type;
+const noSeLinux = 'Gantry does not apply SELinux labels';
+const noResourceClaims = 'dynamic resource allocation is not supported';
 
 const podRules: readonly Rule[] = [
-  {
-    field: 'setHostnameAsFQDN',
-    because: "using the pod's fully qualified domain name as its hostname is not supported",
-    pod: 'runs',
-  },
-  { field: 'hostnameOverride', because: 'use spec.hostname instead', pod: 'runs' },
   {
     field: 'runtimeClassName',
     because: 'RuntimeClasses are not supported, because each node has a single runtime',
@@ -53,22 +58,24 @@ const podRules: readonly Rule[] = [
     because: 'pod-level resources are not supported; set resources on the containers',
     pod: 'runs',
   },
-  { field: 'resourceClaims', because: 'dynamic resource allocation is not supported' },
+  { field: 'resourceClaims', because: noResourceClaims },
   { field: 'os', because: 'only Linux nodes are supported', unless: isLinux },
-  {
-    field: 'preemptionPolicy',
-    because: 'only the PriorityClass determines the preemption policy',
-    unless: (value) => value === 'PreemptLowerPriority',
-    pod: 'runs',
-  },
 ];
 
 const securityRules: readonly Rule[] = [
   {
     field: 'appArmorProfile',
     because: 'Localhost AppArmor profiles are not supported',
-    unless: isBuiltInProfile,
+    unless: isNotOfType('Localhost'),
   },
+  {
+    field: 'appArmorProfile',
+    because: 'Gantry does not apply AppArmor profiles',
+    unless: isNotOfType('RuntimeDefault'),
+    pod: 'runs',
+  },
+  { field: 'seLinuxOptions', because: noSeLinux, pod: 'runs' },
+  { field: 'seLinuxChangePolicy', because: noSeLinux, pod: 'runs' },
   { field: 'windowsOptions', because: 'only Linux nodes are supported' },
 ];
 
@@ -76,6 +83,7 @@ const containerRules: readonly Rule[] = [
   { field: 'volumeDevices', because: 'raw block volumes are not supported' },
   { field: 'restartPolicyRules', because: 'per-container restart rules are not supported', pod: 'runs' },
 ];
+const resourceRules: readonly Rule[] = [{ field: 'claims', because: noResourceClaims, pod: 'runs' }];
 const mainContainerRules: readonly Rule[] = [
   {
     field: 'restartPolicy',
@@ -89,12 +97,42 @@ const variableRules: readonly Rule[] = [
 ];
 const isOwnSigner = (value: unknown): boolean => (value as Json)['signerName'] === serviceSigner;
 const projectedRules: readonly Rule[] = [
-  { field: 'podCertificate', because: `the only supported signer is ${serviceSigner}`, unless: isOwnSigner },
+  {
+    field: 'podCertificate',
+    because: `the only supported signer is ${serviceSigner}`,
+    unless: isOwnSigner,
+    inTasks: true,
+  },
   {
     field: 'clusterTrustBundle',
     because: `the only supported signer is ${serviceSigner}`,
     unless: (value) => (value as Json)['optional'] === true || isOwnSigner(value),
+    inTasks: true,
   },
+];
+const noBundleObjects = 'ClusterTrustBundle objects are not supported; select the bundle by signerName only';
+const trustBundleRules: readonly Rule[] = [
+  { field: 'name', because: noBundleObjects, pod: 'runs' },
+  { field: 'labelSelector', because: noBundleObjects, pod: 'runs' },
+];
+const certificateRules: readonly Rule[] = [
+  { field: 'userAnnotations', because: `the signer ${serviceSigner} takes no annotations`, pod: 'runs' },
+];
+
+const inContainers = (path: string): string[] =>
+  ['containers', 'initContainers', 'ephemeralContainers'].map((list) => `${list}[]${path}`);
+
+/** The objects within a pod spec to which each list of rules applies. `[]` stands for each item of a list. */
+const rulesByPlace: readonly [places: string[], rules: readonly Rule[]][] = [
+  [[''], podRules],
+  [['securityContext', ...inContainers('.securityContext')], securityRules],
+  [['volumes[].projected.sources[]'], projectedRules],
+  [['volumes[].projected.sources[].clusterTrustBundle'], trustBundleRules],
+  [['volumes[].projected.sources[].podCertificate'], certificateRules],
+  [['containers[]', 'ephemeralContainers[]'], mainContainerRules],
+  [inContainers(''), containerRules],
+  [inContainers('.resources'), resourceRules],
+  [inContainers('.env[].valueFrom'), variableRules],
 ];
 
 /** An unsupported field that a spec uses, with its field path. */
@@ -104,21 +142,21 @@ interface UnsupportedField extends Rule {
 
 /**
  * Returns a Forbidden cause for each unsupported field that must be rejected. Returns an empty list if the
- * spec is acceptable.
+ * spec is acceptable. `specPath` is the field path of the spec in its object.
  */
-export function forbiddenFieldCauses(spec: Json): Cause[] {
-  return unsupportedFields(spec).flatMap(({ path, because, pod }) =>
+export function forbiddenFieldCauses(spec: Json, specPath: string): Cause[] {
+  return unsupportedFields(spec, specPath).flatMap(({ path, because, pod }) =>
     pod === 'refused' ? [forbidden(path, because)] : [],
   );
 }
 
 /** Returns an API warning for each unsupported field that is accepted but has no effect. */
-export function fieldsWithoutEffect(spec: Json): string[] {
-  return unsupportedFields(spec).flatMap((found) => {
+export function fieldsWithoutEffect(spec: Json, specPath: string): string[] {
+  return unsupportedFields(spec, specPath).flatMap((found) => {
     const { path, because, pod } = found;
     if (pod === 'refused') return [];
     const end =
-      pod === 'runs'
+      pod === 'runs' || path.includes('.ephemeralContainers[')
         ? ''
         : `; the pod will not be scheduled until you remove its scheduling gate ${gateOf(found)}`;
     return [`${path}: has no effect: ${because}${end}`];
@@ -134,60 +172,58 @@ const gateOf = ({ field }: Rule): string => `unsupported.gantry.dev/${field}`;
  */
 export function withUnsupportedFieldGates<T extends { schedulingGates?: { name: string }[] }>(spec: T): T {
   const { schedulingGates = [] } = spec;
-  const missing = unsupportedFields(spec).flatMap((found) =>
+  const missing = unsupportedFields(spec, 'spec').flatMap((found) =>
     found.pod === undefined ? [gateOf(found)] : [],
   );
   const gates = new Set([...schedulingGates.map(({ name }) => name), ...missing]);
   return missing.length === 0 ? spec : { ...spec, schedulingGates: [...gates].map((name) => ({ name })) };
 }
 
-function unsupportedFields(spec: Json): UnsupportedField[] {
-  return [
-    ...find(spec, podRules, 'spec'),
-    ...find(spec['securityContext'], securityRules, 'spec.securityContext'),
-    ...inList(spec['volumes'], 'spec.volumes', foundInVolume),
-    ...['containers', 'ephemeralContainers'].flatMap((field) =>
-      inList(spec[field], `spec.${field}`, (container, path) => find(container, mainContainerRules, path)),
-    ),
-    ...['containers', 'initContainers', 'ephemeralContainers'].flatMap((field) =>
-      inList(spec[field], `spec.${field}`, (container, path) => foundInContainer(container, path)),
-    ),
-  ];
+/** Returns a copy of the pod spec without the fields that tasks do not have, whatever their values. */
+export function withoutUnsupportedFields(spec: Json): Json {
+  const copy = structuredClone(spec);
+  // Keep a variable whose only source is unsupported, but without a source, so that it remains valid.
+  for (const { owner } of inContainers('.env[]').flatMap((place) => ownersAt(copy, place, 'spec')))
+    if (Object.keys(owner['valueFrom'] ?? {}).join() === 'fileKeyRef') delete owner['valueFrom'];
+  for (const { owner, rule } of applicableRules(copy, 'spec')) if (!rule.inTasks) delete owner[rule.field];
+  return copy;
 }
 
-function foundInVolume(volume: Json, path: string): UnsupportedField[] {
-  const { sources } = (volume['projected'] ?? {}) as Json;
-  return inList(sources, `${path}.projected.sources`, (source, at) => find(source, projectedRules, at));
-}
-
-function foundInContainer(container: Json, path: string): UnsupportedField[] {
-  return [
-    ...find(container, containerRules, path),
-    ...find(container['securityContext'], securityRules, `${path}.securityContext`),
-    ...inList(container['env'], `${path}.env`, ({ valueFrom }, at) =>
-      find(valueFrom, variableRules, `${at}.valueFrom`),
-    ),
-  ];
-}
-
-function find(owner: unknown, rules: readonly Rule[], path: string): UnsupportedField[] {
-  if (typeof owner !== 'object' || owner === null) return [];
-  return rules.flatMap((rule): UnsupportedField[] => {
-    const value = (owner as Json)[rule.field];
+function unsupportedFields(spec: Json, specPath: string): UnsupportedField[] {
+  return applicableRules(spec, specPath).flatMap(({ owner, path, rule }): UnsupportedField[] => {
+    const value = owner[rule.field];
     if (isEmpty(value) || (rule.unless ? rule.unless(value) : value === false)) return [];
     return [{ ...rule, path: `${path}.${rule.field}` }];
   });
 }
 
+/** An object within a pod spec, with its field path. */
+interface Owner {
+  owner: Json;
+  path: string;
+}
+
+function applicableRules(spec: Json, specPath: string): (Owner & { rule: Rule })[] {
+  return rulesByPlace.flatMap(([places, rules]) =>
+    places
+      .flatMap((place) => ownersAt(spec, place, specPath))
+      .flatMap((found) => rules.map((rule) => ({ ...found, rule }))),
+  );
+}
+
+/** Returns the objects at a place such as `containers[].resources`. `path` is the field path of `value`. */
+function ownersAt(value: unknown, place: string, path: string): Owner[] {
+  if (!isJsonObject(value)) return [];
+  if (place === '') return [{ owner: value, path }];
+  const [step = '', ...rest] = place.split('.');
+  const field = step.replace('[]', '');
+  const member = value[field];
+  return Array.isArray(member)
+    ? member.flatMap((item, index) => ownersAt(item, rest.join('.'), `${path}.${field}[${index}]`))
+    : ownersAt(member, rest.join('.'), `${path}.${field}`);
+}
+
 function isEmpty(value: unknown): boolean {
   if (value === undefined || value === null || value === '') return true;
   return typeof value === 'object' && Object.keys(value).length === 0;
-}
-
-function inList(
-  list: unknown,
-  path: string,
-  findIn: (item: Json, path: string) => UnsupportedField[],
-): UnsupportedField[] {
-  return Array.isArray(list) ? list.flatMap((item: Json, index) => findIn(item, `${path}[${index}]`)) : [];
 }

@@ -1,6 +1,6 @@
 /**
  * Rules for updating an existing task. Only container images, tolerations and `activeDeadlineSeconds` may
- * change, and scheduling gates may be removed.
+ * change, and scheduling gates may be removed. gated-placement.ts has further rules for gated tasks.
  */
 import { conditionOf, isConditionTrue } from '../../meta/conditions.ts';
 import type { Container } from './task-container.ts';

@@ -244,7 +244,10 @@ function portCauses({ ports = [] }: Container, path: string): Cause[] {
   });
 }
 
-function validateResources({ resources: { requests = {}, limits = {} } }: Container, path: string): Cause[] {
+export function validateResources(
+  { resources: { requests = {}, limits = {} } }: Container,
+  path: string,
+): Cause[] {
   // Do not validate a request that equals its limit, because the request may be a default that was copied
   // from the limit. An invalid value is then reported only once, for the limit.
   const ownRequests = Object.entries(requests).filter(([name, amount]) => limits[name] !== amount);
@@ -285,7 +288,7 @@ function amountCauses(amounts: [string, string][], part: 'requests' | 'limits', 
  */
 const hugePages = /^hugepages-\d+[KMG]i$/;
 
-function resourceNameError(name: string, part: 'requests' | 'limits'): string | undefined {
+export function resourceNameError(name: string, part: 'requests' | 'limits'): string | undefined {
   if (['cpu', 'memory', 'ephemeral-storage'].includes(name) || hugePages.test(name)) return undefined;
   if (name === 'pids')
     return part === 'limits' ? undefined : 'pids can be set only as a limit, not as a request';

@@ -6,10 +6,11 @@ import type { Static } from 'typebox';
 import { isIpAddress } from '../../../lib/ip-address.ts';
 import type { Cause } from '../../meta/api-error.ts';
 import { dnsLabelError, dnsSubdomainError } from '../../meta/names.ts';
-import { choice, closedObject, list, oneOf, optional, text } from '../shapes.ts';
+import { choice, closedObject, flag, list, oneOf, optional, text } from '../shapes.ts';
 
 const ip = (address: string): boolean => isIpAddress(address, 4) || isIpAddress(address, 6);
 
+const maxOverrideLength = 64;
 const maxSearches = 32;
 const maxSearchLength = 2048;
 
@@ -52,6 +53,16 @@ export const taskNameFields = {
       "The name of a headless Service. If set, the task's fully qualified hostname is <hostname>.<subdomain>.<namespace>.svc.cluster.local.",
     ),
   ),
+  setHostnameAsFQDN: optional(
+    flag(
+      'If true and subdomain is set, the hostname inside the containers is the fully qualified hostname, which must have at most 64 characters.',
+    ),
+  ),
+  hostnameOverride: optional(
+    text(
+      'The hostname inside the containers, with at most 64 characters. Unlike hostname, it may contain dots and does not affect DNS records.',
+    ),
+  ),
   hostAliases: optional(
     list(hostAliasShape, "Additional entries for the task's /etc/hosts file.", { mapKeys: ['ip'] }),
   ),
@@ -75,6 +86,9 @@ export type HostAlias = Static<typeof hostAliasShape>;
 interface TaskNames {
   hostname?: string;
   subdomain?: string;
+  setHostnameAsFQDN?: boolean;
+  hostnameOverride?: string;
+  hostNetwork?: boolean;
   hostAliases?: HostAlias[];
   dnsPolicy?: string;
   dnsConfig?: DnsConfig;
@@ -85,6 +99,7 @@ export function validateTaskNames(spec: TaskNames, path: string): Cause[] {
   return [
     ...problemAt(`${path}.hostname`, hostname && dnsLabelError(hostname)),
     ...problemAt(`${path}.subdomain`, subdomain && dnsLabelError(subdomain)),
+    ...problemAt(`${path}.hostnameOverride`, overrideError(spec)),
     ...hostAliases.flatMap((alias, index) => validateAlias(alias, `${path}.hostAliases[${index}]`)),
     ...(dnsPolicy === 'None' && !dnsConfig.nameservers?.length
       ? problemAt(
@@ -94,6 +109,14 @@ export function validateTaskNames(spec: TaskNames, path: string): Cause[] {
       : []),
     ...validateDnsConfig(dnsConfig, `${path}.dnsConfig`),
   ];
+}
+
+function overrideError({ hostnameOverride, setHostnameAsFQDN, hostNetwork }: TaskNames): string | undefined {
+  if (hostnameOverride === undefined) return undefined;
+  if (setHostnameAsFQDN) return 'may not be specified when setHostnameAsFQDN is true';
+  if (hostNetwork) return 'may not be specified when hostNetwork is true';
+  if (hostnameOverride.length > maxOverrideLength) return `must have at most ${maxOverrideLength} characters`;
+  return dnsSubdomainError(hostnameOverride);
 }
 
 function validateAlias({ ip: address, hostnames = [] }: HostAlias, path: string): Cause[] {

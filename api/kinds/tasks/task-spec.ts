@@ -176,6 +176,12 @@ export const templateSpecFields = {
   priorityClassName: optional(
     text('The PriorityClass of the task: monitoring, production, batch, best-effort or a custom class.'),
   ),
+  preemptionPolicy: optional(
+    oneOf(
+      ['PreemptLowerPriority', 'Never'],
+      'If Never, the task preempts no other task. A task whose PriorityClass has the policy Never does not either.',
+    ),
+  ),
   lentRoom: optional(
     oneOf(
       ['Allowed', 'Never'],

@@ -11,6 +11,7 @@ import { isConditionTrue } from '../../meta/conditions.ts';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
 import { names, podAnnotation } from '../names.ts';
 import { rateWarnings } from './bandwidth.ts';
+import { gatedPlacementCauses, withoutGatedPlacement } from './gated-placement.ts';
 import {
   commonSpec,
   immutableSpec,
@@ -119,7 +120,7 @@ export const taskKind = defineKind<Task>({
 
 /**
  * Preserves the annotation that stores the Pod fields that a Task does not have. Only a write through the Pod
- * API may set or remove this annotation. A write through the Task API leaves it unchanged.
+ * API may change this annotation. It is stripped from a new task, and admission restores it if it is valid.
  */
 function preservePodAnnotation({ metadata }: Task, old: Task | undefined): void {
   const own = old?.metadata.annotations?.[podAnnotation];
@@ -181,7 +182,7 @@ function validateTask(task: Task, old?: Task): Cause[] {
     ...templateCauses.get(commonSpec(spec), () => validateTemplateSpec(spec, 'spec')),
     ...validateEphemeral(spec),
   ];
-  if (old && !isDeepStrictEqual(immutableSpec(spec), immutableSpec(old.spec))) {
+  if (old && !isDeepStrictEqual(fixedSpec(spec, old.spec), fixedSpec(old.spec, old.spec))) {
     causes.push({
       field: 'spec',
       message:
@@ -189,7 +190,13 @@ function validateTask(task: Task, old?: Task): Cause[] {
       reason: 'FieldValueForbidden',
     });
   }
-  return old ? [...causes, ...addedGateCauses(spec, old.spec)] : causes;
+  return old
+    ? [...causes, ...addedGateCauses(spec, old.spec), ...gatedPlacementCauses(spec, old.spec)]
+    : causes;
+}
+
+function fixedSpec(spec: TaskSpec, old: TaskSpec): unknown {
+  return immutableSpec(withoutGatedPlacement(spec, old));
 }
 
 function phaseTransitionCauses(next: TaskPhase, previous: TaskPhase): Cause[] {

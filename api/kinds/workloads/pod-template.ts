@@ -7,7 +7,7 @@ import { withClaims } from '../jobs/claim-names.ts';
 import type { Identity } from '../jobs/stable-identity.ts';
 import { defaultPodSpec } from '../pods/pod-defaults.ts';
 import { type Pod, podSchema } from '../pods/pod-schema.ts';
-import { asTaskSpec } from '../pods/pod-view.ts';
+import { asTaskSpec } from '../pods/pod-spec.ts';
 import { validateSelector } from '../selector-rules.ts';
 import { closedObject, labelSelectorShape, objectMetaShape, withDefault } from '../shapes.ts';
 import { withoutHostAccess } from '../tasks/host-access.ts';
@@ -72,18 +72,30 @@ export function labelCauses(selector: LabelSelector, { metadata: { labels = {} }
  * Validates a template by the rules that apply to the pods created from it. `old` is the stored template. It
  * may have invalid host access fields, which must not block other changes to the workload.
  */
-export function templateCauses(
-  { spec }: { spec: Pick<Identity, 'volumeClaimTemplates'> & { template: PodTemplate } },
-  old?: PodTemplate,
-): Cause[] {
-  const taskSpec = asTaskSpec(spec.template.spec) as TemplateSpec;
+export function templateCauses({ spec }: { spec: ClaimingSpec }, old?: PodTemplate): Cause[] {
+  const taskSpec = taskSpecOf(spec);
   const checked = isDeepStrictEqual(spec.template.spec, old?.spec) ? withoutHostAccess(taskSpec) : taskSpec;
-  return validateTemplateSpec(withClaims(checked, spec), 'spec.template.spec');
+  return validateTemplateSpec(checked, 'spec.template.spec');
+}
+
+export type ClaimingSpec = Pick<Identity, 'volumeClaimTemplates'> & { template: PodTemplate };
+
+/**
+ * Returns the task spec of a workload's pods, for validation. The volumes of the template keep their indexes, so
+ * that errors have the right field path.
+ */
+export function taskSpecOf(spec: ClaimingSpec): TemplateSpec {
+  const taskSpec = asTaskSpec(spec.template.spec) as TemplateSpec;
+  const { volumes: claims = [] } = withClaims<Pick<TemplateSpec, 'volumes'>>({}, spec);
+  const own = (taskSpec.volumes ?? []).map(
+    (volume) => claims.find(({ name }) => name === volume.name) ?? volume,
+  );
+  return { ...taskSpec, volumes: [...new Set([...own, ...claims])] };
 }
 
 /**
- * Validates a template as leniently as Kubernetes does. Features that Gantry nodes do not support are
- * reported later, when a pod is created. An unchanged template is always accepted.
+ * Validates a template as leniently as Kubernetes does. Admission warns about the values for which Gantry
+ * would reject the pods. An unchanged template is always accepted.
  */
 export function podTemplateCauses(workload: Templated, old?: Templated): Cause[] {
   const { template } = workload.spec;

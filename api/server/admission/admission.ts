@@ -29,13 +29,15 @@ import { admitGrants } from './escalation.ts';
 import { admitHostClaims } from './host-claims.ts';
 import { admitImages } from './image-names.ts';
 import { warnOfIngressAnnotations } from './ingress-annotations.ts';
-import { admitLimits } from './limit-ranges.ts';
+import { admitLimits, admitResizeLimits } from './limit-ranges.ts';
 import { admitOwners } from './owner-admission.ts';
 import { admitPinnedRevisions } from './pinned-revisions.ts';
 import { admitPod } from './pod-defaults.ts';
 import { admitSecurity } from './pod-security.ts';
+import { admitPodTemplate } from './pod-templates.ts';
 import { admitPriority } from './priority-use.ts';
 import { admitQueue } from './queue-use.ts';
+import { warnOfResourceNames } from './resource-names.ts';
 import { admitSecretUse } from './secret-use.ts';
 import { populateServiceAccountSecret } from './service-account-secrets.ts';
 import { admitService } from './service-address.ts';
@@ -64,6 +66,8 @@ export function admit(call: Call, object: AnyObject, old?: AnyObject): void {
     admitQueue(call, object, old);
     admitPinnedRevisions(call, object, old);
     admitImages(call, object, old);
+    admitPodTemplate(call, object, old);
+    warnOfResourceNames(call, object, old);
   }
   admitPriority(call, object, old);
   if (kindId(served.kind) === kindId(names.Namespace)) preserveNamespaceFinalizer(call, object, old);
@@ -87,6 +91,7 @@ export function admit(call: Call, object: AnyObject, old?: AnyObject): void {
   admitHostClaims(call, object, old);
   warnOfIngressAnnotations(call, object);
   if (!old && limited.includes(kindId(served.kind))) admitLimits(call, object);
+  if (path.subresource === 'resize') admitResizeLimits(call, object);
   if (path.subresource === undefined && kindId(served.kind) === kindId(names.Service))
     admitService(call, object, old);
   if (old && path.subresource !== 'status')

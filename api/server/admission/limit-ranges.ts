@@ -8,8 +8,10 @@ import { names } from '../../kinds/names.ts';
 import type { LimitRange, LimitRangeItem } from '../../kinds/quotas/limit-range.ts';
 import { withLimitsAsRequests } from '../../kinds/quotas/quota-usage.ts';
 import type { Task } from '../../kinds/tasks/task.ts';
+import { validateResources } from '../../kinds/tasks/task-container.ts';
+import { qosClass } from '../../kinds/tasks/task-qos.ts';
 import { taskRequests } from '../../kinds/tasks/task-request.ts';
-import { ApiError } from '../../meta/api-error.ts';
+import { ApiError, type Cause } from '../../meta/api-error.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import {
   formatAmount,
@@ -21,6 +23,7 @@ import {
 import type { Call } from '../call.ts';
 import { kindId } from '../objects/keys.ts';
 import { qualified } from '../objects/object-lifecycle.ts';
+import { invalidError } from '../schema/field-errors.ts';
 
 const setAnnotation = 'kubernetes.io/limit-ranger';
 
@@ -32,17 +35,68 @@ type Container = Task['spec']['containers'][number];
 
 /**
  * Sets default container requests and limits in place. Throws ApiError Forbidden if the object violates a
- * LimitRange.
+ * LimitRange, and Invalid if the defaults contradict what a container specifies.
  */
-export function admitLimits({ backend, served: { kind } }: Call, object: AnyObject): void {
-  const ranges = backend.cache.kind(names.LimitRange);
-  const { namespace, name } = object.metadata;
-  if (ranges.size === 0 || namespace === undefined) return;
-  const items = [...ranges.list({ namespace })].flatMap(
-    (range) => range.parse<LimitRange>().spec?.limits ?? [],
+export function admitLimits(call: Call, object: AnyObject): void {
+  const { kind } = call.served;
+  if (kindId(kind) !== kindId(names.Task)) {
+    refuse(call, object, claimProblems(object, itemsFor(call, object)));
+    return;
+  }
+  const { causes, problems } = applyLimitRanges(call, object, 'spec');
+  // A placeholder task runs nothing, so no limit can constrain it.
+  if (causes.length > 0 && !isPlaceholder(object)) throw invalidError(kind, object.metadata.name, causes);
+  refuse(call, object, problems);
+}
+
+/** Throws ApiError Forbidden if an in-place resize takes a task outside the range of a LimitRange. */
+export function admitResizeLimits(call: Call, task: AnyObject): void {
+  if (!isPlaceholder(task)) refuse(call, task, podProblems(task, itemsFor(call, task)));
+}
+
+/**
+ * Sets the default requests and limits of a task in place. Returns the fields that the defaults make invalid, and
+ * the ranges that the task violates. `path` is the field path of the task's spec.
+ */
+export function applyLimitRanges(
+  call: Call,
+  task: AnyObject,
+  path: string,
+): { causes: Cause[]; problems: string[] } {
+  const items = itemsFor(call, task);
+  if (items.length === 0) return { causes: [], problems: [] };
+  const spec = task.spec as Task['spec'];
+  const defaults = items.filter(({ type }) => type === 'Container');
+  const set = [
+    ...spec.containers.flatMap((container) => fill(container, 'container', defaults)),
+    ...(spec.initContainers ?? []).flatMap((container) => fill(container, 'init container', defaults)),
+  ];
+  const problems = podProblems(task, items);
+  if (set.length === 0) return { causes: [], problems };
+  task.metadata.annotations = {
+    ...task.metadata.annotations,
+    [setAnnotation]: `LimitRanger plugin set: ${set.join('; ')}`,
+  };
+  task.status = { ...task.status, qosClass: qosClass(spec) };
+  const causes = (['containers', 'initContainers'] as const).flatMap((field) =>
+    (spec[field] ?? []).flatMap((container, index) =>
+      validateResources(container, `${path}.${field}[${index}].resources`),
+    ),
   );
-  const problems =
-    kindId(kind) === kindId(names.Task) ? podProblems(object, items) : claimProblems(object, items);
+  return { causes, problems };
+}
+
+function isPlaceholder({ spec }: AnyObject): boolean {
+  return spec?.['reservation'] !== undefined;
+}
+
+function itemsFor({ backend }: Call, { metadata: { namespace } }: AnyObject): LimitRangeItem[] {
+  const ranges = backend.cache.kind(names.LimitRange);
+  if (ranges.size === 0 || namespace === undefined) return [];
+  return [...ranges.list({ namespace })].flatMap((range) => range.parse<LimitRange>().spec?.limits ?? []);
+}
+
+function refuse({ served: { kind } }: Call, { metadata: { name } }: AnyObject, problems: string[]): void {
   if (problems.length === 0) return;
   const what = problems.length === 1 ? problems[0] : `[${problems.join(', ')}]`;
   throw new ApiError('Forbidden', `${qualified(kind)} ${JSON.stringify(name)} is forbidden: ${what}`, {
@@ -54,16 +108,6 @@ export function admitLimits({ backend, served: { kind } }: Call, object: AnyObje
 
 function podProblems(object: AnyObject, items: readonly LimitRangeItem[]): string[] {
   const { containers, initContainers = [] } = object.spec as Task['spec'];
-  const defaults = items.filter(({ type }) => type === 'Container');
-  const set = [
-    ...containers.flatMap((container) => fill(container, 'container', defaults)),
-    ...initContainers.flatMap((container) => fill(container, 'init container', defaults)),
-  ];
-  if (set.length > 0)
-    object.metadata.annotations = {
-      ...object.metadata.annotations,
-      [setAnnotation]: `LimitRanger plugin set: ${set.join('; ')}`,
-    };
   const { pods: _one, ...requests } = taskRequests({ containers, initContainers });
   const { pods: _pod, ...limits } = taskRequests(withLimitsAsRequests({ containers, initContainers }));
   return items.flatMap((item) => {

@@ -7,12 +7,17 @@
 import { defaultAccount, hostnameLabel, names, taskNetworksCondition } from '../../kinds/names.ts';
 import type { Node } from '../../kinds/nodes/node.ts';
 import { withUnsupportedFieldGates } from '../../kinds/pods/unsupported-fields.ts';
+import { reclaimedResourcesAnnotation } from '../../kinds/scheduling/reclaimed-resources.ts';
 import { isConditionTrue } from '../../meta/conditions.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import type { Call } from '../call.ts';
 import type { CachedObject } from '../objects/cached-object.ts';
 
-export function admitPod({ backend: { cache } }: Call, pod: AnyObject): void {
+export function admitPod({ backend: { cache }, warnings }: Call, pod: AnyObject): void {
+  if (pod.metadata.annotations?.[reclaimedResourcesAnnotation] === 'Allowed')
+    warnings.push(
+      `metadata.annotations[${reclaimedResourcesAnnotation}]: has no effect: only the pods of a workload can use reclaimed resources`,
+    );
   const spec = (pod.spec = withUnsupportedFieldGates(pod.spec ?? {}));
   if (cache.kind(names.Node).fact(allSupportTaskNetworks)) spec['hostNetwork'] ??= false;
   defaultServiceAccount(spec);

@@ -19,7 +19,7 @@ PodSpec: 1 volumes Volume[], 2 containers Container[], 3 restartPolicy,
   28 readinessGates PodReadinessGate[], 29 runtimeClassName, 30 enableServiceLinks flag, 31 preemptionPolicy,
   32 overhead {quantity}, 33 topologySpreadConstraints TopologySpreadConstraint[],
   34 ephemeralContainers EphemeralContainer[], 35 setHostnameAsFQDN flag, 36 os PodOS, 37 hostUsers flag,
-  38 schedulingGates PodSchedulingGate[], 40 resources ResourceRequirements
+  38 schedulingGates PodSchedulingGate[], 40 resources ResourceRequirements, 41 hostnameOverride
 Volume: 1 name, 2 ...VolumeSource
 VolumeSource: 1 hostPath HostPathVolumeSource, 2 emptyDir EmptyDirVolumeSource, 6 secret SecretVolumeSource,
   7 nfs NFSVolumeSource, 10 persistentVolumeClaim PersistentVolumeClaimVolumeSource,

@@ -8,6 +8,7 @@ import { generatedName } from '../../meta/names.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { admit } from '../admission/admission.ts';
 import { defaultServiceAccount } from '../admission/pod-defaults.ts';
+import { admittedPodOnlyFields, setPodOnlyFields } from '../admission/pod-only-fields.ts';
 import { type Review, reviewOf } from '../admission/reviews/review.ts';
 import { populateServiceAccountSecret } from '../admission/service-account-secrets.ts';
 import { needsAllocation } from '../admission/service-address.ts';
@@ -46,6 +47,8 @@ export async function createDraft(call: Call, draft: AnyObject, track: Track): P
   if (typeof draft.metadata.name === 'string') call.audit.name = draft.metadata.name;
   startObject(call.served.kind, draft);
   settleNamespace(call, draft);
+  if (kindId(call.served.kind) === kindId(names.Task))
+    setPodOnlyFields(draft, admittedPodOnlyFields(call, draft));
   const generated = !draft.metadata.name && !!draft.metadata.generateName;
   const review = reviewOf(call, 'CREATE', { name: draft.metadata.name });
   const wanted = review ? await changedBy(review, call, draft) : draft;
@@ -69,8 +72,9 @@ export async function createDraft(call: Call, draft: AnyObject, track: Track): P
  */
 async function changedBy(review: Review, call: Call, draft: AnyObject): Promise<AnyObject> {
   const { served } = call;
-  delete draft.metadata.annotations?.[podAnnotation];
+  const podOnlyFields = draft.metadata.annotations?.[podAnnotation];
   fillDefaults(served, draft);
+  setPodOnlyFields(draft, podOnlyFields);
   if (kindId(served.kind) === kindId(names.Pod)) defaultServiceAccount((draft.spec ??= {}));
   const changed = objectOf(served, await review.change(draft));
   served.schema.prune(changed);
@@ -96,13 +100,11 @@ async function create(
   const object: AnyObject = { ...draft, metadata: { ...draft.metadata } };
   if (generated) object.metadata.name = generatedName(object.metadata.generateName ?? '', random);
   if (generated) call.audit.name = object.metadata.name;
-  const more = review && object.metadata.annotations?.[podAnnotation];
+  // Defaulting strips the annotation with the Pod-only fields from a new Task. Restore it, because it has been
+  // checked, or comes from a mutating webhook that saw the Task as a Pod.
+  const podOnlyFields = object.metadata.annotations?.[podAnnotation];
   validateObject(served, object);
-  // Restore the gantry.dev/pod annotation. The validation step above strips it from a new Task, because
-  // clients may not set it. Here it comes from admission instead: mutating webhooks see the Task as a Pod,
-  // and any Pod-only fields that they set are stored in this annotation.
-  if (more !== undefined)
-    object.metadata.annotations = { ...object.metadata.annotations, [podAnnotation]: more };
+  setPodOnlyFields(object, podOnlyFields);
   admit(call, object);
   stampObject(object, { nowMs: clock.now(), random });
   served.kind.strategy.identify?.(object);

@@ -252,6 +252,8 @@ function nextEphemeral(call: Call, proposed: AnyObject, old: AnyObject): AnyObje
   if (causes.length > 0) throw invalidError(kind, old.metadata.name, causes);
   admit(call, next, old);
   bumpGeneration(kind, next, old);
+  const warnings = warningsOf(call.served, next, old);
+  call.warnings.push(...warnings.filter((warning) => warning.startsWith('spec.ephemeralContainers')));
   return next;
 }
 

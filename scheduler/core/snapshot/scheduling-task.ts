@@ -167,6 +167,7 @@ function commonPartOf(task: Task): CommonPart {
     images: spec.containers.flatMap(({ image = '' }) => normalReference(image) ?? []),
     ...(spec.schedulingGates?.length ? { gates: spec.schedulingGates.map(({ name }) => name) } : {}),
     ...(reservation === undefined ? {} : { reservation }),
+    ...(spec.preemptionPolicy === 'Never' ? { isPatient: true } : {}),
     ...(spec.lentRoom === undefined ? {} : { lentRoom: spec.lentRoom }),
     priority: effectivePriority(spec),
     ...(spec.priorityClassName === undefined ? {} : { priorityClassName: spec.priorityClassName }),

@@ -1,10 +1,10 @@
-import { mkdtempSync, rmSync, statSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
 import type { Start } from '../../../nodeagent/hooks/hook.ts';
 import { namesHook } from '../../../nodeagent/hooks/names.ts';
-import { record } from '../../kit/nodeagent-objects.ts';
+import { record, task } from '../../kit/nodeagent-objects.ts';
 
 const volumeDirectory = mkdtempSync(join(tmpdir(), 'gantry-names-'));
 afterAll(() => rmSync(volumeDirectory, { recursive: true }));
@@ -25,4 +25,30 @@ it("the hosts, hostname and resolv.conf files are not replaced when the task's n
   await filesOf('c-1-0');
   expect(first).toHaveLength(3);
   expect(first.map((path) => statSync(path).ino)).toEqual(inodes);
+});
+
+async function start(spec: object) {
+  const node = { volumeDirectory, cgroups: {}, address: '10.0.0.1' };
+  const of = record(task({ spec: { hostname: 'db-0', hostNetwork: false, ...spec } }));
+  const started = { node, record: of, cid: 'c', spec: {} } as unknown as Start;
+  const refusal = await namesHook(started);
+  const textOf = (path: string): string =>
+    readFileSync(started.spec.mounts!.find(({ destination }) => destination === path)!.source, 'utf8');
+  return { refusal, textOf };
+}
+
+it.each([
+  [{ subdomain: 'db' }, 'db-0'],
+  [{ setHostnameAsFQDN: true }, 'db-0'],
+  [{ setHostnameAsFQDN: true, subdomain: 'db' }, 'db-0.db.default.svc.cluster.local'],
+  [{ hostnameOverride: 'mail.example.com', subdomain: 'db' }, 'mail.example.com'],
+])('a task with %j has the hostname %s, which resolves', async (spec, name) => {
+  const { textOf } = await start(spec);
+  expect(textOf('/etc/hostname')).toBe(`${name}\n`);
+  expect(textOf('/etc/hosts').split(/\s/)).toContain(name);
+});
+
+it('a container does not start if its fully qualified hostname is too long for the kernel', async () => {
+  const { refusal } = await start({ setHostnameAsFQDN: true, subdomain: 'a'.repeat(40) });
+  expect(refusal?.message).toContain('at most 64 are allowed');
 });

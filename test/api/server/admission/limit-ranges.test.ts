@@ -52,6 +52,33 @@ describe('a container', () => {
   });
 });
 
+it('a request above the default limit is invalid', async () => {
+  await limit({ type: 'Container', default: { memory: '32Mi' } });
+  const { status, body } = await create({ requests: { memory: '64Mi' } });
+  expect([status, body.message]).toEqual([
+    422,
+    'Pod "p" is invalid: spec.containers[0].resources.requests: Invalid value: "64Mi": must be less than or equal to memory limit of 32Mi',
+  ]);
+});
+
+it('the defaults determine the QoS class', async () => {
+  await limit({ type: 'Container', default: { cpu: '1', memory: '32Mi' } });
+  expect((await create()).body.status.qosClass).toBe('Guaranteed');
+});
+
+it('a resize cannot leave the range', async () => {
+  await limit({ type: 'Container', max: { cpu: '1' } });
+  await create({ requests: { cpu: '100m' }, limits: { cpu: '500m' } });
+  const resize = (cpu: string) => {
+    const resources = { requests: { cpu: '100m' }, limits: { cpu } };
+    return server.mergePatch(`${core}/pods/p/resize`, {
+      spec: { containers: [{ name: 'main', image: 'busybox', resources }] },
+    });
+  };
+  expect((await resize('2')).body.message).toContain('maximum cpu usage per Container is 1, but limit is 2');
+  expect((await resize('1')).status).toBe(200);
+});
+
 it('a LimitRange also constrains whole Pods and the storage requests of claims', async () => {
   await limit(
     { type: 'Pod', max: { memory: '1Gi' } },

@@ -1,0 +1,104 @@
+/**
+ * Converts between the spec of a Pod and the spec of a Task. The API server uses these functions for Pods, and
+ * the workload controllers for pod templates, so this file must not load a schema. Pure functions.
+ */
+import { unsupportedVolumeTypes } from '../tasks/unsupported-volumes.ts';
+import { applyDifference, computeDifference } from './difference.ts';
+import { withoutUnsupportedFields } from './unsupported-fields.ts';
+
+type Json = Record<string, unknown>;
+
+/**
+ * The Task spec fields that a Pod does not have, such as the task's position in its job and its allocated
+ * devices.
+ */
+export const taskOnlyFields = [
+  'job',
+  'index',
+  'attempt',
+  'gang',
+  'devices',
+  'claimPaths',
+  'lent',
+  'lentRoom',
+  'runPolicy',
+  'offline',
+  'executor',
+  'executorOf',
+  'reservation',
+  'unit',
+] as const;
+
+/** The Pod volume types that Gantry's nodes do not support. */
+export const unsupportedPodVolumeTypes = [...unsupportedVolumeTypes, 'ephemeral', 'gitRepo', 'image'];
+
+/** Converts a Task spec to a Pod spec. `podOnlyFields` is a result of `podOnlyFieldsOf`. */
+export function asPodSpec(spec: Json, podOnlyFields?: string): Json {
+  const { serviceAccountName: serviceAccount, volumes } = spec;
+  const shown = {
+    dnsPolicy: 'ClusterFirst',
+    securityContext: {},
+    ...(serviceAccount === undefined ? {} : { serviceAccount }),
+    ...withoutTaskOnlyFields(spec),
+    ...(volumes ? { volumes: (volumes as Json[]).map(({ foreign: _foreign, ...volume }) => volume) } : {}),
+  };
+  return podOnlyFields === undefined ? shown : (applyDifference(shown, JSON.parse(podOnlyFields)) as Json);
+}
+
+export function withoutTaskOnlyFields(spec: Json): Json {
+  return Object.fromEntries(
+    Object.entries(spec).filter(([field]) => !taskOnlyFields.some((own) => own === field)),
+  );
+}
+
+/** Returns the part of a Pod spec that a Task spec can represent. */
+export function asTaskSpec(spec: Json): Json {
+  const {
+    securityContext,
+    dnsPolicy,
+    volumes,
+    serviceAccount: _alias,
+    ...rest
+  } = withoutUnsupportedFields(spec);
+  // Do not store an empty securityContext or the default dnsPolicy in the task. The API server fills in both
+  // values when the task is read as a Pod.
+  const hasSecurityContext = Object.keys((securityContext ?? {}) as Json).length > 0;
+  return {
+    ...rest,
+    ...(volumes ? { volumes: (volumes as Json[]).map(asTaskVolume) } : {}),
+    ...(hasSecurityContext ? { securityContext } : {}),
+    ...(dnsPolicy === undefined || dnsPolicy === 'ClusterFirst' ? {} : { dnsPolicy }),
+  };
+}
+
+/**
+ * Replaces the source of a volume whose type Gantry does not support with the type's name, in the field
+ * `foreign`. A volume without this marker would be treated as an emptyDir.
+ */
+function asTaskVolume(volume: Json): Json {
+  const foreign = unsupportedPodVolumeTypes.find((type) => volume[type] !== undefined);
+  if (foreign === undefined) return volume;
+  const kept = Object.entries(volume).filter(([field]) => !unsupportedPodVolumeTypes.includes(field));
+  return { ...Object.fromEntries(kept), foreign };
+}
+
+/**
+ * Returns the fields of a Pod spec that its Task spec lacks, as the value of the annotation `gantry.dev/pod`.
+ * Returns undefined if there are none.
+ */
+export function podOnlyFieldsOf(podSpec: Json, taskSpec: Json): string | undefined {
+  const difference = computeDifference(asPodSpec(taskSpec), podSpec);
+  return difference === undefined ? undefined : canonicalJson(difference);
+}
+
+/**
+ * Serializes a value as JSON with sorted keys. The result is stored in the Task annotation that holds
+ * Pod-only fields. Sorting ensures that writing an unchanged Pod again does not change that annotation.
+ */
+function canonicalJson(value: unknown): string {
+  return JSON.stringify(value, (_field, member: unknown) =>
+    typeof member === 'object' && member !== null && !Array.isArray(member)
+      ? Object.fromEntries(Object.entries(member).sort(([left], [right]) => (left < right ? -1 : 1)))
+      : member,
+  );
+}

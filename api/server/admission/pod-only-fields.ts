@@ -1,0 +1,61 @@
+/**
+ * Checks the annotation `gantry.dev/pod` of a new Task. The task of a Kubernetes workload gets this annotation
+ * from its job's template, so that it shows every field of the pod template when it is read as a Pod. Any user
+ * can write such a template.
+ *
+ * Invariant: the annotation of a stored task never changes a field that tasks have. A later write of the Pod
+ * would otherwise move that change into the task, past admission.
+ */
+import { isDeepStrictEqual } from 'node:util';
+import { apiVersionOf, names, podAnnotation } from '../../kinds/names.ts';
+import { defaultPodSpec } from '../../kinds/pods/pod-defaults.ts';
+import type { Pod } from '../../kinds/pods/pod-schema.ts';
+import { asPodSpec, asTaskSpec, podOnlyFieldsOf, withoutTaskOnlyFields } from '../../kinds/pods/pod-spec.ts';
+import { forbiddenFieldCauses } from '../../kinds/pods/unsupported-fields.ts';
+import type { AnyObject } from '../../meta/object-meta.ts';
+import type { Call } from '../call.ts';
+import { fillDefaults } from '../objects/object-validation.ts';
+
+/**
+ * Returns the value of the annotation that a new Task or Pod may keep. Returns undefined unless the
+ * object is a Task whose annotation holds only valid Pod-only fields. The object need not be valid.
+ */
+export function admittedPodOnlyFields(call: Call, draft: AnyObject): string | undefined {
+  const { served } = call;
+  const written = draft.metadata.annotations?.[podAnnotation];
+  if (typeof written !== 'string' || served.kind.view) return undefined;
+  const task = structuredClone(draft);
+  fillDefaults(served, task);
+  const podSpec = validPodSpec(call, task, written);
+  if (!podSpec) return undefined;
+  const taskSpec = asTaskSpec(podSpec);
+  if (!isDeepStrictEqual(taskSpec, asTaskSpec(withoutTaskOnlyFields(task.spec ?? {})))) return undefined;
+  // Compute the value again. The written one may repeat a field of the task, which admission may still change.
+  return podOnlyFieldsOf(podSpec, taskSpec);
+}
+
+function validPodSpec(
+  { backend }: Call,
+  { spec: taskSpec = {} }: AnyObject,
+  written: string,
+): Pod['spec'] | undefined {
+  const { group, version, kind } = names.Pod;
+  const { schema } = backend.kinds.byKind(group, version, kind)!;
+  let spec: Pod['spec'];
+  try {
+    spec = asPodSpec(taskSpec, written) as Pod['spec'];
+  } catch {
+    return undefined;
+  }
+  const pod = { apiVersion: apiVersionOf(names.Pod), kind, metadata: { name: 'pod' }, spec } as AnyObject;
+  schema.applyDefaults(pod);
+  if (schema.validate(pod).length + schema.unknownFields(pod).length > 0) return undefined;
+  defaultPodSpec(spec);
+  return forbiddenFieldCauses(spec, 'spec').length === 0 ? spec : undefined;
+}
+
+/** Sets the annotation to `value`, or removes it if `value` is undefined. */
+export function setPodOnlyFields({ metadata }: AnyObject, value: string | undefined): void {
+  if (value === undefined) delete metadata.annotations?.[podAnnotation];
+  else metadata.annotations = { ...metadata.annotations, [podAnnotation]: value };
+}
