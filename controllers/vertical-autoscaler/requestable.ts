@@ -17,7 +17,7 @@ import type { ReconcileContext } from '../../client/controller.ts';
  * `largest` holds, for each resource, the largest allocatable amount on any node.
  */
 export function requestableIn(
-  { metadata }: Job,
+  { metadata, spec: { template } }: Job,
   largest: ResourceAmounts,
   { cache }: Pick<ReconcileContext, 'cache'>,
 ): { least: ResourceAmounts; most: ResourceAmounts } {
@@ -25,8 +25,18 @@ export function requestableIn(
     .list(metadata.namespace)
     .flatMap(({ spec }) => spec?.limits ?? [])
     .filter(({ type }) => type === 'Container');
+  // A container without its own limit gets the default limit, and may not request more than that.
+  const defaults = items.map((item) =>
+    Object.fromEntries(
+      Object.entries(item.default ?? {}).filter(([name]) =>
+        template.spec.containers.some(({ resources }) => resources.limits?.[name] === undefined),
+      ),
+    ),
+  );
   return {
     least: items.map(({ min }) => resourceAmounts(min)).reduce(largerAmounts, {}),
-    most: items.map(({ max }) => resourceAmounts(max)).reduce(smallerAmounts, largest),
+    most: [...items.map(({ max }) => max), ...defaults]
+      .map((most) => resourceAmounts(most))
+      .reduce(smallerAmounts, largest),
   };
 }

@@ -48,6 +48,8 @@ export const podKind = defineKind<Pod>({
     applyDefaults: (pod, old) => {
       strategy.applyDefaults?.(pod);
       if (!old) pod.spec['enableServiceLinks'] ??= true;
+      // As in Kubernetes, an update may omit the priority, which the API server has set.
+      if (old?.spec.priority !== undefined) pod.spec.priority ??= old.spec.priority;
       defaultPodSpec(pod.spec);
       // A Pod that is read from the API shows some default values that Gantry fills in. Add the same defaults
       // to the spec in an update, so that a client that omits them does not appear to change the spec.

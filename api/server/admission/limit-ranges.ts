@@ -24,6 +24,7 @@ import type { Call } from '../call.ts';
 import { kindId } from '../objects/keys.ts';
 import { qualified } from '../objects/object-lifecycle.ts';
 import { invalidError } from '../schema/field-errors.ts';
+import { componentNames } from '../user.ts';
 
 const setAnnotation = 'kubernetes.io/limit-ranger';
 
@@ -49,9 +50,13 @@ export function admitLimits(call: Call, object: AnyObject): void {
   refuse(call, object, problems);
 }
 
-/** Throws ApiError Forbidden if an in-place resize takes a task outside the range of a LimitRange. */
+/**
+ * Throws ApiError Forbidden if a user's in-place resize takes a task outside the range of a LimitRange. The vertical
+ * autoscaler keeps requests within the range itself.
+ */
 export function admitResizeLimits(call: Call, task: AnyObject): void {
-  if (!isPlaceholder(task)) refuse(call, task, podProblems(task, itemsFor(call, task)));
+  if (call.user.name !== componentNames.controllers)
+    refuse(call, task, podProblems(task, itemsFor(call, task)));
 }
 
 /**

@@ -224,6 +224,14 @@ describe('the vertical autoscaler', () => {
     expect(await requests()).toEqual([{ cpu: '200m', memory: '118Mi' }]);
   });
 
+  it('requests no more than the default limit of a LimitRange, so that new tasks can be created', async () => {
+    const limits = [{ type: 'Container', default: { cpu: '250m' } }];
+    await own.cluster.client.create(LimitRange, { metadata, spec: { limits } });
+    await start({ mode: 'Auto' });
+    await use('400m', '500Mi');
+    expect((await requests())[0]).toEqual({ cpu: '250m', memory: '589Mi' });
+  });
+
   it("stays within the namespace's LimitRange", async () => {
     const { client } = own.cluster;
     const limits = [{ type: 'Container', min: { memory: '48Mi' }, max: { cpu: '250m' } }];

@@ -96,7 +96,7 @@ describe('the explanation for an unschedulable task', () => {
     expect(why('32', [poolOf('small', '4'), poolOf('big', '16')])).toBe(
       'no node pool can run this task: small, big (insufficient cpu)',
     );
-    expect(why('8', [poolOf('big', '16')], 0)).toMatch(/^best-effort tasks use only spare capacity/);
+    expect(why('8', [poolOf('big', '16')], -1)).toMatch(/^best-effort tasks use only spare capacity/);
     expect(why('8', [])).toBeUndefined();
   });
 });

@@ -85,7 +85,11 @@ const rows: [string, Partial<AnyObject>, RegExp?][] = [
   ],
   ['the priority of add-ons', pod({}, { priorityClassName: 'system-cluster-critical' })],
   ['capabilities in any case', pod({ securityContext: { capabilities: { drop: ['all', 'Cap_Net_Raw'] } } })],
-  ['labels of SELinux', pod({ securityContext: { seLinuxOptions: { level: 's0:c0,c1' } } })],
+  [
+    'labels of SELinux',
+    pod({ securityContext: { seLinuxOptions: { level: 's0:c0,c1' } } }),
+    /seLinuxOptions: has no effect/,
+  ],
   ['a volume without a source', pod({}, { volumes: [{ name: 'v', emptyDir: null }] })],
   ['a probe path without slash', pod({ livenessProbe: { httpGet: { path: 'healthz', port: 80 } } })],
   ['a list with a null', pod({ args: ['a', null] })],
