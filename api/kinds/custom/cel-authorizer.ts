@@ -13,6 +13,8 @@ export interface AccessAttributes {
   subresource?: string;
   namespace?: string;
   name?: string;
+  /** The service account to check, instead of the requesting user. */
+  serviceAccount?: { namespace: string; name: string };
 }
 
 type Decide = (right: AccessAttributes) => { allowed: boolean; reason: string };
@@ -66,6 +68,14 @@ export function authorizerLibrary(environment: Environment): void {
     .registerType('RightsCheck', { ctor: RightsCheck, fields: {} })
     .registerType('Authorizer', { ctor: Authorizer, fields: { requestResource: 'RightsCheck' } })
     .registerFunction(
+      'Authorizer.serviceAccount(string, string): Authorizer',
+      ({ decide, requestResource }: Authorizer, namespace: string, name: string) =>
+        new Authorizer(
+          (right) => decide({ serviceAccount: { namespace, name }, ...right }),
+          requestResource.right,
+        ),
+    )
+    .registerFunction(
       'Authorizer.path(string): RightsCheck',
       ({ decide }: Authorizer, path: string) => new RightsCheck(decide, { path, group: '', resource: '' }),
     )
@@ -85,4 +95,7 @@ export function authorizerLibrary(environment: Environment): void {
     .registerFunction('Decision.errored(): bool', () => false)
     .registerFunction('Decision.error(): string', () => '');
   for (const name of ['subresource', 'namespace', 'name'] as const) member(name);
+  // RBAC, the only authorizer, grants the same permission whatever the selectors are.
+  for (const name of ['fieldSelector', 'labelSelector'])
+    environment.registerFunction(`RightsCheck.${name}(string): RightsCheck`, (check: RightsCheck) => check);
 }

@@ -1,24 +1,23 @@
 /**
- * The Kubernetes CEL libraries for lists, sets, strings, regular expressions and quantities. URLs, IP
- * addresses and CIDRs are in cel-network.ts, and named formats in cel-formats.ts.
+ * The Kubernetes CEL libraries for lists, sets, strings and quantities. `registerLibraries` also registers the
+ * libraries in the other `cel-*.ts` files.
  *
  * Invariant: the running time of each function is bounded by the size of its arguments, and no function
  * returns a string longer than `maxResultLength`.
  */
-import { RE2JS } from '@bufbuild/re2';
 import type { Environment } from '@marcbachmann/cel-js';
+import type { Duration, UnsignedInt } from '@marcbachmann/cel-js/evaluator';
 import { isQuantity, NANO, parseQuantity } from '../../meta/quantity.ts';
+import { twoVariableComprehensions } from './cel-comprehensions.ts';
 import { namedFormats } from './cel-formats.ts';
 import { addresses, urls } from './cel-network.ts';
-import { formatCelString } from './cel-text.ts';
+import { optionals } from './cel-optionals.ts';
+import { regularExpressions } from './cel-regex.ts';
+import { semanticVersions } from './cel-semver.ts';
+import { formatCelString, quoteCelString } from './cel-text.ts';
 
-/** The maximum length, in characters, of a string produced by `replace` or `format`. */
+/** The maximum length, in characters, of a string produced by `replace`, `format` or `strings.quote`. */
 export const maxResultLength = 100_000;
-/**
- * The name of the linear-time function that replaces CEL's `matches`. The CEL library's own `matches` uses
- * JavaScript's RegExp, which backtracks.
- */
-export const linearMatch = 'matchesInLinearTime';
 
 export function registerLibraries(environment: Environment): Environment {
   for (const register of [
@@ -30,6 +29,10 @@ export function registerLibraries(environment: Environment): Environment {
     addresses,
     quantities,
     namedFormats,
+    semanticVersions,
+    optionals,
+    twoVariableComprehensions,
+    conversions,
   ])
     register(environment);
   return environment;
@@ -91,9 +94,16 @@ function keysOf(list: unknown): Set<string> {
   );
 }
 
+class Strings {}
+
 /** Registers the string functions that the CEL library lacks. */
 function strings(environment: Environment): void {
   environment
+    .registerType('Strings', { ctor: Strings, fields: {} })
+    .registerConstant('strings', 'Strings', new Strings())
+    .registerFunction('Strings.quote(string): string', (_strings: Strings, text: string) =>
+      quoteCelString(text, maxResultLength),
+    )
     .registerFunction('string.charAt(int): string', (text: string, at: bigint) => {
       if (at < 0n || at > BigInt(text.length)) throw new Error(`index out of range: ${at}`);
       return text.charAt(Number(at));
@@ -122,14 +132,24 @@ function replaced(text: string, old: string, { by, times }: { by: string; times:
   return [...parts.slice(0, count), rest].join(by);
 }
 
-/**
- * Registers the CEL function that matches a string against a regular expression. It uses the linear-time
- * RE2JS engine. The Kubernetes functions `find` and `findAll`, which need match positions, are not supported.
- */
-function regularExpressions(environment: Environment): void {
-  environment.registerFunction(`string.${linearMatch}(string): bool`, (text: string, pattern: string) =>
-    new RE2JS(pattern).test(text),
-  );
+/** Registers the standard type conversions that the CEL library lacks. */
+function conversions(environment: Environment): void {
+  const [timestamp, duration] = ['google.protobuf.Timestamp', 'google.protobuf.Duration'];
+  environment
+    .registerFunction('int(uint): int', ({ value }: UnsignedInt) => {
+      if (value >= 2n ** 63n) throw new Error('integer overflow');
+      return value;
+    })
+    .registerFunction(`int(${timestamp}): int`, (time: Date) => BigInt(Math.floor(time.getTime() / 1000)))
+    .registerFunction(`string(${timestamp}): string`, (time: Date) =>
+      time.toISOString().replace(/\.?0*Z$/, 'Z'),
+    )
+    .registerFunction(
+      `string(${duration}): string`,
+      ({ seconds, nanos }: Duration) => `${Number(seconds) + nanos / 1e9}s`,
+    )
+    .registerFunction(`timestamp(${timestamp}): ${timestamp}`, (time: Date) => time)
+    .registerFunction(`duration(${duration}): ${duration}`, (span: Duration) => span);
 }
 
 class Amount {
@@ -159,6 +179,7 @@ function quantities(environment: Environment): void {
       BigInt(compare(left, right)),
     )
     .registerFunction('Quantity.sign(): int', (amount: Amount) => BigInt(compare(amount, new Amount(0n))))
+    .registerFunction('sign(Quantity): int', (amount: Amount) => BigInt(compare(amount, new Amount(0n))))
     .registerFunction('Quantity.isInteger(): bool', ({ nano }: Amount) => nano % NANO === 0n)
     .registerFunction('Quantity.asInteger(): int', ({ nano }: Amount) => {
       if (nano % NANO !== 0n) throw new Error('cannot convert value to integer');

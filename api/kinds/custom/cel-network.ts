@@ -1,6 +1,7 @@
 /** Kubernetes' CEL libraries of URLs, IP addresses and ranges. */
-import { BlockList, isIP } from 'node:net';
+import { BlockList } from 'node:net';
 import type { Environment } from '@marcbachmann/cel-js';
+import { addressText, canonicalAddress, familyOf, networkOf } from '../../../lib/ip-address.ts';
 
 /** A URL as Go's url.ParseRequestURI accepts it: an absolute URL or an absolute path. */
 class Url {
@@ -36,18 +37,25 @@ export function urls(environment: Environment): void {
       for (const name of text.searchParams.keys()) query[name] = text.searchParams.getAll(name);
       return query;
     })
+    .registerOperator('Url == Url', (left: Url, right: Url) => left.text.href === right.text.href)
     .registerFunction('Url.getEscapedPath(): string', ({ text }: Url) => text.pathname);
 }
 
+/** The receiver of `ip.isCanonical`. */
+class IpFunctions {}
+
 class Ip {
+  /** The address in its canonical form. */
   readonly text: string;
   readonly family: 4 | 6;
 
   constructor(text: string) {
-    const family = isIP(text);
-    if (family === 0) throw new Error(`IP Address ${JSON.stringify(text)} parse error`);
-    this.text = text;
-    this.family = family as 4 | 6;
+    const family = familyOf(text);
+    if (family === undefined) throw new Error(`IP Address ${JSON.stringify(text)} parse error`);
+    this.text = canonicalAddress(text);
+    this.family = family;
+    if (/^::ffff:[^:]+:[^:]+$/.test(this.text))
+      throw new Error(`IPv4-mapped IPv6 address ${JSON.stringify(text)} is not allowed`);
   }
 }
 
@@ -65,6 +73,14 @@ class Cidr {
     this.#range.addSubnet(address, this.bits, `ipv${this.address.family}`);
   }
 
+  get text(): string {
+    return `${this.address.text}/${this.bits}`;
+  }
+
+  masked(): Cidr {
+    return new Cidr(`${addressText(networkOf(this.text)!.base)}/${this.bits}`);
+  }
+
   contains({ text, family }: Ip): boolean {
     return family === this.address.family && this.#range.check(text, `ipv${family}`);
   }
@@ -79,7 +95,16 @@ export function addresses(environment: Environment): void {
     .registerType('Ip', { ctor: Ip, fields: {} })
     .registerType('Cidr', { ctor: Cidr, fields: {} })
     .registerFunction('ip(string): Ip', (text: string) => new Ip(text))
-    .registerFunction('isIP(string): bool', (text: string) => isIP(text) !== 0)
+    .registerFunction('isIP(string): bool', (text: string) => canConstruct(() => new Ip(text)))
+    .registerType('IpFunctions', { ctor: IpFunctions, fields: {} })
+    .registerConstant('ip', 'IpFunctions', new IpFunctions())
+    .registerFunction(
+      'IpFunctions.isCanonical(string): bool',
+      (_ip: IpFunctions, text: string) => new Ip(text).text === text,
+    )
+    .registerOperator('Ip == Ip', (left: Ip, right: Ip) => left.text === right.text)
+    .registerOperator('Cidr == Cidr', (left: Cidr, right: Cidr) => left.text === right.text)
+    .registerFunction('Cidr.masked(): Cidr', (cidr: Cidr) => cidr.masked())
     .registerFunction('Ip.family(): int', ({ family }: Ip) => BigInt(family))
     .registerFunction('Ip.isLoopback(): bool', (ip: Ip) => isOf(loopback, ip))
     .registerFunction('Ip.isUnspecified(): bool', (ip: Ip) => isOf(unspecified, ip))
@@ -101,7 +126,7 @@ export function addresses(environment: Environment): void {
       cidr.containsRange(new Cidr(text)),
     )
     .registerFunction('Cidr.containsCIDR(Cidr): bool', (cidr: Cidr, other: Cidr) => cidr.containsRange(other))
-    .registerFunction('string(Cidr): string', ({ address, bits }: Cidr) => `${address.text}/${bits}`)
+    .registerFunction('string(Cidr): string', ({ text }: Cidr) => text)
     .registerFunction('Cidr.ip(): Ip', ({ address }: Cidr) => address)
     .registerFunction('Cidr.prefixLength(): int', ({ bits }: Cidr) => BigInt(bits));
 }

@@ -6,7 +6,11 @@
  */
 import { Environment, Optional } from '@marcbachmann/cel-js';
 import { authorizerLibrary } from './cel-authorizer.ts';
-import { linearMatch, maxResultLength, registerLibraries } from './cel-libraries.ts';
+import { comprehensionNames } from './cel-comprehensions.ts';
+import { type CelNode, isCelNode } from './cel-extension.ts';
+import { maxResultLength, registerLibraries } from './cel-libraries.ts';
+import { linearMatch } from './cel-regex.ts';
+import { parseCel } from './cel-syntax.ts';
 import { celName } from './cel-values.ts';
 import type { CustomSchema } from './custom-schema.ts';
 
@@ -49,7 +53,7 @@ export function compileCel(
   const environment = base();
   if (Object.values(variables).includes('Authorizer')) authorizerLibrary(environment);
   for (const [name, type] of Object.entries(variables)) environment.registerVariable(name, type);
-  const program = parsed(environment, expression);
+  const program = parseCel(environment, expression);
   const shape = readShape(program.ast, schemas);
   const checked = program.check();
   if (!checked.valid) throw checked.error ?? new Error('does not compile');
@@ -58,75 +62,33 @@ export function compileCel(
   return { names: shape.names, costOf: (size) => costOf(shape, size), run: (values) => program(values) };
 }
 
-interface Place extends Node {
-  start: number;
-  end: number;
-}
-
-/**
- * Parses an expression, working around a limitation of the CEL library. The library accepts `has(x.y)` only
- * if x is an identifier. A call such as `has(x[0].y)` is therefore rewritten to bind `x[0]` to a variable
- * first.
- */
-function parsed(environment: Environment, expression: string): ReturnType<Environment['parse']> {
-  let text = expression;
-  for (let count = 0; ; count++) {
-    const program = environment.parse(text);
-    const call = unnamedHas(program.ast);
-    if (!call) return program;
-    const [argument, owner] = selectionIn(call);
-    const [name, from] = [`selected_${count}`, text.slice(owner.start, owner.end)];
-    const made = `cel.bind(${name}, ${from}, has(${name}${text.slice(owner.end, argument.end)}))`;
-    text = text.slice(0, call.start) + made + text.slice(call.end);
-  }
-}
-
-function unnamedHas(value: unknown): Place | undefined {
-  if (Array.isArray(value)) {
-    for (const item of value) {
-      const found = unnamedHas(item);
-      if (found) return found;
-    }
-    return undefined;
-  }
-  if (!isNode(value)) return undefined;
-  const isHas = value.op === 'call' && Array.isArray(value.args) && value.args[0] === 'has';
-  return isHas && selectionIn(value)[1].op === '[]' ? (value as Place) : unnamedHas(value.args);
-}
-
-/**
- * Returns the argument of a `has` call, and that argument without its trailing field selections. For
- * `has(x[0].y.z)`, these are `x[0].y.z` and `x[0]`.
- */
-function selectionIn({ args }: Node): [argument: Place, owner: Place] {
-  const [, [argument]] = args as [string, [Place]];
-  let owner = argument;
-  while (owner.op === '.' || owner.op === '.?') [owner] = owner.args as [Place];
-  return [argument, owner];
-}
-
 /** Wraps a value as a CEL `optional<dyn>`. */
 export function optionalOf(value: unknown): unknown {
   return value === undefined ? Optional.none() : Optional.of(value);
 }
 
+let libraries: Environment | undefined;
+
 /** Creates an environment with the standard CEL functions, optional types and the Kubernetes libraries. */
 function base(): Environment {
-  return registerLibraries(
+  libraries ??= registerLibraries(
     new Environment({
       unlistedVariablesAreDyn: false,
       enableOptionalTypes: true,
       homogeneousAggregateLiterals: false,
     }),
   );
+  return libraries.clone();
 }
 
-const loops = new Set(['all', 'exists', 'exists_one', 'map', 'filter']);
-
-interface Node {
-  op: string;
-  args: unknown;
-}
+const loops = new Set(['map', 'filter', ...comprehensionNames]);
+const transformations = new Set([
+  'optMap',
+  'optFlatMap',
+  'transformList',
+  'transformMap',
+  'transformMapEntry',
+]);
 
 interface Shape {
   nodes: number;
@@ -140,12 +102,19 @@ interface Shape {
    */
   additions: number;
   /**
-   * Whether the expression calls `split`. This affects the expression's cost, because `split` can produce a
-   * list with one item for each character of a string.
+   * The factor by which chained transformations can lengthen a list or string. In `x.optMap(y, y + y)`, each
+   * link of the chain doubles it.
+   */
+  growth: number;
+  /** The number of `transformMapEntry` calls that can produce several entries for each entry of their input. */
+  merges: number;
+  /**
+   * Whether the expression calls `split` or `findAll`. This affects the expression's cost, because they can
+   * produce a list with one item for each character of a string.
    */
   splits: boolean;
   /**
-   * Whether the expression calls `replace`, `join` or `format`. These functions can build a string that is
+   * Whether the expression calls `replace`, `join`, `format` or `quote`. These can build a string that is
    * longer than any string passed to the expression, so the CEL cost estimate must assume the maximum string
    * length.
    */
@@ -161,6 +130,8 @@ function readShape(root: unknown, schemas: Schemas): Shape {
     depth: 0,
     literal: 0,
     additions: 0,
+    growth: 1,
+    merges: 0,
     splits: false,
     canGrowStrings: false,
     names: new Set(),
@@ -170,13 +141,9 @@ function readShape(root: unknown, schemas: Schemas): Shape {
   return shape;
 }
 
-function isNode(value: unknown): value is Node {
-  return typeof value === 'object' && value !== null && 'op' in value;
-}
-
 function visit(value: unknown, depth: number, shape: Shape): void {
   if (Array.isArray(value)) for (const item of value) visit(item, depth, shape);
-  if (!isNode(value)) return;
+  if (!isCelNode(value)) return;
   shape.nodes++;
   const { op, args } = value;
   if (op === 'id') shape.names.add(String(args));
@@ -190,21 +157,30 @@ function visit(value: unknown, depth: number, shape: Shape): void {
 function visitMethod(args: unknown[], depth: number, shape: Shape): void {
   const [name, receiver, given] = args;
   if (name === 'matches') args[0] = linearMatch;
-  if (name === 'split') shape.splits = true;
-  if (name === 'replace' || name === 'join' || name === 'format') shape.canGrowStrings = true;
+  if (name === 'split' || name === 'findAll') shape.splits = true;
+  if (['replace', 'join', 'format', 'quote'].includes(String(name))) shape.canGrowStrings = true;
   const inside = loops.has(String(name)) ? depth + 1 : depth;
   shape.depth = Math.max(shape.depth, inside);
   visit(receiver, depth, shape);
+  const before = shape.additions;
   visit(given, inside, shape);
+  if (transformations.has(String(name))) shape.growth *= 1 + shape.additions - before;
+  if (name === 'transformMapEntry' && !isSingleEntry((given as CelNode[]).at(-1))) shape.merges++;
+}
+
+function isSingleEntry(node: CelNode | undefined): boolean {
+  return node?.op === 'map' && (node.args as unknown[]).length <= 1;
 }
 
 function costOf(
-  { nodes, depth, literal, additions, splits, canGrowStrings }: Shape,
+  { nodes, depth, literal, additions, growth, merges, splits, canGrowStrings }: Shape,
   { members, text: given }: ValueSize,
 ): number {
   const text = canGrowStrings ? Math.max(given, maxResultLength) : given;
-  const longest = Math.max(members, literal, splits ? text : 1, 1) * (additions + 1);
-  return nodes * longest ** depth * (1 + (text * (additions + 1)) / 1024);
+  const factor = Math.max(additions + 1, growth);
+  const longest = (Math.max(members, literal, splits ? text : 1, 1) * factor) ** (1 + merges);
+  const copied = growth > 1 ? longest : 0;
+  return nodes * longest ** depth * (1 + (text * factor) / 1024) + copied;
 }
 
 /**
@@ -213,7 +189,7 @@ function costOf(
  */
 function resolve(value: unknown, schemas: Schemas): CustomSchema | undefined {
   if (Array.isArray(value)) for (const item of value) resolve(item, schemas);
-  if (!isNode(value)) return undefined;
+  if (!isCelNode(value)) return undefined;
   const { op, args } = value;
   if (op === 'id') return Object.hasOwn(schemas, String(args)) ? schemas[String(args)] : undefined;
   if (op !== '.' || !Array.isArray(args)) {

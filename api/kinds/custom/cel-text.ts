@@ -1,7 +1,29 @@
 /**
- * Implements CEL's `string.format` function. It supports these format verbs from cel-go: %s %d %f %e %b %o %x
- * %X.
+ * Implements CEL's `strings.quote` and `string.format`. The latter supports these format verbs from cel-go:
+ * %s %d %f %e %b %o %x %X.
  */
+const escapes: Readonly<Record<string, string>> = {
+  '\x07': 'a',
+  '\b': 'b',
+  '\f': 'f',
+  '\n': 'n',
+  '\r': 'r',
+  '\t': 't',
+  '\v': 'v',
+  '\\': '\\',
+  '"': '"',
+};
+
+/** Returns the text as a CEL string literal. Throws if that is longer than `longest` characters. */
+export function quoteCelString(text: string, longest: number): string {
+  const escaped = text.replace(/[\p{Cc}"\\]/gu, (letter) =>
+    escapes[letter] ? `\\${escapes[letter]}` : letter,
+  );
+  if (escaped.length + 2 > longest)
+    throw new Error(`the result of strings.quote() is too long (limit: ${longest} characters)`);
+  return `"${escaped}"`;
+}
+
 const verb = /%(%|(?:\.(\d{1,2}))?([a-zA-Z]))/g;
 
 /**

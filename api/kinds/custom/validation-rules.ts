@@ -6,6 +6,7 @@
  * Invariant: all rules of a schema together take at most `maxCost` steps per object.
  */
 
+import { Optional } from '@marcbachmann/cel-js';
 import { messageOf } from '../../../lib/errors.ts';
 import type { Cause } from '../../meta/api-error.ts';
 import {
@@ -248,9 +249,15 @@ export function sizeOf(root: unknown): ValueSize {
     const value = pending.pop();
     if (typeof value === 'string') size.text = Math.max(size.text, value.length);
     if (typeof value !== 'object' || value === null) continue;
-    const members = Object.values(value);
+    const members = membersOf(value);
     size.members = Math.max(size.members, members.length);
     for (const member of members) pending.push(member);
   }
   return size;
+}
+
+/** The value of a policy variable can be any CEL value, not only JSON. */
+function membersOf(value: object): unknown[] {
+  if (value instanceof Optional) return value.hasValue() ? [value.value()] : [];
+  return value instanceof Map ? [...value.values()] : Object.values(value);
 }

@@ -4,12 +4,13 @@
 import { Authorizer } from '../../../kinds/custom/cel-authorizer.ts';
 import { celValue } from '../../../kinds/custom/cel-values.ts';
 import { authorize } from '../../access/authorize.ts';
+import { serviceAccountUser } from '../../user.ts';
 import type { AdmissionRequest } from './admission-request.ts';
 import type { CelVariables } from './evaluation.ts';
 import type { Subject } from './subject.ts';
 
 export function variablesOf({ call }: Subject, request: AdmissionRequest): CelVariables {
-  const { user, backend, path } = call;
+  const { backend, path } = call;
   const { object, oldObject, ...rest } = request;
   const { group, resource, subresource, namespace, name } = path;
   const requested = JSON.parse(JSON.stringify({ group, resource, subresource, namespace, name }));
@@ -17,7 +18,10 @@ export function variablesOf({ call }: Subject, request: AdmissionRequest): CelVa
     object: celValue({}, object),
     oldObject: celValue({}, oldObject),
     request: celValue({}, rest),
-    authorizer: new Authorizer(({ path: asked, ...right }) => {
+    authorizer: new Authorizer(({ path: asked, serviceAccount, ...right }) => {
+      const user = serviceAccount
+        ? serviceAccountUser(serviceAccount.namespace, serviceAccount.name)
+        : call.user;
       const decision = authorize(
         asked === undefined ? { ...right, user } : { user, verb: right.verb, path: asked },
         backend.grants,

@@ -92,6 +92,7 @@ export const cel: Target = {
     'optional.of(',
     '.?name',
     '.orValue(',
+    ...['.all(k, x, ', '.transformMap(k, x, ', '.optMap(x, ', '.findAll(', '.first()', 'semver(', '[?', '{?'],
   ],
   check(rule) {
     const schema = { type: 'object', properties, 'x-kubernetes-validations': [{ rule }] } as Parameters<

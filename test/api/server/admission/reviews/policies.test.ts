@@ -59,6 +59,17 @@ const ref = (more: object) => ({ paramRef: { parameterNotFoundAction: 'Deny', ..
 const rights =
   'authorizer.group("").resource("pods").namespace("default").check("create").allowed() && authorizer.requestResource.check("delete").allowed()';
 
+it("a policy can check a service account's permissions, and match with the global function", async () => {
+  const check =
+    'group("").resource("pods").labelSelector("a=b").fieldSelector("a=b").check("list").allowed()';
+  const validations = [
+    { expression: `authorizer.${check} && !authorizer.serviceAccount("default", "nobody").${check}` },
+    { expression: 'object.data.all(key, value, !matches(object.data[key], "^y$"))', message: 'no y' },
+  ];
+  await enforce({ validations });
+  expect((await create()).body.message).toMatch(/no y$/);
+});
+
 describe('a failed validation', () => {
   it.each<[string, object, object, string, number]>([
     ['reports its expression', {}, {}, 'failed expression: object.data.x == "z"', 422],
