@@ -10,6 +10,7 @@ export interface ControllersFlags {
   machineProviders?: string;
   dnsPrograms: string;
   notifyAddresses?: string;
+  useClusterIps?: boolean;
   clusterSigningCertFile?: string;
   clusterSigningKeyFile?: string;
   clusterSigningDuration: string;
@@ -87,5 +88,9 @@ export function controllersCommand(): Command {
     .option(
       '--notify-addresses <ranges>',
       'address ranges to unblock for notifications (spec.notify) and Probe checks, such as 127.0.0.0/8,::1; by default, loopback addresses, link-local addresses and node IPs are blocked',
+    )
+    .option(
+      '--use-cluster-ips',
+      "send notifications and Probe checks for a Service to its cluster IP instead of a task's own IP address; for machines that have a route to Services but not to tasks",
     );
 }

@@ -54,7 +54,10 @@ async function main(): Promise<void> {
   const isChosen = parseControllersFlag(flags.controllers, controllerNames);
   const signing = signingFiles();
   const clusterRanges = readClusterRanges(flags);
-  const alerts = flags.notifyAddresses ? { allowed: addressRanges(flags.notifyAddresses) } : {};
+  const alerts = {
+    ...(flags.notifyAddresses ? { allowed: addressRanges(flags.notifyAddresses) } : {}),
+    useClusterIps: flags.useClusterIps,
+  };
   const loadBalancerPool = poolOfFlag(flags.loadBalancerAddresses);
   const logger = processLogger(component);
   const config = await loadConfigFile(flags.kubeconfig);

@@ -114,7 +114,7 @@ const controllers = (
   networkPeersController,
   hostNetworkWarningController(),
   loadBalancerController(loadBalancerPool),
-  probeController({ allowed: alerts?.allowed }),
+  probeController({ allowed: alerts?.allowed, useClusterIps: alerts?.useClusterIps }),
 ];
 
 /** The controller names that the `--controllers` flag accepts. */

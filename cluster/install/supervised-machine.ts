@@ -8,6 +8,7 @@ import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
 import { allAddresses } from '../../nodeagent/network/ip-family.ts';
+import { removeNodeRoutes } from '../../nodeagent/network/routes/node-routes.ts';
 import { refuseServiceAddresses, removeServiceRoute } from '../../nodeagent/network/service-route.ts';
 import type { Component } from '../component.ts';
 import { followCaRotation } from '../credentials/server-rotation.ts';
@@ -20,6 +21,7 @@ import { ensureOwnCertificates } from './machine-certificates.ts';
 import { type ComponentOptions, machineComponents } from './machine-components.ts';
 import { type MachineHome, type MachineRecord, readMachine } from './machine-home.ts';
 import { checkMembership } from './saved-members.ts';
+import { syncServerRoutes } from './server-routes.ts';
 
 /**
  * How often a server checks whether to renew its own certificates. Components reload renewed files without a
@@ -27,6 +29,7 @@ import { checkMembership } from './saved-members.ts';
  */
 const renewalIntervalMs = 3_600_000;
 const membershipIntervalMs = 5000;
+const routesIntervalMs = 5000;
 
 export interface SupervisedMachine {
   /**
@@ -99,6 +102,16 @@ export function superviseMachine(home: MachineHome, supervision: Supervision): S
       if (machine?.server) await ensureOwnCertificates(home, machine);
     },
   });
+  const taskRoutes = new Loop({
+    name: 'task-routes',
+    intervalMs: routesIntervalMs,
+    clock,
+    logger,
+    step: async (signal) => {
+      const machine = await readMachine(home);
+      if (isWithoutAgent(machine) && machine.server) await syncServerRoutes(home, machine, signal);
+    },
+  });
   let wasRemoved = false;
   const membership = new Loop({
     name: 'etcd-membership',
@@ -125,6 +138,7 @@ export function superviseMachine(home: MachineHome, supervision: Supervision): S
     // loop takes seconds. Skipping the wait is safe, because the loop starts no processes.
     void membership.stop();
     await renewals.stop();
+    await taskRoutes.stop();
     await supervisor.stop();
   };
   return {
@@ -140,6 +154,7 @@ export function superviseMachine(home: MachineHome, supervision: Supervision): S
       await supervisor.start(await parts());
       caRotation.start();
       membership.start();
+      taskRoutes.start();
     },
     reload: async () => {
       await refuseServices();
@@ -149,7 +164,9 @@ export function superviseMachine(home: MachineHome, supervision: Supervision): S
     end: async () => {
       await handOver();
       await stopComponents(home, clock);
-      if (isWithoutAgent(await readMachine(home))) await removeServiceRoute();
+      if (!isWithoutAgent(await readMachine(home))) return;
+      await removeServiceRoute();
+      await removeNodeRoutes();
     },
   };
 }

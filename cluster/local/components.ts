@@ -76,7 +76,10 @@ function mesosArgs(home: ClusterHome, port: number): string[] {
   ];
 }
 
-function controllersArgs(home: ClusterHome, { controllers = '*', bridge }: ClusterRecord): string[] {
+function controllersArgs(
+  home: ClusterHome,
+  { controllers = '*', bridge, serviceRange }: ClusterRecord,
+): string[] {
   return [
     ...electedArgs(home, 'controllers'),
     ...['--cluster-signing-cert-file', join(home.pki, 'ca.crt')],
@@ -87,6 +90,8 @@ function controllersArgs(home: ClusterHome, { controllers = '*', bridge }: Clust
     // Allow alert webhooks to reach loopback addresses and the subnet of the cluster's network bridge. Users
     // who try out alerts typically run the webhook receiver on this host or in a task.
     ...['--notify-addresses', ['127.0.0.0/8', '::1', ...(bridge ? [`${bridge.subnet}.0/24`] : [])].join(',')],
+    // All local clusters use the same task range, so the host has routes only to their Services.
+    ...(bridge && serviceRange ? ['--use-cluster-ips'] : []),
     ...(bridge ? ['--load-balancer-addresses', balancerAddresses(bridge)] : []),
     ...(controllers === '*' ? [] : ['--controllers', controllers]),
   ];

@@ -24,7 +24,7 @@ import { AddressGuard, type AddressGuardOptions } from '../../lib/address-guard.
 import { messageOf } from '../../lib/errors.ts';
 import { type OutboundRequest, sendOutbound } from '../../lib/outbound/request.ts';
 import { endpointOf } from '../../lib/outbound/route.ts';
-import { listensAt, serviceTarget, type Target } from './service-target.ts';
+import { clusterIpOf, listensAt, serviceTarget, type Target } from './service-target.ts';
 
 export interface Outgoing {
   /**
@@ -48,6 +48,8 @@ export interface Outgoing {
 
 export interface OutgoingOptions extends Pick<AddressGuardOptions, 'allowed' | 'lookup'> {
   namespace: string;
+  /** Whether this machine has a route to cluster IPs, but none to the tasks that have their own address. */
+  useClusterIps?: boolean | undefined;
 }
 
 /**
@@ -62,7 +64,10 @@ export const outgoingCachedKinds: readonly Resource<KubeObject>[] = [
   NetworkPolicy,
 ];
 
-export function outgoing({ namespace, ...options }: OutgoingOptions, { cache }: Caches): Outgoing {
+export function outgoing(
+  { namespace, useClusterIps, ...options }: OutgoingOptions,
+  { cache }: Caches,
+): Outgoing {
   const closed = () => policyProtectedAddresses(namespace, { cache });
   const guardOf = (port: number): AddressGuard =>
     new AddressGuard({
@@ -74,12 +79,15 @@ export function outgoing({ namespace, ...options }: OutgoingOptions, { cache }: 
   const targetOf: Outgoing['targetOf'] = (host, port) => {
     const target = serviceTarget({ host, port }, { namespace, cache });
     const guard = target?.isDeclared ? ofTasks : guardOf(target?.port ?? port);
+    const virtual = useClusterIps && target ? clusterIpOf(target, port, { cache }) : undefined;
     try {
       guard.check(target?.address ?? host);
+      // A cluster IP leads to any of the endpoints, so all of them must be allowed.
+      for (const each of virtual?.endpoints ?? []) guardOf(each.port).check(each.address);
     } catch (error) {
       throw new ApiError('Forbidden', messageOf(error));
     }
-    return target;
+    return target && virtual ? { ...target, address: virtual.address, port } : target;
   };
   const isInCluster = (address: string): boolean =>
     machineAddresses({ cache }).includes(address) ||

@@ -2,7 +2,8 @@
  * Resolves a Service name to one of its ready tasks. This is needed because the control plane's machine does
  * not use the cluster DNS.
  */
-import { Service, Task } from '../../api/kinds/resources.ts';
+import { EndpointSlice, Service, Task } from '../../api/kinds/resources.ts';
+import { serviceNameLabel } from '../../api/kinds/services/service-labels.ts';
 import { targetPortNumber, taskAddress } from '../../api/kinds/tasks/task-address.ts';
 import { isServing } from '../../api/kinds/tasks/task-phase.ts';
 import { listeningPort } from '../../api/kinds/tasks/task-request.ts';
@@ -19,6 +20,8 @@ export interface Target {
    * address, but makes an exception for a declared port.
    */
   isDeclared: boolean;
+  service: Service;
+  task: Task;
 }
 
 /**
@@ -42,9 +45,35 @@ export function serviceTarget(
     const address = taskAddress(task);
     const number = targetPortNumber(task.spec, { targetPort, protocol });
     if (address === undefined || number === undefined) continue;
-    return { address, port: number, isDeclared: listensAt(task, number) };
+    return { address, port: number, isDeclared: listensAt(task, number), service, task };
   }
   throw new ApiError('ServiceUnavailable', `Service ${other}/${name} has no ready endpoints`);
+}
+
+/**
+ * Returns the cluster IP through which a target with its own address can be reached, and all endpoints to
+ * which that address leads on the Service's `port`. Returns undefined for a task on the host network, and for
+ * a headless Service.
+ */
+export function clusterIpOf(
+  { service: { metadata, spec }, task }: Target,
+  port: number,
+  { cache }: Caches,
+): { address: string; endpoints: { address: string; port: number }[] } | undefined {
+  const { clusterIP = 'None', ports = [] } = spec;
+  if (clusterIP === 'None' || task.spec.hostNetwork !== false) return undefined;
+  const names = ports.filter((each) => each.port === port).map(({ name = '' }) => name);
+  const endpoints = cache(EndpointSlice)
+    .list(metadata.namespace)
+    .filter((slice) => slice.metadata.labels?.[serviceNameLabel] === metadata.name)
+    .flatMap((slice) =>
+      slice.ports
+        .filter(({ name }) => names.includes(name))
+        .flatMap(({ port: number = 0 }) =>
+          slice.endpoints.map(({ addresses: [address = ''] }) => ({ address, port: number })),
+        ),
+    );
+  return { address: clusterIP, endpoints };
 }
 
 /** Returns whether one of the task's containers declares this port. */

@@ -16,7 +16,7 @@ import { type OutgoingOptions, outgoing, outgoingCachedKinds } from '../outgoing
 import { type CheckContext, type CheckResult, runCheck } from './check.ts';
 import { type ProbeStatus, statusAfterCheck } from './status.ts';
 
-export interface ProbeOptions extends Pick<OutgoingOptions, 'allowed'> {
+export interface ProbeOptions extends Pick<OutgoingOptions, 'allowed' | 'useClusterIps'> {
   runCheck?: (spec: Probe['spec'], asking: CheckContext) => Promise<CheckResult>;
 }
 
@@ -36,8 +36,8 @@ const concurrency = 256;
 const writeMs = 60_000;
 
 export function probeController({
-  allowed,
   runCheck: check = runCheck,
+  ...access
 }: ProbeOptions = {}): ControllerDefinition {
   const memory = new Map<string, ProbeState>();
   const definition = controller(Probe).when(generationChanged).options({ name: 'probe', concurrency });
@@ -45,19 +45,19 @@ export function probeController({
   return definition.reconcileKey((key, context) => {
     const probe = context.cache(Probe).get(key);
     if (probe && probe.metadata.deletionTimestamp === undefined)
-      return reconcileProbe(probe, context, { memory, allowed, runCheck: check });
+      return reconcileProbe(probe, context, { memory, ...access, runCheck: check });
     memory.delete(key);
     return Promise.resolve(undefined);
   });
 }
 
 type ProbeDependencies = Required<Pick<ProbeOptions, 'runCheck'>> &
-  Pick<ProbeOptions, 'allowed'> & { memory: Map<string, ProbeState> };
+  Omit<ProbeOptions, 'runCheck'> & { memory: Map<string, ProbeState> };
 
 async function reconcileProbe(
   probe: Probe,
   context: ReconcileContext,
-  { memory, allowed, runCheck }: ProbeDependencies,
+  { memory, runCheck, ...access }: ProbeDependencies,
 ): Promise<Result> {
   const { key, clock, signal } = context;
   const { uid, generation, namespace = '' } = probe.metadata;
@@ -71,7 +71,7 @@ async function reconcileProbe(
   const { notifications: _theirs, ...stored } = probe.status;
   const before = known?.status ?? stored;
   const result = await runCheck(probe.spec, {
-    outgoing: outgoing({ namespace, allowed }, context),
+    outgoing: outgoing({ namespace, ...access }, context),
     clock,
     signal,
   });

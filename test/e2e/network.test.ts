@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { streamEncode } from 'dns-packet';
 import { execa } from 'execa';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
-import type { EndpointSlice, Ingress, Node, Service, Task } from '../../api/kinds/resources.ts';
+import type { EndpointSlice, Ingress, Node, Probe, Service, Task } from '../../api/kinds/resources.ts';
 import { isDynamicHostPort } from '../../api/kinds/tasks/task-request.ts';
 import { signal } from '../../cluster/host/process-identity.ts';
 import { ensureNamespace, namespacePath, removeNamespace } from '../../cluster/local/network.ts';
@@ -712,6 +712,15 @@ describe('a task with its own network', () => {
       seen.add((await inTask('near-0-0', 'wget', '-q', '-O', '-', 'http://own/')).trim());
       expect([...seen].sort()).toEqual(['far-0-0', 'near-0-0']);
     }, patience);
+  });
+
+  it('is reachable for a Probe by the name of its service', async () => {
+    const spec = { http: { url: 'http://own/' }, periodSeconds: 5 };
+    await apply({ apiVersion: 'gantry.dev/v1', kind: 'Probe', metadata: { name: 'own' }, spec });
+    await vi.waitFor(async () => {
+      expect((await cluster.json<Probe>('get', 'probe', 'own')).status).toMatchObject({ state: 'Up' });
+    }, patience);
+    await cluster.succeed('delete', 'probe/own');
   });
 
   it("is reachable again after its node's link was briefly down", async () => {

@@ -3,7 +3,7 @@
  * change of address, lets the first leave, and is restored onto new machines.
  */
 import { X509Certificate } from 'node:crypto';
-import { existsSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { patience } from '../kit/eventually.ts';
 import { type SeparateMachine, separateMachines } from './separate-machines.ts';
@@ -141,4 +141,24 @@ it('removing a lost server removes its etcd member', async () => {
   await third.lose();
   expect((await first.gantry('remove', 'node/s3')).stdout).toContain('etcd member s3 removed');
   expect(await status(first)).toContain('1 of 1 voting members healthy');
+});
+
+it('a server without an agent runs a Probe of a task that has its own address', async () => {
+  const { stdout } = await first.gantry('token', 'create');
+  const [token = ''] = /[\w-]+\.[\w-]+\.[\w-]+/.exec(stdout) ?? [];
+  await third.run('join', first.address, '--token', token, '--node-name', 'n1');
+  const metadata = { name: 'web', labels: { app: 'web' } };
+  const containers = [{ name: 'main', command: ['busybox', 'httpd', '-f', '-p', '8080', '-h', '/tmp'] }];
+  const items = [
+    { kind: 'Task', spec: { hostNetwork: false, terminationGracePeriodSeconds: 0, containers } },
+    { apiVersion: 'v1', kind: 'Service', spec: { selector: metadata.labels, ports: [{ port: 8080 }] } },
+    { kind: 'Probe', spec: { tcp: { host: 'web', port: 8080 }, periodSeconds: 5 } },
+  ].map((item) => ({ apiVersion: 'gantry.dev/v1', metadata, ...item }));
+  const file = `${first.directory}/probe.json`;
+  writeFileSync(file, JSON.stringify({ apiVersion: 'v1', kind: 'List', items }));
+  await first.gantry('apply', '-f', file);
+  await vi.waitFor(
+    async () => expect((await first.gantry('get', 'probe', 'web')).stdout).toMatch(/^web +Up /m),
+    patience,
+  );
 });

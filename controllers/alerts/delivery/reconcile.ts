@@ -19,7 +19,7 @@ import type { AddressGuardOptions } from '../../../lib/address-guard.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import { isWritten } from '../../ignoring-changes.ts';
 import { sanitizeOutput } from '../../node-pool/provider/request.ts';
-import { outgoing, outgoingCachedKinds } from '../../outgoing/outgoing.ts';
+import { type OutgoingOptions, outgoing, outgoingCachedKinds } from '../../outgoing/outgoing.ts';
 import type { AlertingObject } from '../decide.ts';
 import { afterAttempt, type DeliveryResult, decideDelivery } from './decide.ts';
 import { buildAlertMessage, type ObjectNotification } from './message.ts';
@@ -34,6 +34,7 @@ export interface DeliveryOptions {
    * addresses that are exempt from that rule.
    */
   allowed?: AddressGuardOptions['allowed'];
+  useClusterIps?: OutgoingOptions['useClusterIps'];
   send?: Send;
 }
 
@@ -47,6 +48,7 @@ const busyMs = 1_000;
 
 export function alertDeliveryController({
   allowed,
+  useClusterIps,
   send = sendToReceiver,
 }: DeliveryOptions = {}): ControllerDefinition {
   const busy = new Map<string, number>();
@@ -72,7 +74,7 @@ export function alertDeliveryController({
     if (calls >= maxCallsPerNamespace) return { requeueAfterMs: busyMs };
     busy.set(namespace, calls + 1);
     try {
-      const dependencies = { allowed, send, unwritten, resent };
+      const dependencies = { allowed, useClusterIps, send, unwritten, resent };
       const resendAfterMs = await resendFiring(key, context, dependencies);
       const result = await deliver(key, context, dependencies);
       if (resendAfterMs === undefined) return result;
@@ -91,6 +93,7 @@ const keyFor = (namespace = '', receiver: string): string =>
 
 interface DeliveryDependencies {
   allowed: DeliveryOptions['allowed'];
+  useClusterIps: DeliveryOptions['useClusterIps'];
   send: Send;
   /**
    * Delivery attempts whose results still have to be saved, keyed by receiver. A result is saved in the
@@ -112,7 +115,7 @@ interface Attempt {
 async function deliver(
   key: string,
   context: ReconcileContext,
-  { allowed, send, unwritten }: DeliveryDependencies,
+  { allowed, useClusterIps, send, unwritten }: DeliveryDependencies,
 ): Promise<Result | undefined> {
   const { client, clock, signal } = context;
   const { name: receiver } = splitKey(key);
@@ -129,7 +132,7 @@ async function deliver(
     const outcome: DeliveryResult = await send(
       known,
       buildAlertMessage(notifications, known),
-      sendContextOf(key, context, allowed),
+      sendContextOf(key, context, { allowed, useClusterIps }),
     ).then(
       (error) => ({ isSent: true, error }),
       (thrown: unknown) => ({ isSent: false, error: sanitizeOutput(messageOf(thrown)) }),
@@ -150,7 +153,7 @@ async function deliver(
 async function resendFiring(
   key: string,
   context: ReconcileContext,
-  { allowed, send, resent }: DeliveryDependencies,
+  { send, resent, ...access }: DeliveryDependencies,
 ): Promise<number | undefined> {
   const { clock, logger } = context;
   const { namespace, name } = splitKey(key);
@@ -165,7 +168,7 @@ async function resendFiring(
   }
   if (waitMs > 0) return waitMs;
   resent.set(key, clock.now());
-  await send(receiver, buildAlertMessage(firing, receiver), sendContextOf(key, context, allowed)).catch(
+  await send(receiver, buildAlertMessage(firing, receiver), sendContextOf(key, context, access)).catch(
     (error: unknown) =>
       logger.warn(
         { namespace, receiver: receiverLabel(receiver), error: sanitizeOutput(messageOf(error)) },
@@ -178,7 +181,7 @@ async function resendFiring(
 function sendContextOf(
   key: string,
   context: ReconcileContext,
-  allowed: DeliveryOptions['allowed'],
+  { allowed, useClusterIps }: Pick<DeliveryDependencies, 'allowed' | 'useClusterIps'>,
 ): SendContext {
   const { client, clock, signal } = context;
   const { namespace = '' } = splitKey(key);
@@ -187,7 +190,7 @@ function sendContextOf(
     client,
     signal,
     nowMs: clock.now(),
-    outgoing: outgoing({ namespace, allowed }, context),
+    outgoing: outgoing({ namespace, allowed, useClusterIps }, context),
   };
 }
 

@@ -3,6 +3,7 @@
  * and rules stay in place when the agent exits, because tasks keep running. The kernel drops routes when
  * their interface goes down, so a periodic sync restores missing routes.
  */
+import type { NodeRange } from '../../../api/kinds/nodes/node-ranges.ts';
 import { type Clock, sleep } from '../../../lib/clock.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import { addressText, type Family, parseRange } from '../../../lib/ip-address.ts';
@@ -217,6 +218,18 @@ export class NodeRoutes {
     await this.#ipBatch(changes.ip);
     await batch('bridge', changes.bridge);
   }
+}
+
+/**
+ * Installs routes to the tasks of the nodes on this machine's own links, for a machine that runs no agent.
+ * Nodes behind a router are left out, because they accept tunnel packets only from other nodes. Idempotent.
+ */
+export async function ensureDirectRoutes(ranges: readonly NodeRange[], family: Family): Promise<void> {
+  const { option } = syntaxByFamily[family];
+  const routes = await readJson<KernelRoute>('ip', option, 'route', 'show');
+  const known = ranges.filter(({ address }) => familySyntax(address).family === family);
+  const direct = decideNodeRoutes(known, routes).filter(({ isTunnelled }) => !isTunnelled);
+  await batch('ip', routeChanges(direct, routes), option);
 }
 
 /** Returns the MTU of the network interface that has the given IP address. */

@@ -233,6 +233,36 @@ test('a receiver cannot bypass the NetworkPolicy of another namespace', () => {
   expect(from('vault').targetOf('safe', 80)).toMatchObject({ address: '10.64.0.9' });
 });
 
+test('with --use-cluster-ips, a Service is reached at its cluster IP if all of its endpoints are allowed', () => {
+  const metadata = { namespace: 'default', name: 'inbox', labels: { app: 'inbox' } };
+  const ports = [{ port: 80, targetPort: 8080, protocol: 'TCP' }];
+  const targetWith = (clusterIP: string, endpoint: string) => {
+    const objects = [
+      { kind: 'Service', metadata, spec: { clusterIP, selector: { app: 'inbox' }, ports } },
+      {
+        kind: 'Task',
+        metadata,
+        spec: { hostNetwork: false, containers: [{ name: 'main' }] },
+        status: { phase: 'Running', addresses: ['10.64.0.9'] },
+      },
+      {
+        kind: 'EndpointSlice',
+        metadata: { ...metadata, labels: { 'kubernetes.io/service-name': 'inbox' } },
+        ports: [{ name: '', port: 8080 }],
+        endpoints: [{ addresses: [endpoint] }],
+      },
+      { kind: 'Node', metadata: { name: 'n1' }, status: { addresses: [{ address: '10.0.0.7' }] } },
+    ];
+    return outgoing({ namespace: 'default', useClusterIps: true }, plainCaches(objects)).targetOf(
+      'inbox',
+      80,
+    );
+  };
+  expect(targetWith('10.96.0.7', '10.64.0.9')).toMatchObject({ address: '10.96.0.7', port: 80 });
+  expect(targetWith('None', '10.64.0.9')).toMatchObject({ address: '10.64.0.9', port: 8080 });
+  expect(() => targetWith('10.96.0.7', '10.0.0.7')).toThrow('is the address of a machine in the cluster');
+});
+
 test('Alertmanager receives an alert with an expiry time', async () => {
   const { address, received } = await server();
   await sendTo({ alertmanager: { url: `http://${address}/am/` } });
