@@ -15,6 +15,7 @@ import { apiVersionOf, names, podAnnotation } from '../names.ts';
 import { hostAccessKeys, withoutHostAccess } from '../tasks/host-access.ts';
 import { withApiAccess, withoutApiAccess } from './api-access.ts';
 import { withContainerDefaults, withoutContainerDefaults } from './container-defaults.ts';
+import { applyDifference } from './difference.ts';
 import { shownOwners, storedOwners } from './pod-owner.ts';
 import { asPodSpec, asTaskSpec, podOnlyFieldsOf, taskOnlyFields } from './pod-spec.ts';
 import { podStatus, taskStatus } from './pod-status.ts';
