@@ -66,6 +66,8 @@ export class AgentServer {
     this.#server = httpServer({ admit: (request) => this.#admit(request), tls, requestTimeoutMs: 0, logger });
     this.#connections.track(this.#server.server as Server);
     (this.#server.server as Server).prependListener('secureConnection', (socket: TLSSocket) => {
+      // In a second handshake, a client could present another certificate, which nothing would verify.
+      socket.disableRenegotiation();
       if (!socket.authorized && hasCertificate(socket)) socket.destroy();
     });
     this.#server.addHook('onSend', (request, reply, _payload, done) => {
@@ -187,12 +189,11 @@ function isTrusted(socket: TLSSocket): boolean {
 }
 
 function isApiServer(socket: TLSSocket): boolean {
-  return socket.authorized && socket.getPeerCertificate().subject?.CN === apiServerName;
+  return certificateOf(socket)?.commonName === apiServerName;
 }
 
 function isInGroup(socket: TLSSocket, group: string): boolean {
-  const { subject } = socket.getPeerCertificate();
-  return socket.authorized && [subject?.O ?? []].flat().includes(group);
+  return certificateOf(socket)?.organizations.includes(group) === true;
 }
 
 function isForNodes({ method, url = '' }: IncomingMessage): boolean {

@@ -118,6 +118,19 @@ describe("the agent's server", () => {
     expect((await call('/healthz', 'apiserver')).status).toBe(200);
   });
 
+  it('closes a connection that renegotiates, because the client could change its certificate', async () => {
+    const { certPem: cert, keyPem: key } = identities.get('node')!;
+    const socket = connect({ host: '127.0.0.1', port, ca, cert, key, maxVersion: 'TLSv1.2' });
+    onTestFinished(() => void socket.destroy());
+    await once(socket, 'secureConnect');
+    let response = '';
+    socket.on('data', (data) => (response += data)).on('error', () => {});
+    const closed = new Promise((resolve) => socket.on('close', resolve));
+    socket.renegotiate({}, () => socket.write('GET /healthz HTTP/1.0\r\n\r\n'));
+    await closed;
+    expect(response).not.toContain('403');
+  });
+
   it('forbids other identities of the same cluster, nodes too', async () => {
     expect((await call('/healthz', 'node')).status).toBe(403);
   });
