@@ -107,6 +107,9 @@ const selectSiteDirectives = (
   ${action} lua.find_site ${port} if !{ var(txn.site) -m found } { str(${port}/*),map_str(${hosts}) -m found }
   ${action} set-var(txn.site) str(${port}/),map_str(${hosts}) if !{ var(txn.site) -m found }`;
 
+/** Skips the remaining rules for a plain route. Authentication requests must pass through all of them. */
+const fastPath = '  http-request allow if { var(txn.backend) -m found } !{ var(txn.backend) -m beg ? }\n';
+
 const noDefaultBackend = `  http-request return status 404 if { var(txn.backend) -m end /${defaultRule} }\n`;
 
 /**
@@ -147,8 +150,7 @@ ${site}
   http-request set-var(txn.backend) var(txn.site),concat(,txn.path),map_str(${paths.exact}) if { var(txn.path) -m found }
   http-request set-var(txn.backend) var(txn.site),concat(,txn.path,/),map_beg(${paths.prefixes}) if { var(txn.path) -m found } !{ var(txn.backend) -m found }
   http-request track-sc0 var(txn.backend),field(2,|) table ${rulesTable}
-  http-request allow if { var(txn.backend) -m found } !{ var(txn.backend) -m beg ? }
-  http-request normalize-uri fragment-strip
+${isSubrequest ? '' : fastPath}  http-request normalize-uri fragment-strip
   http-request normalize-uri percent-decode-unreserved
   http-request normalize-uri percent-to-uppercase
   http-request normalize-uri path-merge-slashes

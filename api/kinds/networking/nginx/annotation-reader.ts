@@ -64,7 +64,10 @@ export class AnnotationReader {
   reject(name: string, fault: string): void {
     const key = nginxPrefix + name;
     if (this.invalid.some((each) => each.key === key)) return;
-    const restrictsAccess = accessName.test(name) && !/^(?:false|off|none)$/i.test(this.#textOf(name));
+    const isOff = (annotation: string): boolean => /^(?:false|off|none|)$/i.test(this.#textOf(annotation));
+    // A template may render a missing Secret name as "None". That must not turn authentication off.
+    const restrictsAccess =
+      accessName.test(name) && !(isOff(name) && (name !== 'auth-secret' || isOff('auth-type')));
     this.invalid.push({ key, fault, restrictsAccess });
   }
 

@@ -63,6 +63,8 @@ function compileAll(paths: readonly string[]): Map<string, PathPattern> {
 function compile(path: string, budget: { instructions: number }): PathProgram {
   if (budget.instructions <= 0) throw new Error('the Ingress has too many; split it into several Ingresses');
   if (path.length > maxPatternLength) throw new Error(`it is longer than ${maxPatternLength} characters`);
+  // No byte is that large, and folding the case of a large range takes milliseconds.
+  if (/\\x\{0*[1-9a-f][0-9a-f]{2}/i.test(path)) throw new Error('it has a character code above \\xFF');
   // The proxy matches the bytes of the decoded path.
   const expression = Buffer.from(path)
     .toString('latin1')

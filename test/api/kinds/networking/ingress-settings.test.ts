@@ -56,6 +56,7 @@ describe('an Ingress is not served, and says why,', () => {
     [{ 'auth-type': 'basic' }, 'has no effect without auth-secret'],
     [{ 'auth-secret': 'users' }, 'has no effect without auth-type: basic'],
     [{ ...basicAuth, 'auth-secret': 'other/users' }, 'a Secret in namespace default'],
+    [{ ...basicAuth, 'auth-secret': 'None' }, 'a Secret in namespace default'],
     [{ ...basicAuth, 'auth-realm': 'a\r\nb: c' }, 'one line of text'],
     [{ 'auth-signin': 'https://login.example' }, 'has no effect without auth-url'],
     [{ 'auth-url': 'http://login.$host/auth' }, 'the host must be a fixed name or $host'],
@@ -123,6 +124,7 @@ describe('a regular expression path is refused', () => {
   it.each([
     ['/(?!admin)', 'cannot be used as a regular expression'],
     ['/(a', 'cannot be used as a regular expression'],
+    ['/[B-\\x{1e942}]', 'a character code above'],
     ['/a{1000}b{1000}', 'too complex'],
     [`/${'a'.repeat(500)}`, 'longer than 500 characters'],
   ])('if it is %.20s', (path, text) => {

@@ -237,7 +237,9 @@ describe('external authentication', () => {
     const listed = withNginx(ingress('listed', { 'shop.example/auth': 'api' }), {
       'whitelist-source-range': '127.0.0.1',
     });
-    for (const ingresses of [[shop({ 'auth-url': 'http://$host/auth' })], [own, rest], [own, listed]]) {
+    const restOfHost = ingress('rest', { 'shop.example/other': 'api' }, { defaultBackend: to('api') });
+    const loop = [shop({ 'auth-url': 'http://$host/auth' })];
+    for (const ingresses of [loop, [own, rest], [own, restOfHost], [own, listed]]) {
       await proxy.apply(ingresses);
       await expectOutcomes({ '/app': ingresses.includes(listed) ? '403' : '500' });
     }
