@@ -59,8 +59,13 @@ describe('a machine with systemd', needs(program('systemctl'), program('linux.um
   });
 
   it('restarts a killed supervisor without restarting the components', async () => {
-    const others = async (): Promise<string> =>
-      machine.run('pgrep', '-f', 'dist/(api|controllers|scheduler|nodeagent)/.*main.js');
+    // Take the oldest match, because a child of a component has the same command line until it starts its program.
+    const others = async (): Promise<string> => {
+      const pids = [];
+      for (const component of ['api', 'controllers', 'scheduler', 'nodeagent'])
+        pids.push(await machine.run('pgrep', '--oldest', '-f', `dist/${component}/.*main.js`));
+      return pids.join();
+    };
     const [before, supervisor] = [await others(), await property('MainPID')];
     await machine.run('kill', '-KILL', supervisor);
     await eventually('another one runs', async () => !['0', supervisor].includes(await property('MainPID')));
@@ -75,7 +80,9 @@ describe('a machine with systemd', needs(program('systemctl'), program('linux.um
     expect(await tasks()).toEqual(before);
     await machine.run('systemctl', 'restart', 'gantry');
     await isHealthy();
-    expect(await machine.run(gantry, 'version')).toContain('.ccccccc');
+    expect(await eventually('the server responds', () => machine.run(gantry, 'version'))).toContain(
+      '.ccccccc',
+    );
   });
 
   it('removes the unit when the machine leaves', async () => {
