@@ -46,7 +46,7 @@ async function reconcileBatchJob(batchJob: BatchJob, context: ReconcileContext):
       : spec.suspend
         ? undefined
         : newJobSpec(batchJob, haveNetworks);
-    if (wanted) refusal = await syncJob(batchJob, { job, spec: wanted }, { client, events });
+    if (wanted) ({ refusal } = await syncJob(batchJob, { job, spec: wanted }, { client, events }));
     await syncPodOwnership(batchJob, job, context);
   }
   const status = withReplicaFailure(batchJobStatus(batchJob, job?.status ?? {}, clock.now()), {

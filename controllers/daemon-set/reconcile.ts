@@ -5,7 +5,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { ControllerRevision, DaemonSet, type Job } from '../../api/kinds/resources.ts';
 import type { Draft } from '../../client/client.ts';
-import { resolveCount } from '../../lib/percent.ts';
 import { asKnownTo, jobSpecOf, revisionLabel } from '../workloads/job-of.ts';
 import { dropOldRevisions, newestRevision } from '../workloads/revisions.ts';
 import { type Desired, type WorkloadContext, workloadController } from '../workloads/workload-controller.ts';
@@ -31,7 +30,7 @@ async function reconcileDaemonSet(
   if (!current) return undefined;
   const hash = current.metadata.labels?.[revisionLabel] ?? '';
   const status = daemonSetStatus(set, { facts, nodes, hash });
-  const spec = desiredJobSpec({ ...set, status }, hash, { job, haveNetworks });
+  const spec = desiredJobSpec(set, hash, { job, haveNetworks });
   const inUse = new Set([hash, ...facts.map(({ task }) => task.metadata.labels?.[revisionLabel])]);
   const unused = revisions.filter(({ metadata }) => !inUse.has(metadata.labels?.[revisionLabel]));
   // As in Kubernetes, the old revisions that are in use count toward the limit of a DaemonSet.
@@ -53,12 +52,6 @@ function desiredJobSpec(
   const { template, updateStrategy, minReadySeconds = 0 } = set.spec;
   const onDelete = updateStrategy.type === 'OnDelete';
   const update = { ...updateStrategy.rollingUpdate, minReadySeconds, onDelete };
-  // A DaemonSet rounds this percentage up, but a job rounds it down.
-  if (typeof update.maxUnavailable === 'string' && update.maxUnavailable !== '0%')
-    update.maxUnavailable = Math.max(
-      1,
-      resolveCount(update.maxUnavailable, set.status.desiredNumberScheduled, 'up'),
-    );
   if (job?.spec.template.metadata.labels?.[revisionLabel] !== hash) {
     const labels = { ...template.metadata.labels, [revisionLabel]: hash };
     const labelled = { ...template, metadata: { ...template.metadata, labels } };

@@ -1,10 +1,11 @@
 /**
  * The Deployment controller. As in Kubernetes, it keeps a ReplicaSet for each revision and rolls out a change
- * by resizing them. It does not touch pods or jobs; controllers/replica-set does.
+ * by resizing them. It does not change pods or jobs; controllers/replica-set does.
  */
 import { isDeepStrictEqual } from 'node:util';
+import { admittedTasks } from '../../api/kinds/jobs/job-state.ts';
 import { annotatedWorkload } from '../../api/kinds/pods/pod-owner.ts';
-import { Deployment, ReplicaSet, Task } from '../../api/kinds/resources.ts';
+import { Deployment, Job, ReplicaSet, Task } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { revisionAnnotation } from '../../api/kinds/workloads/revision-labels.ts';
 import { type ApiError, asApiError, hasReason } from '../../api/meta/api-error.ts';
@@ -56,6 +57,7 @@ const recreatingDeployment: KeyMapping<Task> = (task, caches) => {
 export const deploymentController = (): ControllerDefinition =>
   controller(Deployment)
     .owns(ReplicaSet)
+    .owns(Job, ({ object }) => object.spec.queue !== undefined)
     .watches(ReplicaSet, adoptersOf(Deployment))
     .index(Task, workloadIndex, workloadOfTask)
     .watches(Task, recreatingDeployment, hasTerminated)
@@ -107,7 +109,12 @@ function nextStep(
   const { paused, strategy, replicas } = deployment.spec;
   const { current, old } = sets;
   if (paused || isRescaled(deployment, sets)) return scale(deployment, sets, byAge);
-  if (strategy.type === 'RollingUpdate') return current ? rollForward(deployment, current, old) : 'create';
+  if (strategy.type === 'RollingUpdate') {
+    const [job] = context.cache(Job).ownedBy(deployment);
+    return current
+      ? rollForward(deployment, { current, old }, job ? admittedTasks(job) : replicas)
+      : 'create';
+  }
   const active = old.filter(({ spec }) => spec.replicas > 0);
   if (active.length > 0) return active.map((set) => [set, 0]);
   if (old.some((set) => mayHavePods(set, context))) return [];

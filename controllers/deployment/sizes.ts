@@ -109,6 +109,13 @@ function scaleProportionally(deployment: Deployment, active: readonly ReplicaSet
   return sizes.map(([set, size], at) => [set, at === 0 ? Math.max(0, size + remaining) : size]);
 }
 
+/** Returns how many pods must stay available. In a queue, maxUnavailable applies to the admitted pods. */
+function fewestAvailable(deployment: Deployment, admitted: number): number {
+  const replicas = Math.min(deployment.spec.replicas, admitted);
+  const { unavailable } = limitsOf({ ...deployment, spec: { ...deployment.spec, replicas } });
+  return Math.max(0, replicas - Math.max(unavailable, Math.min(1, limitsOf(deployment).unavailable)));
+}
+
 /** Returns the size that the current ReplicaSet may grow to. It may not exist yet. */
 export function grownSize(deployment: Deployment, sets: ReplicaSets): number {
   const { replicas, strategy } = deployment.spec;
@@ -121,12 +128,17 @@ export function grownSize(deployment: Deployment, sets: ReplicaSets): number {
 
 /**
  * Advances a rolling update. It grows the current ReplicaSet as far as maxSurge allows. If it cannot, it
- * shrinks the old ones as far as maxUnavailable allows, and removes unavailable pods first.
+ * shrinks the old ones as far as maxUnavailable allows, and removes unavailable pods first. `admitted` is the
+ * number of pods that the Deployment's queue allows.
  */
-export function rollForward(deployment: Deployment, current: ReplicaSet, old: readonly ReplicaSet[]): Sizes {
+export function rollForward(
+  deployment: Deployment,
+  { current, old }: ReplicaSets & { current: ReplicaSet },
+  admitted: number,
+): Sizes {
   const grown = grownSize(deployment, { current, old });
   if (grown !== sizeOf(current)) return [[current, grown]];
-  const fewest = deployment.spec.replicas - limitsOf(deployment).unavailable;
+  const fewest = fewestAvailable(deployment, admitted);
   let removable = sumOf(old, sizeOf) + availableIn(current) - fewest;
   if (removable <= 0) return [];
   const healed = old.map((set): [ReplicaSet, number] => {

@@ -5,7 +5,7 @@
  * Invariant: each index has only one Task object at a time. A task's name is never reused while the previous
  * task with that name may still be running.
  */
-import { desiredTaskCount, firstIndex } from '../../api/kinds/jobs/job-state.ts';
+import { admittedTasks, desiredTaskCount, firstIndex } from '../../api/kinds/jobs/job-state.ts';
 import type { Job, Task } from '../../api/kinds/resources.ts';
 import { remove } from './deletions.ts';
 import type { Action, DeleteTask } from './plan.ts';
@@ -74,11 +74,12 @@ function oneByOne(job: Job, actions: readonly Action[], facts: readonly TaskFact
   const isWhole = !isWanted(job, missing);
   const surplus = facts.filter(({ own, index }) => own && !isWanted(job, index));
   let mayEnd = isWhole && !surplus.some(({ isTerminating }) => isTerminating);
+  const mayUpdate = (isWhole || missing >= firstIndex(job) + admittedTasks(job)) && surplus.length === 0;
   const serving = servingTasks(facts);
   return actions.filter((action) => {
     if (action.type === 'create') return action.index <= missing;
     if (action.type !== 'delete') return true;
-    if (action.reason === 'Outdated' && serving.has(action.task)) return isWhole && surplus.length === 0;
+    if (action.reason === 'Outdated' && serving.has(action.task)) return mayUpdate;
     if (action.reason !== 'ScaledDown') return true;
     const isNext = mayEnd;
     mayEnd = false;

@@ -55,8 +55,12 @@ export function planReplicaSets(job: Job, facts: readonly TaskFacts[], nowMs: nu
 function planGroup(job: Job, group: Group, { live, nowMs }: { live: TaskFacts[]; nowMs: number }): Plan {
   const alone = jobOfReplicaSet(job, group.set);
   const hash = templateHash(alone);
+  // The job also has rolling updates of its own, for example after a ConfigMap change. While the Deployment moves
+  // pods between ReplicaSets, these replace only broken tasks, so that the two stay within maxUnavailable.
+  const isRollingOut = (job.spec.update.replicaSets?.length ?? 0) > 1;
   const facts = group.facts.map((fact) => {
-    const updated = fact.task.metadata.labels?.[templateHashLabel] === hash;
+    const updated =
+      (isRollingOut && fact.mayServe) || fact.task.metadata.labels?.[templateHashLabel] === hash;
     return updated === fact.updated ? fact : { ...fact, updated };
   });
   return planIndexes(alone, facts, {

@@ -17,6 +17,7 @@
  */
 import { admittedTasks, desiredTaskCount, firstIndex } from '../../api/kinds/jobs/job-state.ts';
 import type { Job } from '../../api/kinds/resources.ts';
+import { controllerOf } from '../../api/meta/object-meta.ts';
 import { resolveCount } from '../../lib/percent.ts';
 import { remove, removeLost } from './deletions.ts';
 import type { Action, DeleteReason, DeleteTask, Plan } from './plan.ts';
@@ -249,9 +250,12 @@ function updateBudget(
  * Resolves maxSurge and maxUnavailable to task counts. If both are zero, maxUnavailable becomes one so that
  * the update can proceed.
  */
-export function updateLimits({ spec }: Job, wanted: number): { maxSurge: number; maxUnavailable: number } {
+export function updateLimits(job: Job, wanted: number): { maxSurge: number; maxUnavailable: number } {
+  const { spec } = job;
   const maxSurge = resolveCount(spec.update.maxSurge, wanted, 'up');
-  const maxUnavailable = resolveCount(spec.update.maxUnavailable, wanted, 'down');
+  // In Kubernetes, only a DaemonSet rounds this percentage up.
+  const isDaemonSet = spec.type === 'PerNode' && controllerOf(job)?.kind === 'DaemonSet';
+  const maxUnavailable = resolveCount(spec.update.maxUnavailable, wanted, isDaemonSet ? 'up' : 'down');
   return { maxSurge, maxUnavailable: maxSurge === 0 ? Math.max(1, maxUnavailable) : maxUnavailable };
 }
 

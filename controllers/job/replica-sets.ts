@@ -23,10 +23,8 @@ export function replicaSetNamed({ spec }: Job, name: string | undefined): JobRep
 export function jobOfReplicaSet(job: Job, set: JobReplicaSet): Job {
   const { stableTemplate, ...status } = job.status;
   const isOwnTemplate = stableTemplate !== undefined && workloadNameOf(stableTemplate) === set.name;
-  const { replicaSets = [], ...update } = job.spec.update;
-  // The job also has rolling updates of its own, for example after a ConfigMap change. They wait while the
-  // Deployment moves pods between ReplicaSets, so that the two together stay within maxUnavailable.
-  const onDelete = update.onDelete === true || replicaSets.length > 1 || set.template !== undefined;
+  const { update } = job.spec;
+  const onDelete = update.onDelete === true || set.template !== undefined;
   return {
     ...job,
     spec: {

@@ -68,10 +68,13 @@ export async function syncEntry(sync: Sync, context: ReconcileContext): Promise<
   const target = { job: adopted && withOrphaned(adopted, name, false), spec };
   // The event for a refused job belongs on the ReplicaSet, and on the Deployment that the user created.
   const events = onlyOn(deployment ? [set, deployment] : [set], context.events);
-  const refusal = await syncJob(job || !owner ? set : owner.object, target, { client, events });
+  const { isWritten, refusal } = await syncJob(job || !owner ? set : owner.object, target, {
+    client,
+    events,
+  });
   // A rebuilt template may differ from the stored one only by defaults. The write then changes nothing and
   // causes no watch event, so do not wait for one.
-  return { isObserved: refusal !== undefined || wanted.isOwnJob, refusal };
+  return { isObserved: job && wanted.isOwnJob ? isWritten : refusal !== undefined, refusal };
 }
 
 /** Returns the object that should own the set's job, which has no owner or does not exist yet. */

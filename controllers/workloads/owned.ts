@@ -5,7 +5,7 @@ import { Job, type Resource } from '../../api/kinds/resources.ts';
 import { ApiError, asApiError, hasReason } from '../../api/meta/api-error.ts';
 import { controllerOf, type KubeObject, ownerReference } from '../../api/meta/object-meta.ts';
 import type { Client, Draft } from '../../client/client.ts';
-import { ignoringChanges, isApiRejection } from '../ignoring-changes.ts';
+import { isApiRejection, isWritten } from '../ignoring-changes.ts';
 import { jobNamesOf } from './job-of.ts';
 import type { Events } from './owner-events.ts';
 
@@ -20,15 +20,14 @@ export async function syncJob(
   owner: KubeObject,
   wanted: Parameters<typeof writeJob>[1],
   { client, events }: { client: Client; events: Events },
-): Promise<ApiError | undefined> {
+): Promise<{ isWritten: boolean; refusal?: ApiError }> {
   try {
-    await writeJob(owner, wanted, client);
-    return undefined;
+    return { isWritten: await writeJob(owner, wanted, client) };
   } catch (error) {
     if (!isApiRejection(error) && !hasReason(error, 'AlreadyExists')) throw error;
     const refusal = asApiError(error);
     events.record(owner, { type: 'Warning', reason: 'FailedCreate', message: refusal.message });
-    return refusal;
+    return { isWritten: false, refusal };
   }
 }
 
@@ -36,19 +35,18 @@ async function writeJob(
   owner: KubeObject,
   { job, spec }: { job: Job | undefined; spec: NonNullable<Draft<Job>['spec']> },
   client: Client,
-): Promise<void> {
+): Promise<boolean> {
   if (job) {
     // A recreated workload resumes managing its orphaned pods in the same write that sets its own spec.
     const managed = withOrphaned(job, owner.metadata.name, false);
-    await ignoringChanges(() => client.update(Job, { ...managed, spec: spec as Job['spec'] }, parameters));
-    return;
+    return isWritten(() => client.update(Job, { ...managed, spec: spec as Job['spec'] }, parameters));
   }
   const { namespace } = owner.metadata;
   const ownerReferences = [ownerReference(owner)];
   const jobNames = jobNamesOf({ kind: owner.kind, name: owner.metadata.name });
   for (const name of jobNames) {
     if (await createOwned(owner, Job, { metadata: { name, namespace, ownerReferences }, spec }, client))
-      return;
+      return true;
   }
   throw new ApiError(
     'AlreadyExists',

@@ -91,7 +91,7 @@ export function workloadController<T extends Workload>(
       const spec = desired.spec ?? (isOrphaned ? job.spec : undefined);
       let refusal: ApiError | undefined;
       if (spec && ((job && !isOrphaned) || (await mayAdopt(owner, client))))
-        refusal = await syncJob(workload, { job, spec }, context);
+        ({ refusal } = await syncJob(workload, { job, spec }, context));
       const failure = { before: workload.status.conditions, message: creationFailure(job, refusal) };
       const status = withReplicaFailure(desired.status, { ...failure, nowMs: clock.now() });
       if (!isDeepStrictEqual(status, workload.status))

@@ -11,6 +11,7 @@ import { resolveCount } from '../../../lib/percent.ts';
 import { conditionOf, isConditionTrue } from '../../meta/conditions.ts';
 import type { Job } from '../jobs/job.ts';
 import { desiredTaskCount, isFinished, progressSeconds } from '../jobs/job-state.ts';
+import { annotatedWorkload } from '../pods/pod-owner.ts';
 import type { Task } from '../tasks/task.ts';
 import { leavingCondition } from '../tasks/task-phase.ts';
 
@@ -57,9 +58,13 @@ export function isLeaving(job: Job, task: Task, nowMs: number): boolean {
   return untilMs !== undefined && nowMs < untilMs && whyCannotSurge(job) === undefined;
 }
 
-/** Returns a key (namespace, job and index) that a task shares with all its replacements. */
+/**
+ * Returns a key that a task shares with all its replacements: the namespace, job and index. The ReplicaSets
+ * of a Deployment use the same indexes, so the key of their pods includes the ReplicaSet.
+ */
 export function taskSlotKey({ metadata, spec }: Task): string {
-  return `${metadata.namespace}/${spec.job}/${spec.index}`;
+  const workload = annotatedWorkload(metadata);
+  return `${metadata.namespace}/${spec.job}/${spec.index}${workload ? `/${workload.name}` : ''}`;
 }
 
 /**

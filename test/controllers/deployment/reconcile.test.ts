@@ -8,6 +8,7 @@ import {
   Deployment,
   Job,
   Namespace,
+  Queue,
   ReplicaSet,
   ReplicationController,
   ResourceQuota,
@@ -554,4 +555,39 @@ test('a Deployment leaves the ReplicaSets and pods of another namespace alone', 
   expect(await steadyImages()).toEqual(['v2', 'v2', 'v2']);
   expect(controllerOf(await client.get(ReplicaSet, metadata))).toBeUndefined();
   expect((await client.list(Task, { namespace: 'other' })).items).toHaveLength(1);
+});
+
+test('a Deployment rolls out although its queue admits only some of its pods', async () => {
+  const { client } = cluster;
+  await client.create(Queue, { metadata: { name: 'small' }, spec: {} } as never);
+  const metadata = { labels: { 'gantry.dev/queue': 'small' } };
+  await client.patch(Namespace, { name: namespace }, { type: 'merge', body: { metadata } });
+  await create('v1', { replicas: 10 });
+  await quiet();
+  const body = { status: { admission: { tasks: 2, held: 2, requests: { pods: '1' } } } };
+  await client.patch(Job, key, { type: 'merge', body }, { subresource: 'status' });
+  expect(await steadyImages()).toEqual(['v1', 'v1']);
+  await setImage('v2');
+  expect(await steadyImages()).toEqual(['v2', 'v2']);
+});
+
+test('correcting a followed ConfigMap replaces the broken pods of a stuck rollout', async () => {
+  const { client } = cluster;
+  const settings = { namespace, name: 'settings' };
+  await client.create(ConfigMap, { metadata: settings, data: { mode: 'wrong' } });
+  await create('v1', slowly);
+  await settled('NewReplicaSetAvailable');
+  const containers = [{ name: 'main', image: 'broken', envFrom: [{ configMapRef: { name: 'settings' } }] }];
+  const metadata = { annotations: { 'gantry.dev/follow': 'settings' } };
+  await client.patch(Deployment, key, {
+    type: 'merge',
+    body: { metadata, spec: { template: { spec: { containers } } } },
+  });
+  await steadyImages();
+  const before = await uids();
+  await client.patch(ConfigMap, settings, { type: 'merge', body: { data: { mode: 'right' } } });
+  await steadyImages();
+  expect(imagesOf((await pods()).filter(({ metadata }) => !before.includes(metadata.uid)))).toEqual([
+    'broken',
+  ]);
 });
