@@ -92,8 +92,13 @@ async function changeReplicaSets(
     group.actions.push(action);
   }
   await allOrFirstError(
-    [...groups.values()].map(async (group) => {
-      await changeTasks(job, { actions: group.actions, status }, { client, events: group.events });
+    [...groups].map(async ([name, group]) => {
+      const set = replicaSetNamed(job, name);
+      await changeTasks(
+        set ? jobOfReplicaSet(job, set) : job,
+        { actions: group.actions, status },
+        { client, events: group.events },
+      );
     }),
   );
 }
@@ -311,9 +316,7 @@ export async function deleteJob<T extends KubeObject>(
   }
 }
 
-export function draftOf(whole: Job, action: CreateTask): Draft<Task> {
-  const set = replicaSetNamed(whole, action.replicaSet);
-  const job = set ? jobOfReplicaSet(whole, set) : whole;
+export function draftOf(job: Job, action: CreateTask): Draft<Task> {
   const before = action.isBefore ? previousVersion(job) : undefined;
   return taskDraft(before ?? jobFor(job, action.index), action);
 }

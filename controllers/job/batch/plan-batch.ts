@@ -30,9 +30,7 @@ export function planBatch(job: Job, facts: readonly TaskFacts[], nowMs: number):
   const deletions = [...removeLost(facts), ...leftovers(slots, isOpen)];
   const running = runningSlots(slots, isOpen);
   const parallelism = Math.min(job.spec.parallelism ?? desiredTaskCount(job), admittedTasks(job));
-  deletions.push(
-    ...running.slice(parallelism).flatMap(({ live }) => live.map((fact) => remove(fact, 'ScaledDown'))),
-  );
+  deletions.push(...beyondParallelism(running, parallelism));
   const ending = terminatingIndexes(job, slots);
   const starts = startable(job, slots, progress).filter(({ index }) => !ending.has(index));
   const { due, wakeAtMs } = dueRetries(
@@ -80,13 +78,18 @@ function leftovers(slots: ReadonlyMap<number, Slot>, isOpen: IndexTest): DeleteT
   return deletions;
 }
 
-/**
- * Returns the task indexes that are unfinished and currently have a live task. The list is sorted for a
- * scale-down: the indexes that should be kept come first.
- */
+/** Returns the task indexes that are unfinished and currently have a live task. */
 function runningSlots(slots: ReadonlyMap<number, Slot>, isOpen: IndexTest): Slot[] {
-  const tasks = [...slots.values()].flatMap(({ index, live }) => (isOpen(index) ? live.slice(0, 1) : []));
-  return inOrderOfKeeping(tasks, []).flatMap(({ index }) => slots.get(index) ?? []);
+  return [...slots.values()].filter(({ index, live }) => live.length > 0 && isOpen(index));
+}
+
+/** Returns deletions for the running indexes that exceed the job's parallelism. */
+function beyondParallelism(running: readonly Slot[], parallelism: number): DeleteTask[] {
+  if (running.length <= parallelism) return [];
+  const candidates = running.flatMap(({ live }) => live.slice(0, 1).map((best) => ({ ...best, all: live })));
+  return inOrderOfKeeping(candidates, [])
+    .slice(parallelism)
+    .flatMap(({ all }) => all.map((fact) => remove(fact, 'ScaledDown')));
 }
 
 function startable(job: Job, slots: ReadonlyMap<number, Slot>, progress: BatchProgress): Slot[] {
