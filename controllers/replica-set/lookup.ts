@@ -2,6 +2,7 @@
 import { annotatedWorkload } from '../../api/kinds/pods/pod-owner.ts';
 import { Deployment, Job, ReplicaSet, ReplicationController, Task } from '../../api/kinds/resources.ts';
 import { controllerOf, type KubeObject } from '../../api/meta/object-meta.ts';
+import type { ObjectKey } from '../../client/client.ts';
 import type { Caches } from '../../client/controller.ts';
 
 export type Replicated = ReplicaSet | ReplicationController;
@@ -9,23 +10,26 @@ export type Replicated = ReplicaSet | ReplicationController;
 /** The name of an index of the Task and Job caches. Its keys have the form `KIND/NAMESPACE/NAME`. */
 export const workloadIndex = 'workload';
 
-export const indexKeyOf = (kind: string, key: string): string => `${kind}/${key}`;
+export const indexKeyOf = (kind: string, { namespace, name }: ObjectKey): string =>
+  `${kind}/${namespace}/${name}`;
 
-const keyFor = ({ kind, metadata }: KubeObject): string => `${kind}/${metadata.namespace}/${metadata.name}`;
+const keyFor = ({ kind, metadata }: KubeObject): string => indexKeyOf(kind, metadata);
 
 /** Indexes a task by the ReplicaSet or ReplicationController that its Pod shows as the owner. */
 export function workloadOfTask(task: Task): string[] {
   const owner = controllerOf(task);
   const shown = owner && (annotatedWorkload(task.metadata) ?? owner);
   const isOfSet = shown?.kind === ReplicaSet.kind || shown?.kind === ReplicationController.kind;
-  return isOfSet ? [`${shown.kind}/${task.metadata.namespace}/${shown.name}`] : [];
+  return isOfSet ? [indexKeyOf(shown.kind, { namespace: task.metadata.namespace, name: shown.name })] : [];
 }
 
 /** Indexes a job by the workloads whose pods it runs. */
 export function workloadsOfJob({ metadata: { namespace }, spec }: Job): string[] {
   const workload = annotatedWorkload(spec.template.metadata);
   if (!workload) return [];
-  return (spec.update.replicaSets ?? [workload]).map(({ name }) => `${workload.kind}/${namespace}/${name}`);
+  return (spec.update.replicaSets ?? [workload]).map(({ name }) =>
+    indexKeyOf(workload.kind, { namespace, name }),
+  );
 }
 
 /** Returns the set's pods: those in its job, and those that it has adopted. */

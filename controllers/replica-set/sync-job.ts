@@ -143,7 +143,7 @@ export async function removeDeletedEntries(
   const { name } = splitKey(key);
   const cachedUid = cache(resource).get(key)?.metadata.uid;
   const stale = cache(Job)
-    .by(workloadIndex, indexKeyOf(resource.kind, key))
+    .by(workloadIndex, indexKeyOf(resource.kind, splitKey(key)))
     .filter((job) => {
       const entry = replicaSetNamed(job, name);
       if (!entry || entry.uid === cachedUid) return false;
