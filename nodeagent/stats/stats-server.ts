@@ -1,6 +1,6 @@
 /**
  * Serves the agent's usage endpoints, taking a new sample first if the last one is stale. Counters that only
- * metrics need are read here, for each request, so they cost nothing on a node that nobody scrapes.
+ * metrics need are read here, for each request, so they cost nothing on a node that is not scraped.
  */
 import { stat } from 'node:fs/promises';
 import { availableParallelism, totalmem } from 'node:os';

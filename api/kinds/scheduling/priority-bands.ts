@@ -87,7 +87,7 @@ export function bandRank(priority: number): number {
 /**
  * Returns a task's preemption threshold: the task may preempt only tasks whose effective priority is below it.
  * Production tasks never preempt each other. Tasks of the default class preempt only lower bands too, because
- * nobody chose to rank them above the pods that have no class or a class with a small value.
+ * their author did not choose to rank them above the pods that have no class or a class with a small value.
  */
 export function victimLimit({ priority = 0, priorityClassName }: Prioritized): number {
   const band = bands.find(({ lowest }) => priority >= lowest);

@@ -31,7 +31,7 @@ export interface AlertPayload {
   after?: string[];
   /** A suggested `gantry` command for investigating the alert. */
   command: string;
-  /** When Alertmanager resolves the alert by itself. Set only when an alert is resent to Alertmanager. */
+  /** When the alert expires in Alertmanager. Set only when an alert is resent to Alertmanager. */
   expiryMs?: number;
 }
 

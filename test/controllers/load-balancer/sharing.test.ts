@@ -18,14 +18,14 @@ const view = {
   endpointNodes: () => new Set(['n3']),
 };
 
-interface Wishes {
+interface ServiceOptions {
   key?: string;
   namespace?: string;
   spec?: object;
 }
 
 /** Returns a Service with port 53. The TCP one is older than the UDP one. */
-function dns(protocol: 'TCP' | 'UDP', { key, namespace = 'default', spec }: Wishes): Service {
+function dns(protocol: 'TCP' | 'UDP', { key, namespace = 'default', spec }: ServiceOptions): Service {
   const annotation = `${protocol === 'TCP' ? 'metallb.io' : 'metallb.universe.tf'}/allow-shared-ip`;
   const metadata = {
     name: protocol.toLowerCase(),
@@ -53,10 +53,10 @@ function settle(given: Service[]): { services: Service[]; results: (string | und
 }
 
 const [first, second] = ['192.0.2.200', '192.0.2.201'];
-const asking = (spec: object = {}): Wishes => ({ spec: { loadBalancerIP: first, ...spec } });
+const asking = (spec: object = {}): ServiceOptions => ({ spec: { loadBalancerIP: first, ...spec } });
 const samePort = { ports: [{ port: 53, protocol: 'TCP' }] };
 
-test.each<[string, Wishes, Wishes, unknown]>([
+test.each<[string, ServiceOptions, ServiceOptions, unknown]>([
   ['the same annotation', { key: 'dns' }, { key: 'dns' }, first],
   ['the same requested address', asking(), asking(), first],
   ['neither', {}, {}, second],

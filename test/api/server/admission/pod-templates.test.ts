@@ -1,4 +1,4 @@
-/** What the author of a Kubernetes workload is told about its pods, and what those pods get from admission. */
+/** Tests the warnings about a Kubernetes workload's pods, and what admission adds to those pods. */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { Job } from '../../../../api/kinds/resources.ts';
 import { taskDraft } from '../../../../controllers/job/task-template.ts';
