@@ -1,4 +1,3 @@
-import { spawn } from 'node:child_process';
 import {
   closeSync,
   mkdirSync,
@@ -8,12 +7,13 @@ import {
   readFileSync,
   rmSync,
   statSync,
+  truncateSync,
   writeFileSync,
   writeSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { setTimeout } from 'node:timers/promises';
+import { setImmediate } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { silentLogger } from '../../../lib/logger.ts';
 import { logPaths } from '../../../nodeagent/logs/log-files.ts';
@@ -55,19 +55,16 @@ test('copy-and-truncate rotation loses no lines of a process that keeps its log 
 test('rotation finishes even if a process writes faster than its log is copied', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'gantry-rotation-'));
   const path = join(directory, 'log');
-  const log = openSync(path, 'a');
-  // The file size limit stops the writer at about 500 MB.
-  const script = 'ulimit -f 1000000; exec cat /dev/zero';
-  const writer = spawn('/bin/sh', ['-c', script], { stdio: ['ignore', log, 'ignore'] });
-  closeSync(log);
-  const ended = new Promise<string>((resolve) => writer.once('exit', () => resolve('ended')));
+  const megabyte = 1024 ** 2;
+  writeFileSync(path, Buffer.alloc(megabyte));
   try {
-    await expect.poll(() => statSync(path).size, patience).toBeGreaterThan(0);
-    await rotateLog({ logRotation: 'truncate' } as Runtime, 'cid', path);
-    expect(await Promise.race([ended, setTimeout(50, 'writes on')])).toBe('writes on');
+    const rotated = rotateLog({ logRotation: 'truncate' } as Runtime, 'cid', path);
+    // The log grows by far more than the agent copies afterwards, while the agent renames the older files.
+    while (!statSync(`${path}.part`, { throwIfNoEntry: false })?.size) await setImmediate();
+    truncateSync(path, 100 * megabyte);
+    await rotated;
+    expect([statSync(`${path}.1`).size, statSync(path).size]).toEqual([17 * megabyte, 0]);
   } finally {
-    writer.kill('SIGKILL');
-    await ended;
     rmSync(directory, { recursive: true });
   }
 });
