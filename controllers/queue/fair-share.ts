@@ -7,7 +7,7 @@
  * 3. The remaining capacity goes, in small portions, to the queue that has borrowed the least (weighted
  * Dominant Resource Fairness).
  * 4. A job that is still waiting preempts lower-priority jobs in its own queue, following the usual
- * preemption rules.
+ * preemption rules, unless that would start an endless cycle of preemptions (preemption-cycles.ts).
  *
  * Within a queue, jobs are ordered by priority and then by age. A job that does not fit does not block later
  * jobs. The first `minMember` tasks of a gang are admitted together and preempted together.
@@ -19,6 +19,7 @@
 import { victimLimit } from '../../api/kinds/scheduling/priority-bands.ts';
 import { addAmounts, type ResourceAmounts } from '../../api/meta/quantity.ts';
 import { Ledger, type QueueTerms } from './ledger.ts';
+import { preemptorsInCycle } from './preemption-cycles.ts';
 
 export interface Applicant {
   /** The name of the queue that this job or standalone task is in. */
@@ -70,6 +71,10 @@ export interface Shares {
   reserved: ReadonlyMap<string, number>;
   /** The projected usage of each queue, including the tasks that this allocation admits. */
   ledger: Ledger;
+  /** The uids of the jobs that preempt jobs of their own queue in this allocation. */
+  preemptors: ReadonlySet<string>;
+  /** The uids of the jobs that may not preempt, because they would start a cycle of preemptions. */
+  barred: ReadonlySet<string>;
 }
 
 export interface Applications {
@@ -91,7 +96,14 @@ export interface Applications {
 const portionsPerJob = 100;
 
 export function allocateShares(applications: Applications): Shares {
-  return new ShareAllocator(applications).decide();
+  const barred = new Set<string>();
+  const allocate = (next: Applications): Shares => new ShareAllocator(next, barred).decide();
+  for (;;) {
+    const shares = allocate(applications);
+    const cycling = shares.preemptors.size > 0 ? preemptorsInCycle(applications, shares, allocate) : [];
+    if (cycling.length === 0) return shares;
+    for (const uid of cycling) barred.add(uid);
+  }
 }
 
 interface Grant {
@@ -119,8 +131,11 @@ class ShareAllocator {
   readonly #ledger: Ledger;
   readonly #tasks = new Map<Applicant, number>();
   readonly #grants: Grant[] = [];
+  readonly #preemptors = new Set<string>();
+  readonly #barred: ReadonlySet<string>;
 
-  constructor({ queues, jobs, leftovers = [], launched = [] }: Applications) {
+  constructor({ queues, jobs, leftovers = [], launched = [] }: Applications, barred: ReadonlySet<string>) {
+    this.#barred = barred;
     this.#queues = queues;
     this.#leftovers = leftovers;
     this.#launched = launched;
@@ -264,7 +279,7 @@ class ShareAllocator {
 
   #preempt(queue: QueueTerms): void {
     for (const job of this.#jobsOf(queue)) {
-      if (this.#countOf(job) >= job.wanted) continue;
+      if (this.#countOf(job) >= job.wanted || this.#barred.has(job.uid)) continue;
       const last = this.#jobsOf(queue).findLast((one) => this.#countOf(one) > 0);
       // Stop if no job with admitted tasks has a lower priority than this job. Jobs are sorted by descending
       // priority, so the remaining jobs cannot preempt anything either.
@@ -276,6 +291,7 @@ class ShareAllocator {
         const portion = Math.max(1, job.minMember - this.#countOf(job));
         if (!this.#freeCapacity(queue, { job, portion, lowerPriority })) break;
         this.#give(queue, job, portion);
+        this.#preemptors.add(job.uid);
       }
     }
   }
@@ -347,7 +363,7 @@ class ShareAllocator {
       held.set(job.uid, now);
     }
     const reserved = new Map([...this.#tasks].map(([job, count]) => [job.uid, count - tasks.get(job.uid)!]));
-    return { tasks, reserved, ledger };
+    return { tasks, reserved, ledger, preemptors: this.#preemptors, barred: this.#barred };
   }
 }
 

@@ -228,6 +228,31 @@ test('capacity that a job freed by preemption is not borrowed by another queue',
   expect(settle(queues, jobs)).toEqual({ lesser: 16, urgent: 4, other: 0 });
 });
 
+test("two queues do not preempt each other's jobs forever", () => {
+  const queues = [queue('a', { guaranteed: { cpu: 6 } }), queue('b', { guaranteed: { cpu: 4, memory: 2 } })];
+  const jobs = [
+    job('a-low', 'a', { wanted: 1, tasks: 1, requests: { cpu: 4 } }),
+    job('a-high', 'a', { wanted: 1, priority: 1, requests: { cpu: 1, memory: 1 } }),
+    job('b-low', 'b', { wanted: 1, tasks: 1, requests: { cpu: 1, memory: 2 } }),
+    job('b-high', 'b', { wanted: 2, tasks: 1, priority: 1, requests: { cpu: 3 } }),
+  ];
+  const unchanged = { 'a-low': 1, 'a-high': 0, 'b-low': 1, 'b-high': 1 };
+  expect(tasksOf(queues, jobs)).toEqual(unchanged);
+  expect(settle(queues, jobs)).toEqual(unchanged);
+
+  // A job that has no part in the cycle still preempts.
+  const withOthers = [...queues, queue('c', { limit: { gpu: 1 } })];
+  const others = [
+    job('c-low', 'c', { wanted: 1, tasks: 1, requests: { gpu: 1 } }),
+    job('c-high', 'c', { wanted: 1, priority: 1, requests: { gpu: 1 } }),
+  ];
+  expect(settle(withOthers, [...jobs, ...others])).toEqual({ ...unchanged, 'c-low': 0, 'c-high': 1 });
+
+  // Without a-high there is no cycle, so b-high preempts.
+  const rest = jobs.filter(({ uid }) => uid !== 'a-high');
+  expect(settle(queues, rest)).toEqual({ 'a-low': 1, 'b-low': 0, 'b-high': 2 });
+});
+
 const amounts = (max: number) => fc.record({ cpu: fc.nat(max), memory: fc.nat(max) });
 /** Generates queue settings. A limit is never below the guarantee, because API validation enforces that. */
 const terms = fc
@@ -333,16 +358,19 @@ function expectWithin(
 
 /**
  * Checks that no waiting job would fit into idle capacity, into its queue's guarantee, or in place of
- * lower-priority jobs.
+ * lower-priority jobs. The last does not apply to a job that would start a cycle of preemptions.
  */
 function expectFair(queues: readonly QueueTerms[], jobs: readonly Applicant[]): void {
+  const { barred } = allocateShares({ queues, jobs });
   const ledger = new Ledger(queues);
   for (const one of jobs)
     ledger.charge(queues.find(({ name }) => name === one.queue)!, one.requests, one.tasks);
   for (const one of jobs.filter(({ tasks, wanted }) => tasks < wanted)) {
     const own = queues.find(({ name }) => name === one.queue)!;
     const portion = Math.max(1, one.minMember - one.tasks);
-    const lesser = jobs.filter(({ queue: name, priority }) => name === one.queue && priority < one.priority);
+    const lesser = barred.has(one.uid)
+      ? []
+      : jobs.filter(({ queue: name, priority }) => name === one.queue && priority < one.priority);
     for (const other of lesser) ledger.charge(own, other.requests, -other.tasks);
     expect(ledger.headroom(own, one.requests)).toBeLessThan(portion);
     for (const other of lesser) ledger.charge(own, other.requests, other.tasks);
