@@ -1,5 +1,5 @@
 /** Tests that Deployments survive an upgrade from a release without `update.replicaSets`, and crashes. */
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { Deployment, Job, ReplicaSet } from '../../../api/kinds/resources.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';
 import { ownerReference } from '../../../api/meta/object-meta.ts';
@@ -137,4 +137,24 @@ test('a rollout stays within its limits when the controllers are killed after ev
     await workloads.runPods();
   }
   expect(await images()).toEqual(['v2', 'v2', 'v2']);
+});
+
+test("a ReplicaSet's new template reaches its job although the first write conflicts", async () => {
+  const template = { metadata: { labels: { app: 'web' } }, spec: containersOf('v1') };
+  const spec = { replicas: 1, selector: { matchLabels: { app: 'web' } }, template };
+  await workloads.cluster.client.create(ReplicaSet, { metadata: key, spec } as never);
+  await runControllers();
+  const body = { spec: { template: { spec: containersOf('v2') } } };
+  await workloads.cluster.client.patch(ReplicaSet, key, { type: 'merge', body });
+  const update = client.update.bind(client);
+  vi.spyOn(client, 'update').mockImplementationOnce(async (...args) => {
+    await client.patch(Job, key, { type: 'merge', body: { metadata: { labels: { changed: 'meanwhile' } } } });
+    return update(...args);
+  });
+  await runControllers();
+  const job = await client.get(Job, key);
+  expect([job.metadata.labels?.['changed'], job.spec.template.spec.containers[0]?.image]).toEqual([
+    'meanwhile',
+    'v2',
+  ]);
 });

@@ -7,7 +7,9 @@ import {
   ControllerRevision,
   Event,
   Job,
+  Namespace,
   PersistentVolumeClaim,
+  Queue,
   StatefulSet,
   Task,
 } from '../../../api/kinds/resources.ts';
@@ -267,4 +269,19 @@ test('ordinals begin at spec.ordinals.start', async () => {
   await settled();
   expect(Object.keys(await imagesByName())).toEqual(['db-5', 'db-6']);
   expect((await cluster.client.get(Job, key)).spec.identity?.order).toBe('Parallel');
+});
+
+test('an ordered StatefulSet updates although its queue admits only some of its pods', async () => {
+  const { client } = cluster;
+  await client.create(Queue, { metadata: { name: 'small' }, spec: {} } as never);
+  const metadata = { labels: { 'gantry.dev/queue': 'small' } };
+  await client.patch(Namespace, { name: namespace }, { type: 'merge', body: { metadata } });
+  await create({ replicas: 5 });
+  await cluster.settle([runtime]);
+  const body = { status: { admission: { tasks: 2, held: 2, requests: { pods: '1' } } } };
+  await client.patch(Job, key, { type: 'merge', body }, { subresource: 'status' });
+  await until(({ status }) => status.readyReplicas === 2);
+  await setImage('v2');
+  await until(({ status }) => status.updatedReplicas === 2 && status.readyReplicas === 2);
+  expect(await imagesByName()).toEqual({ 'db-0': 'v2', 'db-1': 'v2' });
 });
