@@ -16,7 +16,7 @@ import { syncJob } from '../workloads/owned.ts';
 import { onlyOn } from '../workloads/owner-events.ts';
 import { allNodesSupportNetworks } from '../workloads/related-objects.ts';
 import { adoptedPodsOf } from './adopted-pods.ts';
-import { desiredJobSpec, isUpToDate, templateOf, type Wanted, withoutReplicaSet } from './desired-job.ts';
+import { desiredJobSpec, isUpToDate, templateOf, withoutReplicaSet } from './desired-job.ts';
 import { deploymentOf, indexKeyOf, jobOf, type Replicated, workloadIndex } from './lookup.ts';
 
 interface Sync {
@@ -33,48 +33,75 @@ export interface Synced {
   refusal?: ApiError | undefined;
 }
 
+/** A write that brings a job in line with a ReplicaSet. */
+interface Change {
+  spec: ReturnType<typeof desiredJobSpec>;
+  /** The job's new owner, if the job has none or does not exist yet. */
+  owner: Owner | undefined;
+  /** Whether the set resumes managing pods that a deleted set of its name orphaned. */
+  adoptsPods: boolean;
+  isOwnJob: boolean;
+}
+
 export async function syncEntry(sync: Sync, context: ReconcileContext): Promise<Synced> {
-  const { resource, set, job, replicas } = sync;
-  const { cache, client } = context;
+  const change = changeFor(sync, context);
+  if (change === 'wait') return { isObserved: false };
+  if (change !== 'none') return write(sync, change, context);
+  return { isObserved: sync.job?.status.observedGeneration === sync.job?.metadata.generation };
+}
+
+function changeFor(sync: Sync, context: ReconcileContext): Change | 'none' | 'wait' {
+  const { set, job, replicas } = sync;
   const { name } = set.metadata;
   const deployment = deploymentOf(set, context);
-  const siblings = deployment ? cache(ReplicaSet).ownedBy(deployment) : [];
+  const siblings = deployment ? context.cache(ReplicaSet).ownedBy(deployment) : [];
   const isCurrent = deployment !== undefined && currentReplicaSet(deployment, siblings) === set;
   const entries = job ? entriesOf(job, context) : [];
   const isListed = entries.some((entry) => entry.name === name);
-  const isObserved = job?.status.observedGeneration === job?.metadata.generation;
-  if (!isListed && replicas === 0 && !isCurrent) return { isObserved };
+  if (!isListed && replicas === 0 && !isCurrent) return 'none';
   const holder = job && controllerOf(job);
   const owner = holder ? undefined : ownerFor(sync, context);
-  if (!job && !owner) return { isObserved: false };
+  if (!job && !owner) return 'wait';
   // The pods of a deleted ReplicaSet of the same name must be deleted first, or this one would inherit them.
-  if (job && !isListed && hasLivePods(job, name, context)) return { isObserved: false };
+  if (job && !isListed && hasLivePods(job, name, context)) return 'wait';
   const ownerUid = holder?.uid ?? owner?.object.metadata.uid;
   const isShared = deployment !== undefined && ownerUid === deployment.metadata.uid;
-  const wanted: Wanted = {
+  const isOwnJob = ownerUid === set.metadata.uid;
+  const spec = desiredJobSpec(job, entries, {
     set,
     replicas,
     isCurrent,
-    isOwnJob: ownerUid === set.metadata.uid,
+    isOwnJob,
     deployment: isShared ? { object: deployment, otherPods: podsOutside(job, siblings, context) } : undefined,
-    haveNetworks: allNodesSupportNetworks(cache(Node).list()),
-  };
-  const spec = desiredJobSpec(job, entries, wanted);
-  const isOrphaned = job !== undefined && orphanedWorkloads(job).includes(name);
-  if (job && !owner && !isOrphaned && isUpToDate(job, spec)) return { isObserved };
-  for (const adopter of [owner, isOrphaned ? { resource, object: set } : undefined])
-    if (adopter && !(await mayAdopt(adopter, client))) return { isObserved: false };
-  const adopted = job && owner ? withOwner(job, owner.object) : job;
-  const target = { job: adopted && withOrphaned(adopted, name, false), spec };
-  // The event for a refused job belongs on the ReplicaSet, and on the Deployment that the user created.
-  const events = onlyOn(deployment ? [set, deployment] : [set], context.events);
-  const { isWritten, refusal } = await syncJob(job || !owner ? set : owner.object, target, {
-    client,
-    events,
+    haveNetworks: allNodesSupportNetworks(context.cache(Node).list()),
   });
+  const adoptsPods = job !== undefined && orphanedWorkloads(job).includes(name);
+  return job && !owner && !adoptsPods && isUpToDate(job, spec)
+    ? 'none'
+    : { spec, owner, adoptsPods, isOwnJob };
+}
+
+async function write(
+  { resource, set, job }: Sync,
+  change: Change,
+  context: ReconcileContext,
+): Promise<Synced> {
+  const { spec, owner, adoptsPods, isOwnJob } = change;
+  const { client } = context;
+  if (owner && !(await mayAdopt(owner, client))) return { isObserved: false };
+  if (adoptsPods && !(await mayAdopt({ resource, object: set }, client))) return { isObserved: false };
+  // The event for a refused job belongs on the ReplicaSet, and on the Deployment that the user created.
+  const deployment = deploymentOf(set, context);
+  const writer = { client, events: onlyOn(deployment ? [set, deployment] : [set], context.events) };
+  if (!job) {
+    const { refusal } = await syncJob(owner?.object ?? set, { job, spec }, writer);
+    return { isObserved: refusal !== undefined, refusal };
+  }
+  const adopted = withOrphaned(owner ? withOwner(job, owner.object) : job, set.metadata.name, false);
+  const { isWritten, refusal } = await syncJob(set, { job: adopted, spec }, writer);
   // A rebuilt template may differ from the stored one only by defaults. The write then changes nothing and
   // causes no watch event, so do not wait for one.
-  return { isObserved: job && wanted.isOwnJob ? isWritten : refusal !== undefined, refusal };
+  return { isObserved: isOwnJob ? isWritten : refusal !== undefined, refusal };
 }
 
 /** Returns the object that should own the set's job, which has no owner or does not exist yet. */
