@@ -104,13 +104,24 @@ async function compare(
       await side.perform(operation);
     });
 
+  const run = async (): Promise<void> => {
+    while ((await perform({ type: 'stopPods' })) || (await perform({ type: 'startPods' })));
+  };
+  /** Kubernetes picks the next node of a DaemonSet's rolling update at random, so the candidates must be alike. */
+  const makeNodesAlike = async (): Promise<void> => {
+    if (surges) await perform({ type: 'stopPods' });
+    const serving = (await ours.list('Pod')).filter(
+      (pod) => isReady(pod) && pod.metadata.labels.app === 'web' && !pod.metadata.deletionTimestamp,
+    );
+    if (new Set(serving.map(imageOf)).size > 1) await run();
+  };
+  const rollsOverNodes = kind === 'DaemonSet' && !JSON.stringify(spec).includes('OnDelete');
+
   try {
     await step('create', (side) => side.create(spec));
     for (const operation of operations) {
-      // Kubernetes picks the nodes for surge pods at random, so they must not differ by terminating pods.
-      if (surges && ['update', 'undo'].includes(operation.type)) await perform({ type: 'stopPods' });
-      if (operation.type !== 'run') await perform(operation);
-      else while ((await perform({ type: 'stopPods' })) || (await perform({ type: 'startPods' })));
+      if (rollsOverNodes && ['update', 'undo'].includes(operation.type)) await makeNodesAlike();
+      await (operation.type === 'run' ? run() : perform(operation));
       if (operation.type === 'loseNode') await step('remove the node', (side) => side.removeLostNode());
     }
     // Gantry records more events, for example those of a Deployment's pods on the Deployment itself.
