@@ -19,9 +19,9 @@ export function planPerNode(
   const indexes = new Set([...nodes.keys()].slice(0, admitted));
   const cared = facts.filter(({ index }) => !left.has(index));
   const { actions, ...plan } = planIndexes(job, cared, { indexes, isTied: true, nowMs });
-  // With maxSurge, the job accepts that a new task runs beside an outdated one.
+  // With maxSurge, the job accepts that a new task runs beside an old one.
   const maySurge = updateLimits(job, indexes.size).maxSurge > 0;
-  const ending = endingIndexes(maySurge ? cared.filter(({ updated }) => updated) : cared, actions);
+  const ending = endingIndexes(maySurge ? [] : cared, actions);
   return {
     ...plan,
     actions: actions.flatMap((action): Action[] => {

@@ -197,7 +197,11 @@ function withoutMoves(counts: Counts, facts: readonly TaskFacts[]): Counts {
  */
 function abortedTasks({ job: { status }, facts, outcome }: StatusInput): number {
   if (outcome?.type !== 'Failed' || isConditionTrue(status.conditions, 'Failed')) return status.aborted ?? 0;
-  return facts.filter(({ own, over }) => own && !over).length;
+  const unfinished = facts.filter(({ own, over }) => own && !over);
+  // An earlier reconcile may have deleted the active tasks and then failed to write the status. So exclude only
+  // as many terminating tasks as the status already reports.
+  const terminating = unfinished.filter(({ isTerminating }) => isTerminating).length;
+  return unfinished.length - Math.min(terminating, status.terminating ?? 0);
 }
 
 function phaseOf(job: Job, conditions: readonly Condition[], counts: Counts): JobStatus['phase'] {
