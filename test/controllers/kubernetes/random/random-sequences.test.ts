@@ -24,7 +24,8 @@ import { type Operation, sequenceOf } from './sequence.ts';
 import { Side } from './side.ts';
 import { eventsOf, imageOf, isReady, type Loose } from './snapshot.ts';
 
-const seeds = [...parseRanges(process.env['GANTRY_SEEDS'] ?? '0-9', Number.POSITIVE_INFINITY)];
+/** By default, the first ten sequences, and those that once showed a difference. */
+const seeds = [...parseRanges(process.env['GANTRY_SEEDS'] ?? '0-9,288,374', Number.POSITIVE_INFINITY)];
 const timeoutMs = Number(process.env['GANTRY_STEP_TIMEOUT_MS'] ?? patience.timeout);
 
 describe('random sequences of operations', needs(program('kube-controller-manager')), () => {
@@ -80,16 +81,19 @@ async function compare(
   const orderedKind = kind === 'Deployment' ? 'ReplicaSet' : surges ? 'Pod' : undefined;
   let state: string[] = [];
 
+  const readTheirs = async (): Promise<string[]> => {
+    if (kind === 'StatefulSet') await replaceBrokenPods(theirs);
+    return theirs.snapshot();
+  };
   const step = async (what: string, act: (side: Side) => Promise<unknown>): Promise<boolean> => {
     const before = state;
     await act(ours);
     await settle(clock, [runtime], { quietMs: 1000, stepMs: 50 });
     state = await ours.snapshot();
+    // Kubernetes may have passed through the previous state on its way to another one.
+    if (what !== 'create') expect(before, log.join('\n')).toEqual(await waitFor(before, readTheirs));
     await act(theirs);
-    const found = await waitFor(state, async () => {
-      if (kind === 'StatefulSet') await replaceBrokenPods(theirs);
-      return theirs.snapshot();
-    });
+    const found = await waitFor(state, readTheirs);
     const change = [
       ...before.filter((line) => !state.includes(line)).map((line) => `    - ${line}`),
       ...state.filter((line) => !before.includes(line)).map((line) => `    + ${line}`),
