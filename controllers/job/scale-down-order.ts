@@ -1,5 +1,6 @@
 /**
- * Decides which pods a ReplicaSet or a batch job keeps when it scales down. The order is that of Kubernetes. Pure functions.
+ * Decides which pods a ReplicaSet or a batch job keeps when it scales down. The order is that of Kubernetes,
+ * except that the index ranks before the age, so that the indexes stay contiguous. Pure functions.
  */
 import type { Task } from '../../api/kinds/resources.ts';
 import type { TaskFacts } from './task-facts.ts';

@@ -22,7 +22,7 @@ import { controllersUser, WorkloadCluster, workloadCollectors } from '../../work
 import { startControllerManager } from '../controller-manager.ts';
 import { type Operation, sequenceOf } from './sequence.ts';
 import { Side } from './side.ts';
-import { eventsOf, imageOf, isReady, type Loose } from './snapshot.ts';
+import { describePod, eventsOf, imageOf, isReady, type Loose } from './snapshot.ts';
 
 /** By default, the first ten sequences, and those that once showed a difference. */
 const seeds = [...parseRanges(process.env['GANTRY_SEEDS'] ?? '0-9,288,374', Number.POSITIVE_INFINITY)];
@@ -125,6 +125,7 @@ async function compare(
     await step('create', (side) => side.create(spec));
     for (const operation of operations) {
       if (rollsOverNodes && ['update', 'undo'].includes(operation.type)) await makeNodesAlike();
+      if (kind === 'ReplicaSet' && (await scalesDownAmongEquals(ours, operation))) continue;
       await (operation.type === 'run' ? run() : perform(operation));
       if (operation.type === 'loseNode') await step('remove the node', (side) => side.removeLostNode());
     }
@@ -147,6 +148,21 @@ async function waitFor(wanted: string[], read: () => Promise<string[]>): Promise
     if (isDeepStrictEqual(found, wanted) || waitedMs > timeoutMs) return found;
     await sleep(systemClock, Math.min(500, 30 + waitedMs / 3));
   }
+}
+
+/**
+ * A documented difference: of pods that differ only by their template, Gantry removes the highest index first.
+ * Kubernetes removes the newest, or any one if they are of a similar age.
+ */
+async function scalesDownAmongEquals(side: Side, operation: Operation): Promise<boolean> {
+  if (operation.type !== 'change') return false;
+  const pods = (await side.list('Pod')).filter(
+    ({ metadata }) => metadata.labels.app === 'web' && !metadata.deletionTimestamp,
+  );
+  const ranks = pods.map((pod) => describePod(pod, 'ReplicaSet').replace(imageOf(pod), ''));
+  const isTied = pods.some((pod, at) => imageOf(pod) !== imageOf(pods[ranks.indexOf(ranks[at]!)]));
+  const replicas = Number(operation.spec['replicas']);
+  return isTied && replicas > 0 && replicas < pods.length;
 }
 
 /** Kubernetes orders objects that were created in the same second by their generated names. Avoid that tie. */

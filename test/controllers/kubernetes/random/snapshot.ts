@@ -122,7 +122,8 @@ function progressOf(deployment: Loose, all: readonly Loose[]): string | undefine
   const { reason, message = '' } = conditionOf(deployment.status.conditions, 'Progressing') ?? {};
   const current = all.find((one) => one.kind === 'ReplicaSet' && imageOf(one) === imageOf(deployment));
   const { replicas = 0, updatedReplicas = 0 } = deployment.status;
-  const isComplete = message.includes(`"${current?.metadata.name}"`) && replicas === updatedReplicas;
+  const isAboutCurrent = deployment.spec.replicas === 0 || message.includes(`"${current?.metadata.name}"`);
+  const isComplete = isAboutCurrent && replicas === updatedReplicas;
   if (reason === 'NewReplicaSetAvailable' && isComplete) return reason;
   return reason === 'DeploymentPaused' || reason === 'ProgressDeadlineExceeded' ? reason : 'underway';
 }
