@@ -80,6 +80,7 @@ async function compare(
   const surges = kind === 'DaemonSet' && JSON.stringify(spec).includes('maxSurge');
   const orderedKind = kind === 'Deployment' ? 'ReplicaSet' : surges ? 'Pod' : undefined;
   let state: string[] = [];
+  const theirPods = new Set<string>();
 
   const readTheirs = async (): Promise<string[]> => {
     if (kind === 'StatefulSet') await replaceBrokenPods(theirs);
@@ -94,6 +95,7 @@ async function compare(
     if (what !== 'create') expect(before, log.join('\n')).toEqual(await waitFor(before, readTheirs));
     await act(theirs);
     const found = await waitFor(state, readTheirs);
+    for (const { metadata } of await theirs.list('Pod')) theirPods.add(metadata.name);
     const change = [
       ...before.filter((line) => !state.includes(line)).map((line) => `    - ${line}`),
       ...state.filter((line) => !before.includes(line)).map((line) => `    + ${line}`),
@@ -131,7 +133,14 @@ async function compare(
     }
     // Gantry records more events, for example those of a Deployment's pods on the Deployment itself.
     const events = await eventsOf(client, namespace);
-    const expected = (await eventsOf(plane.client, namespace)).filter((line) => line.startsWith('Normal'));
+    // Depending on timing, Kubernetes creates a pod and deletes it again within one step.
+    const isLasting = ({ reason, message }: Loose) =>
+      reason !== 'SuccessfulDelete' || message.split(' ').some((word: string) => theirPods.has(word));
+    const expected = await eventsOf(
+      plane.client,
+      namespace,
+      (one) => one.type === 'Normal' && isLasting(one),
+    );
     expect(events, log.join('\n')).toEqual(expect.arrayContaining(expected));
     expect(events.filter((line) => line.startsWith('Warning') && !line.includes('BackoffLimit'))).toEqual([]);
   } finally {

@@ -129,9 +129,14 @@ function progressOf(deployment: Loose, all: readonly Loose[]): string | undefine
 }
 
 /** Returns the kinds of events on Kubernetes workloads. How often each occurs depends on timing. */
-export async function eventsOf(client: Client, namespace: string): Promise<string[]> {
+export async function eventsOf(
+  client: Client,
+  namespace: string,
+  counts: (event: Loose) => boolean = () => true,
+): Promise<string[]> {
   const events = await listOf(client, 'Event', namespace);
   const lines = events
+    .filter(counts)
     .filter(({ involvedObject }) => ['apps/v1', 'batch/v1'].includes(involvedObject.apiVersion))
     .map(({ involvedObject, type, reason }) => `${type} ${reason} on ${involvedObject.kind}`);
   return [...new Set(lines)].sort();
