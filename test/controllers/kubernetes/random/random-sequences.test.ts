@@ -20,9 +20,10 @@ import { needs, program } from '../../../kit/prerequisites.ts';
 import { ControlPlane } from '../../control-plane.ts';
 import { controllersUser, WorkloadCluster, workloadCollectors } from '../../workloads/workload-cluster.ts';
 import { startControllerManager } from '../controller-manager.ts';
+import { scalesDownAmongEquals, unblockStatefulSet } from './differences.ts';
 import { type Operation, sequenceOf } from './sequence.ts';
 import { Side } from './side.ts';
-import { describePod, eventsOf, imageOf, isReady, type Loose } from './snapshot.ts';
+import { eventsOf, imageOf, isReady, type Loose } from './snapshot.ts';
 
 /** By default, the first ten sequences, and those that once showed a difference. */
 const seeds = [...parseRanges(process.env['GANTRY_SEEDS'] ?? '0-9,288,374', Number.POSITIVE_INFINITY)];
@@ -83,7 +84,7 @@ async function compare(
   const theirPods = new Set<string>();
 
   const readTheirs = async (): Promise<string[]> => {
-    if (kind === 'StatefulSet') await replaceBrokenPods(theirs);
+    if (kind === 'StatefulSet') await unblockStatefulSet(theirs);
     return theirs.snapshot();
   };
   const step = async (what: string, act: (side: Side) => Promise<unknown>): Promise<boolean> => {
@@ -159,40 +160,8 @@ async function waitFor(wanted: string[], read: () => Promise<string[]>): Promise
   }
 }
 
-/**
- * A documented difference: of pods that differ only by their template, Gantry removes the highest index first.
- * Kubernetes removes the newest, or any one if they are of a similar age.
- */
-async function scalesDownAmongEquals(side: Side, operation: Operation): Promise<boolean> {
-  if (operation.type !== 'change') return false;
-  const pods = (await side.list('Pod')).filter(
-    ({ metadata }) => metadata.labels.app === 'web' && !metadata.deletionTimestamp,
-  );
-  const ranks = pods.map((pod) => describePod(pod, 'ReplicaSet').replace(imageOf(pod), ''));
-  const isTied = pods.some((pod, at) => imageOf(pod) !== imageOf(pods[ranks.indexOf(ranks[at]!)]));
-  const replicas = Number(operation.spec['replicas']);
-  return isTied && replicas > 0 && replicas < pods.length;
-}
-
 /** Kubernetes orders objects that were created in the same second by their generated names. Avoid that tie. */
 async function passCreationSecond(side: Side, kind: 'ReplicaSet' | 'Pod'): Promise<void> {
   const times = (await side.list(kind)).map(({ metadata }) => Date.parse(metadata.creationTimestamp));
   await sleep(systemClock, Math.max(0, Math.max(0, ...times) + 1000 - systemClock.now()));
-}
-
-/**
- * A documented difference: during a rolling update of a StatefulSet, Gantry replaces outdated pods that are not
- * ready. The Kubernetes manual tells users to delete those pods themselves, so do that.
- */
-async function replaceBrokenPods(side: Side): Promise<void> {
-  const [set] = await side.list('StatefulSet');
-  const { type, rollingUpdate } = set?.spec.updateStrategy ?? {};
-  if (type !== 'RollingUpdate' || set.status.observedGeneration !== set.metadata.generation) return;
-  const isBroken = (pod: Loose) => {
-    const ordinal = Number(pod.metadata.labels['apps.kubernetes.io/pod-index']);
-    const isCovered = ordinal >= rollingUpdate.partition && ordinal < set.spec.replicas;
-    const isKnownUnready = !isReady(pod) && pod.status.phase !== 'Unknown';
-    return isCovered && isKnownUnready && imageOf(pod) !== imageOf(set) && !pod.metadata.deletionTimestamp;
-  };
-  for (const pod of (await side.list('Pod')).filter(isBroken)) await side.deletePod(pod);
 }
