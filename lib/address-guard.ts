@@ -50,6 +50,11 @@ export interface AddressGuardOptions {
    * callback cannot unblock the built-in ranges.
    */
   isOffered?: (address: string) => boolean;
+  /**
+   * For an address that is otherwise allowed, returns why it forwards connections to a blocked one, or
+   * undefined if it does not. The ranges in `allowed` are exempt.
+   */
+  problemBehind?: (address: string) => string | undefined;
   /** The DNS resolver. Defaults to the system's resolver. */
   lookup?: Lookup;
 }
@@ -59,17 +64,20 @@ export class AddressGuard {
   readonly #allowed: BlockList;
   readonly #own: () => Iterable<string>;
   readonly #isOffered: (address: string) => boolean;
+  readonly #problemBehind: (address: string) => string | undefined;
   readonly #lookup: Lookup;
 
   constructor({
     allowed = new BlockList(),
     own = () => [],
     isOffered = () => false,
+    problemBehind = () => undefined,
     lookup = systemLookup,
   }: AddressGuardOptions = {}) {
     this.#allowed = allowed;
     this.#own = own;
     this.#isOffered = isOffered;
+    this.#problemBehind = problemBehind;
     this.#lookup = lookup;
   }
 
@@ -81,7 +89,7 @@ export class AddressGuard {
     if (AddressGuard.#refused.check(plain, family))
       return `${plain} is a loopback, link-local, cloud metadata or other reserved address`;
     const isOwn = [...this.#own()].some((own) => plainAddress(own) === plain);
-    if (!isOwn || this.#isOffered(plain)) return undefined;
+    if (!isOwn || this.#isOffered(plain)) return this.#problemBehind(plain);
     return `${plain} is the address of a machine in the cluster, or is blocked by a network policy`;
   }
 

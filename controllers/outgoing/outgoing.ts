@@ -24,6 +24,7 @@ import { AddressGuard, type AddressGuardOptions } from '../../lib/address-guard.
 import { messageOf } from '../../lib/errors.ts';
 import { type OutboundRequest, sendOutbound } from '../../lib/outbound/request.ts';
 import { endpointOf } from '../../lib/outbound/route.ts';
+import { type AddressAndPort, forwardingOf } from './service-endpoints.ts';
 import { clusterIpOf, listensAt, serviceTarget, type Target } from './service-target.ts';
 
 export interface Outgoing {
@@ -74,20 +75,43 @@ export function outgoing(
       ...options,
       own: () => [...machineAddresses({ cache }), ...closed()],
       isOffered: (address) => isOffered({ address, port }, { cache }),
+      problemBehind: (address) => problemBehind({ address, port }),
     });
-  const ofTasks = new AddressGuard({ ...options, own: closed });
+  /** A Service's address leads to any of its endpoints, so all of them must be allowed. */
+  const problemBehind = (destination: AddressAndPort): string | undefined => {
+    const nodeAddresses = machineAddresses({ cache });
+    const { endpoints, isScaledToZero } = forwardingOf(destination, { cache, nodeAddresses });
+    const subject = `${destination.address} leads to a Service`;
+    if (isScaledToZero) return `${subject} that is scaled to zero, so its endpoints cannot be checked`;
+    const own = endpoints.length === 0 ? [] : [...nodeAddresses, ...closed()];
+    for (const { address, port } of endpoints) {
+      const guard = new AddressGuard({
+        ...options,
+        own: () => own,
+        isOffered: (plain) => isOffered({ address: plain, port }, { cache }),
+      });
+      const problem = guard.problemOf(address);
+      if (problem) return `${subject} whose endpoint ${problem}`;
+    }
+    return undefined;
+  };
   const targetOf: Outgoing['targetOf'] = (host, port) => {
     const target = serviceTarget({ host, port }, { namespace, cache });
-    const guard = target?.isDeclared ? ofTasks : guardOf(target?.port ?? port);
-    const virtual = useClusterIps && target ? clusterIpOf(target, port, { cache }) : undefined;
+    const guard = target?.isDeclared
+      ? new AddressGuard({
+          ...options,
+          own: closed,
+          problemBehind: (address) => problemBehind({ address, port: target.port }),
+        })
+      : guardOf(target?.port ?? port);
+    const clusterIp = useClusterIps && target ? clusterIpOf(target) : undefined;
     try {
       guard.check(target?.address ?? host);
-      // A cluster IP leads to any of the endpoints, so all of them must be allowed.
-      for (const each of virtual?.endpoints ?? []) guardOf(each.port).check(each.address);
+      if (clusterIp) guardOf(port).check(clusterIp);
     } catch (error) {
       throw new ApiError('Forbidden', messageOf(error));
     }
-    return target && virtual ? { ...target, address: virtual.address, port } : target;
+    return target && clusterIp ? { ...target, address: clusterIp, port } : target;
   };
   const isInCluster = (address: string): boolean =>
     machineAddresses({ cache }).includes(address) ||

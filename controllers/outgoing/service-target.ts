@@ -2,8 +2,7 @@
  * Resolves a Service name to one of its ready tasks. This is needed because the control plane's machine does
  * not use the cluster DNS.
  */
-import { EndpointSlice, Service, Task } from '../../api/kinds/resources.ts';
-import { serviceNameLabel } from '../../api/kinds/services/service-labels.ts';
+import { Service, Task } from '../../api/kinds/resources.ts';
 import { targetPortNumber, taskAddress } from '../../api/kinds/tasks/task-address.ts';
 import { isServing } from '../../api/kinds/tasks/task-phase.ts';
 import { listeningPort } from '../../api/kinds/tasks/task-request.ts';
@@ -51,29 +50,12 @@ export function serviceTarget(
 }
 
 /**
- * Returns the cluster IP through which a target with its own address can be reached, and all endpoints to
- * which that address leads on the Service's `port`. Returns undefined for a task on the host network, and for
- * a headless Service.
+ * Returns the cluster IP through which a target with its own address can be reached. Returns undefined for a
+ * task on the host network, and for a headless Service.
  */
-export function clusterIpOf(
-  { service: { metadata, spec }, task }: Target,
-  port: number,
-  { cache }: Caches,
-): { address: string; endpoints: { address: string; port: number }[] } | undefined {
-  const { clusterIP = 'None', ports = [] } = spec;
-  if (clusterIP === 'None' || task.spec.hostNetwork !== false) return undefined;
-  const names = ports.filter((each) => each.port === port).map(({ name = '' }) => name);
-  const endpoints = cache(EndpointSlice)
-    .list(metadata.namespace)
-    .filter((slice) => slice.metadata.labels?.[serviceNameLabel] === metadata.name)
-    .flatMap((slice) =>
-      slice.ports
-        .filter(({ name }) => names.includes(name))
-        .flatMap(({ port: number = 0 }) =>
-          slice.endpoints.map(({ addresses: [address = ''] }) => ({ address, port: number })),
-        ),
-    );
-  return { address: clusterIP, endpoints };
+export function clusterIpOf({ service, task }: Target): string | undefined {
+  const { clusterIP = 'None' } = service.spec;
+  return clusterIP === 'None' || task.spec.hostNetwork !== false ? undefined : clusterIP;
 }
 
 /** Returns whether one of the task's containers declares this port. */
