@@ -31,7 +31,8 @@ const comprehensions: Readonly<Record<string, Comprehension>> = {
   transformMapEntry: { result: 'map', combine: merged },
 };
 
-export const comprehensionNames = Object.keys(comprehensions);
+/** The names of all macros that loop over a list or a map, with one variable or two. */
+export const loopNames: ReadonlySet<string> = new Set(['map', 'filter', ...Object.keys(comprehensions)]);
 
 export function twoVariableComprehensions(environment: Environment): void {
   for (const [name, comprehension] of Object.entries(comprehensions)) {

@@ -3,11 +3,12 @@
  * libraries in the other `cel-*.ts` files.
  *
  * Invariant: the running time of each function is bounded by the size of its arguments, and no function
- * returns a string longer than `maxResultLength`.
+ * returns a string longer than `maxResultLength`, or `maxOperandLength` in the case of `join`.
  */
 import type { Environment } from '@marcbachmann/cel-js';
 import type { Duration, UnsignedInt } from '@marcbachmann/cel-js/evaluator';
 import { isQuantity, NANO, parseQuantity } from '../../meta/quantity.ts';
+import { maxOperandLength } from './cel-budget.ts';
 import { twoVariableComprehensions } from './cel-comprehensions.ts';
 import { namedFormats } from './cel-formats.ts';
 import { addresses, urls } from './cel-network.ts';
@@ -18,6 +19,9 @@ import { formatCelString, quoteCelString } from './cel-text.ts';
 
 /** The maximum length, in characters, of a string produced by `replace`, `format` or `strings.quote`. */
 export const maxResultLength = 100_000;
+
+/** The name of the function that replaces CEL's `join`. The CEL library's own `join` has no length limit. */
+export const boundedJoin = 'joinWithinLimit';
 
 export function registerLibraries(environment: Environment): Environment {
   for (const register of [
@@ -111,6 +115,8 @@ function strings(environment: Environment): void {
     .registerFunction('string.format(list): string', (text: string, given: unknown) =>
       formatCelString(text, given as unknown[], maxResultLength),
     )
+    .registerFunction(`list<string>.${boundedJoin}(): string`, joined)
+    .registerFunction(`list<string>.${boundedJoin}(string): string`, joined)
     .registerFunction('string.reverse(): string', (text: string) => [...text].reverse().join(''))
     .registerFunction('string.replace(string, string): string', (text: string, old: string, by: string) =>
       replaced(text, old, { by, times: -1 }),
@@ -120,6 +126,17 @@ function strings(environment: Environment): void {
       (text: string, old: string, by: string, times: bigint) =>
         replaced(text, old, { by, times: Number(times) }),
     );
+}
+
+function joined(parts: readonly unknown[], separator = ''): string {
+  let length = -separator.length;
+  for (const part of parts) {
+    if (typeof part !== 'string') throw new Error('join() requires a list that contains only strings');
+    length += separator.length + part.length;
+  }
+  if (length > maxOperandLength)
+    throw new Error(`the result of join() is too long (limit: ${maxOperandLength} characters)`);
+  return parts.join(separator);
 }
 
 /** Replaces the first `times` occurrences of `old`, or all of them if `times` is negative. */

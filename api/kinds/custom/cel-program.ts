@@ -2,13 +2,14 @@
  * Compiles a CEL expression: checks its types, resolves its fields against the schema and bounds its cost.
  * Regular expressions use RE2, so matching takes linear time.
  *
- * Invariant: evaluation takes at most `costOf` steps for any input.
+ * Invariant: evaluation stops when it has used up its budget (cel-budget.ts).
  */
 import { Environment, Optional } from '@marcbachmann/cel-js';
 import { authorizerLibrary } from './cel-authorizer.ts';
-import { comprehensionNames } from './cel-comprehensions.ts';
+import { CelBudget, meter } from './cel-budget.ts';
+import { loopNames } from './cel-comprehensions.ts';
 import { type CelNode, isCelNode } from './cel-extension.ts';
-import { maxResultLength, registerLibraries } from './cel-libraries.ts';
+import { boundedJoin, maxResultLength, registerLibraries } from './cel-libraries.ts';
 import { linearMatch } from './cel-regex.ts';
 import { parseCel } from './cel-syntax.ts';
 import { celName } from './cel-values.ts';
@@ -17,10 +18,13 @@ import type { CustomSchema } from './custom-schema.ts';
 export interface CelProgram {
   /** The variables that the expression references. */
   readonly names: ReadonlySet<string>;
-  /** Returns the maximum number of evaluation steps for inputs of the given size. */
+  /** Estimates the number of evaluation steps for inputs of the given size. */
   costOf(size: ValueSize): number;
-  /** Evaluates the expression. Throws on an evaluation error, such as accessing a missing field. */
-  run(variables: Readonly<Record<string, unknown>>): unknown;
+  /**
+   * Evaluates the expression. Throws on an evaluation error, such as accessing a missing field, and if the
+   * budget runs out. By default, the evaluation has a budget of its own.
+   */
+  run(variables: Readonly<Record<string, unknown>>, budget?: CelBudget): unknown;
 }
 
 export interface CelCompileOptions {
@@ -59,7 +63,12 @@ export function compileCel(
   if (!checked.valid) throw checked.error ?? new Error('does not compile');
   if (result !== undefined && checked.type !== result && checked.type !== 'dyn')
     throw new Error(`must evaluate to ${result}, not ${checked.type}`);
-  return { names: shape.names, costOf: (size) => costOf(shape, size), run: (values) => program(values) };
+  const metered = meter(environment, program.ast);
+  return {
+    names: shape.names,
+    costOf: (size) => costOf(shape, size),
+    run: (values, budget = new CelBudget()) => metered(budget, () => program(values)),
+  };
 }
 
 /** Wraps a value as a CEL `optional<dyn>`. */
@@ -81,7 +90,6 @@ function base(): Environment {
   return libraries.clone();
 }
 
-const loops = new Set(['map', 'filter', ...comprehensionNames]);
 const transformations = new Set([
   'optMap',
   'optFlatMap',
@@ -157,9 +165,10 @@ function visit(value: unknown, depth: number, shape: Shape): void {
 function visitMethod(args: unknown[], depth: number, shape: Shape): void {
   const [name, receiver, given] = args;
   if (name === 'matches') args[0] = linearMatch;
+  if (name === 'join') args[0] = boundedJoin;
   if (name === 'split' || name === 'findAll') shape.splits = true;
   if (['replace', 'join', 'format', 'quote'].includes(String(name))) shape.canGrowStrings = true;
-  const inside = loops.has(String(name)) ? depth + 1 : depth;
+  const inside = loopNames.has(String(name)) ? depth + 1 : depth;
   shape.depth = Math.max(shape.depth, inside);
   visit(receiver, depth, shape);
   const before = shape.additions;

@@ -3,12 +3,13 @@
  * validation. A rule sees its field as `self` and, on updates, the previous value as `oldSelf`. List items
  * have an `oldSelf` only in lists with `x-kubernetes-list-type: map`.
  *
- * Invariant: all rules of a schema together take at most `maxCost` steps per object.
+ * Invariant: all rules of a schema and their messages share one budget per object (cel-budget.ts).
  */
 
 import { Optional } from '@marcbachmann/cel-js';
 import { messageOf } from '../../../lib/errors.ts';
 import type { Cause } from '../../meta/api-error.ts';
+import { CelBudget } from './cel-budget.ts';
 import {
   type CelCompileOptions,
   type CelProgram,
@@ -20,11 +21,6 @@ import { celValue } from './cel-values.ts';
 import type { CustomSchema, ValidationRule } from './custom-schema.ts';
 import { parseJsonPath } from './json-path.ts';
 
-/**
- * The maximum total cost of evaluating the CEL rules for one object. It corresponds to one or two seconds on
- * a slow machine.
- */
-const maxCost = 10_000_000;
 const maxCauses = 50;
 const reasons = [
   'FieldValueInvalid',
@@ -130,7 +126,7 @@ export function ruleChecker(root: CustomSchema): ((value: unknown, old: unknown)
   });
   if (compiled.size === 0) return undefined;
   return (value, old) => {
-    const check: Check = { compiled, causes: [], cost: 0 };
+    const check: Check = { compiled, causes: [], budget: new CelBudget() };
     checkValue({ schema: root, value, old, path: '' }, check);
     return check.causes;
   };
@@ -139,7 +135,7 @@ export function ruleChecker(root: CustomSchema): ((value: unknown, old: unknown)
 interface Check {
   compiled: Compiled;
   causes: Cause[];
-  cost: number;
+  budget: CelBudget;
 }
 
 interface Place {
@@ -195,37 +191,40 @@ function checkRules(rules: readonly CompiledRule[], { schema, value, old, path }
   const size = sizeOf([value, old]);
   for (const rule of rules) {
     if (rule.program.names.has('oldSelf') && oldSelf === undefined && rule.optionalOldSelf !== true) continue;
-    check.cost += rule.program.costOf(size);
     const variables = { self, oldSelf: rule.optionalOldSelf ? optionalOf(oldSelf) : oldSelf };
-    const message =
-      check.cost > maxCost
-        ? `rule ${JSON.stringify(rule.rule)} would take too long on an object of this size`
-        : failureOf(rule, variables);
+    const message = failureOf(rule, { variables, size, budget: check.budget });
     if (message === undefined) continue;
     check.causes.push({ field: fieldOf(rule, path), message, reason: reasonOf(rule) });
-    if (check.cost > maxCost) return;
+    if (check.budget.isExceeded) return;
   }
 }
 
+interface RuleInput {
+  variables: Readonly<Record<string, unknown>>;
+  size: ValueSize;
+  budget: CelBudget;
+}
+
 /** Evaluates a rule and returns its failure message, or undefined if it passes. */
-function failureOf(rule: CompiledRule, variables: Readonly<Record<string, unknown>>): string | undefined {
+function failureOf(rule: CompiledRule, input: RuleInput): string | undefined {
+  const { variables, size, budget } = input;
   try {
-    if (rule.program.run(variables) === true) return undefined;
+    budget.expect(rule.program.costOf(size));
+    if (rule.program.run(variables, budget) === true) return undefined;
   } catch (error) {
-    return `rule ${JSON.stringify(rule.rule)} could not be evaluated: ${firstLine(error)}`;
+    return budget.isExceeded
+      ? `rule ${JSON.stringify(rule.rule)} would take too long on an object of this size`
+      : `rule ${JSON.stringify(rule.rule)} could not be evaluated: ${firstLine(error)}`;
   }
-  return ruleMessage(rule, variables) ?? rule.message ?? `failed rule: ${rule.rule}`;
+  return ruleMessage(rule, input) ?? rule.message ?? `failed rule: ${rule.rule}`;
 }
 
 /**
  * Evaluates `messageExpression`. Errors are ignored so that they do not hide the validation failure itself.
  */
-function ruleMessage(
-  { messageProgram }: CompiledRule,
-  variables: Readonly<Record<string, unknown>>,
-): string | undefined {
+function ruleMessage({ messageProgram }: CompiledRule, { variables, budget }: RuleInput): string | undefined {
   try {
-    const message = messageProgram?.run(variables);
+    const message = messageProgram?.run(variables, budget);
     return typeof message === 'string' && message.trim() !== '' ? message : undefined;
   } catch {
     return undefined;
@@ -245,10 +244,13 @@ function reasonOf({ reason }: ValidationRule): Cause['reason'] {
 export function sizeOf(root: unknown): ValueSize {
   const size = { members: 0, text: 0 };
   const pending = [root];
+  // A CEL value can contain the same list many times, and a policy's `variables` can contain itself.
+  const seen = new Set<object>();
   while (pending.length > 0) {
     const value = pending.pop();
     if (typeof value === 'string') size.text = Math.max(size.text, value.length);
-    if (typeof value !== 'object' || value === null) continue;
+    if (typeof value !== 'object' || value === null || seen.has(value)) continue;
+    seen.add(value);
     const members = membersOf(value);
     size.members = Math.max(size.members, members.length);
     for (const member of members) pending.push(member);

@@ -2,27 +2,23 @@
  * Evaluates the CEL expressions of one admission policy for one request.
  *
  * Invariants:
- * - The total estimated cost of the expressions is at most `maxCost`.
+ * - The expressions share one budget (api/kinds/custom/cel-budget.ts).
  * - Each policy variable has a bounded size, even if it is built from other variables.
  */
+import { CelBudget } from '../../../kinds/custom/cel-budget.ts';
 import type { CelProgram } from '../../../kinds/custom/cel-program.ts';
 import { sizeOf } from '../../../kinds/custom/validation-rules.ts';
 
 /** The variables available to CEL expressions, by name. */
 export type CelVariables = Readonly<Record<string, unknown>>;
 
-/**
- * The CEL cost budget of one evaluation. Using up the whole budget takes one or two seconds on a slow
- * machine.
- */
-const maxCost = 10_000_000;
 const maxMembers = 100_000;
 const maxText = 3 * 1024 * 1024;
 
 export class Evaluation {
   readonly #known: Record<string, unknown>;
   #size: ReturnType<typeof sizeOf>;
-  #cost = 0;
+  readonly #budget = new CelBudget();
 
   constructor({ authorizer, ...known }: CelVariables) {
     this.#size = sizeOf(known);
@@ -31,9 +27,8 @@ export class Evaluation {
 
   /** Evaluates one expression. Throws if evaluation fails or the total cost budget is exceeded. */
   run(program: CelProgram): unknown {
-    this.#cost += program.costOf(this.#size);
-    if (this.#cost > maxCost) throw new Error('operation cancelled: actual cost limit exceeded');
-    return program.run(this.#known);
+    this.#budget.expect(program.costOf(this.#size));
+    return program.run(this.#known, this.#budget);
   }
 
   /**
