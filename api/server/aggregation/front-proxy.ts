@@ -14,6 +14,8 @@ import { ensureObject } from '../reconcilers/bootstrap.ts';
 
 const client = 'front-proxy-client';
 const published = 'extension-apiserver-authentication';
+/** The Role that the charts of aggregated API servers bind in order to read the published ConfigMap. */
+const readerRole = 'extension-apiserver-authentication-reader';
 /** The validity of the front-proxy client certificate in days, just under the ten years of its CA. */
 const days = 3649;
 
@@ -58,23 +60,21 @@ function readFrontProxy({ data }: AnyObject & { data?: Record<string, string> })
 export async function publishFrontProxy(backend: Backend, clientCa: string): Promise<void> {
   const { ca } = await frontProxyOf(backend);
   const metadata = { name: published, namespace: systemNamespace };
-  const authorities = { 'client-ca-file': clientCa, 'requestheader-client-ca-file': ca };
-  await ensureObject(backend, names.ConfigMap, {
-    metadata,
-    data: {
-      ...authorities,
-      'requestheader-allowed-names': JSON.stringify([client]),
-      'requestheader-extra-headers-prefix': '["X-Remote-Extra-"]',
-      'requestheader-group-headers': '["X-Remote-Group"]',
-      'requestheader-username-headers': '["X-Remote-User"]',
-    },
-  });
-  // If the ConfigMap already existed, update the two CA certificates in it. Either CA may have been rotated
-  // since the ConfigMap was created.
+  const data = {
+    'client-ca-file': clientCa,
+    'requestheader-client-ca-file': ca,
+    'requestheader-allowed-names': JSON.stringify([client]),
+    'requestheader-extra-headers-prefix': '["X-Remote-Extra-"]',
+    'requestheader-group-headers': '["X-Remote-Group"]',
+    'requestheader-uid-headers': '["X-Remote-Uid"]',
+    'requestheader-username-headers': '["X-Remote-User"]',
+  };
+  await ensureObject(backend, names.ConfigMap, { metadata, data });
+  // An existing ConfigMap may have a CA from before a rotation, or lack a key that an older server did not write.
   const { group, version, plural } = names.ConfigMap;
   const updated = (old: AnyObject): AnyObject => ({
     ...old,
-    data: { ...(old['data'] as object), ...authorities },
+    data: { ...(old['data'] as object), ...data },
   });
   await backend.objects.change(
     backend.kinds.byPlural(group, version, plural)!.kind,
@@ -83,7 +83,7 @@ export async function publishFrontProxy(backend: Backend, clientCa: string): Pro
     { dryRun: false },
   );
   await ensureObject(backend, names.Role, {
-    metadata: { name: `${published}-reader`, namespace: systemNamespace },
+    metadata: { name: readerRole, namespace: systemNamespace },
     rules: [
       {
         verbs: ['get', 'list', 'watch'],

@@ -36,3 +36,30 @@ it('a rotated cluster CA and a replaced front proxy CA are published', async () 
   const { body } = await server.get(`${system}/secrets/front-proxy-client`);
   expect(atob(body.data['ca.crt'])).toBe((await published())[field]);
 });
+
+it("the reader Role lets an add-on read only the published ConfigMap, which gets an older one's missing keys", async () => {
+  const server = await TestServer.start({ clock: new VirtualClock() });
+  onTestFinished(() => server.close());
+  const name = 'extension-apiserver-authentication';
+  await server.post(`${system}/configmaps`, { metadata: { name }, data: { 'client-ca-file': 'old' } });
+  server.server.aggregate((await createCertificateAuthority()).certPem);
+  const rbac = '/apis/rbac.authorization.k8s.io/v1/namespaces/kube-system';
+  await server.post(`${rbac}/rolebindings`, {
+    metadata: { name: 'adapter-auth-reader' },
+    subjects: [{ kind: 'ServiceAccount', name: 'adapter', namespace: 'monitoring' }],
+    roleRef: { kind: 'Role', name: `${name}-reader` },
+  });
+  const user = { name: 'system:serviceaccount:monitoring:adapter', groups: ['system:authenticated'] };
+  // Aggregated API servers list and watch the ConfigMap with this selector.
+  const url = `${system}/configmaps?fieldSelector=metadata.name%3D${name}`;
+  const [{ data }] = await eventually(
+    'the Role exists',
+    async () => (await server.get(url, { user })).body.items,
+  );
+  expect(data).toMatchObject({
+    'requestheader-uid-headers': '["X-Remote-Uid"]',
+    'requestheader-username-headers': '["X-Remote-User"]',
+  });
+  for (const other of ['configmaps', 'secrets/front-proxy-client'])
+    expect((await server.get(`${system}/${other}`, { user })).status).toBe(403);
+});
