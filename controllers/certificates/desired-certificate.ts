@@ -8,8 +8,8 @@ import { Ingress, type Resource } from '../../api/kinds/resources.ts';
 import { dnsSubdomainError } from '../../api/meta/names.ts';
 import { type KubeObject, keyOf } from '../../api/meta/object-meta.ts';
 import { byAge } from '../by-age.ts';
-import { usesAutomaticCertificate } from '../ingress/decide-routes.ts';
 import { HostOwners } from '../ingress/host-owners.ts';
+import { usesAutomaticCertificate } from '../ingress/served-ingresses.ts';
 
 /** The object that requested a certificate. It receives the events and the status annotation. */
 export interface CertificateRequester {

@@ -15,7 +15,7 @@ import { type Caches, controller, type ReconcileContext, type Result } from '../
 import { messageOf } from '../../lib/errors.ts';
 import { tlsData } from '../certificate-signer/workload-ca.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
-import { secretsOf, servedIngresses, usesAutomaticCertificate } from '../ingress/decide-routes.ts';
+import { secretsOf, servedIngresses, usesAutomaticCertificate } from '../ingress/served-ingresses.ts';
 import { AcmeAccounts } from './account.ts';
 import { AcmeError } from './acme/acme-error.ts';
 import {

@@ -31,13 +31,15 @@ import { messageOf } from '../../lib/errors.ts';
 import { familyOf } from '../../lib/ip-address.ts';
 import { ignoringChanges, isApiRejection } from '../ignoring-changes.ts';
 import { blockingPolicies } from './blocking-policies.ts';
-import { authSecretsOf, decideRoutes, type IngressClusterState, servedIngresses } from './decide-routes.ts';
+import { decideRoutes } from './decide-routes.ts';
 import { destinationsKey } from './destinations/destination.ts';
 import { ensureMetricsToken, metricsSecretKey } from './metrics-token.ts';
 import { missingClassProblem, missingClassReason } from './missing-class.ts';
 import { ProblemEventRecorder } from './problem-events.ts';
 import { isProxy, isProxyJob, proxyJob } from './proxy-job.ts';
+import type { IngressClusterState } from './route-draft.ts';
 import type { Problem } from './routes.ts';
+import { authSecretsOf, servedIngresses } from './served-ingresses.ts';
 import { changedAnnotations, emptySummary } from './summary.ts';
 
 type Context = Pick<ReconcileContext, 'cache' | 'client' | 'clock' | 'events'>;

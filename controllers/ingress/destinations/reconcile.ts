@@ -22,7 +22,7 @@ import type { Clock } from '../../../lib/clock.ts';
 import { familyOf } from '../../../lib/ip-address.ts';
 import { byAge } from '../../by-age.ts';
 import { ignoringChanges } from '../../ignoring-changes.ts';
-import { servedIngresses } from '../decide-routes.ts';
+import { servedIngresses } from '../served-ingresses.ts';
 import { isStatusOnlyChange } from '../summary.ts';
 import { approveService, HostApprover } from './decide.ts';
 import {

@@ -2,8 +2,9 @@
 import { ingressDestinations } from '../../../api/kinds/networking/ingress-names.ts';
 import { ConfigMap, Ingress, IngressClass } from '../../../api/kinds/resources.ts';
 import { Informer } from '../../../client/informer.ts';
-import { authSecretsOf, decideRoutes, secretsOf, servedIngresses } from '../decide-routes.ts';
+import { decideRoutes } from '../decide-routes.ts';
 import { destinationsKey } from '../destinations/destination.ts';
+import { authSecretsOf, secretsOf, servedIngresses } from '../served-ingresses.ts';
 import type { InformerDependencies, RouteSource } from './route-syncer.ts';
 
 export function ingressSource(dependencies: InformerDependencies): RouteSource {

@@ -1,6 +1,7 @@
 /** Tests the routes that the ingress proxies get for a given set of objects. */
 import { describe, expect, it } from 'vitest';
-import { decideRoutes, type IngressClusterState } from '../../../controllers/ingress/decide-routes.ts';
+import { decideRoutes } from '../../../controllers/ingress/decide-routes.ts';
+import type { IngressClusterState } from '../../../controllers/ingress/route-draft.ts';
 import { ingress, ownClass, secretFor, secretWithShortKey, service, slice, to, world } from './objects.ts';
 
 const [shop, other] = [await secretFor('shop.example'), await secretFor('other.example')];

@@ -3,7 +3,7 @@ import { webcrypto } from 'node:crypto';
 import type { EndpointSlice, Ingress, IngressClass, Secret, Service } from '../../../api/kinds/resources.ts';
 import { loadX509, privateKeyPem } from '../../../api/meta/certificates/x509.ts';
 import { createCertificateAuthority, issueCertificate } from '../../../api/server/access/pki.ts';
-import type { IngressClusterState } from '../../../controllers/ingress/decide-routes.ts';
+import type { IngressClusterState } from '../../../controllers/ingress/route-draft.ts';
 
 let age = 0;
 /** Returns metadata that is newer than that of all previous objects. */

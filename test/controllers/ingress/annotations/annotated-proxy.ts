@@ -6,10 +6,11 @@ import { type IncomingHttpHeaders, type RequestListener, request } from 'node:ht
 import { request as requestHttps } from 'node:https';
 import { text } from 'node:stream/consumers';
 import type { EndpointSlice, Ingress, Secret, Service } from '../../../../api/kinds/resources.ts';
-import { decideRoutes, type IngressClusterState } from '../../../../controllers/ingress/decide-routes.ts';
+import { decideRoutes } from '../../../../controllers/ingress/decide-routes.ts';
 import type { Authentication } from '../../../../controllers/ingress/policies.ts';
 import { AuthServer } from '../../../../controllers/ingress/proxy/auth/auth-server.ts';
 import { matchesHash } from '../../../../controllers/ingress/proxy/auth/password-hash.ts';
+import type { IngressClusterState } from '../../../../controllers/ingress/route-draft.ts';
 import { systemClock as clock } from '../../../../lib/clock.ts';
 import { silentLogger as logger } from '../../../../lib/logger.ts';
 import { service, slice, world } from '../objects.ts';
