@@ -4,6 +4,7 @@
  */
 
 import { familyOf } from '../../lib/ip-address.ts';
+import { droppingTables, firewalldTable, parseChains } from '../../nodeagent/network/firewall/nft-chains.ts';
 import { tunnelPort } from '../../nodeagent/network/routes/inter-node-table.ts';
 import { taskBridge } from '../../nodeagent/network/service-table.ts';
 import { etcdClientPort, etcdPeerPort } from '../default-ports.ts';
@@ -48,13 +49,8 @@ export async function checkFirewall(host: Host): Promise<Finding[]> {
 }
 
 async function nftFacts(): Promise<FirewallFacts['nftTables']> {
-  const { stdout } = await query('nft', 'list', 'chains');
-  // The chains INPUT and FORWARD belong to iptables.
-  const drops = /chain (?!INPUT |FORWARD )\S+ \{\s+type filter hook (input|forward) [^;]*; policy drop/;
-  const names = stdout
-    .split(/^table /m)
-    .filter((table) => drops.test(table))
-    .flatMap((table) => /^(ip6?|inet) \S+/.exec(table)?.[0] ?? []);
+  const { exitCode, stdout } = await query('nft', '-json', 'list', 'chains');
+  const names = exitCode === 0 ? droppingTables(parseChains(stdout)) : [];
   const textOf = async (name: string) => [
     name,
     (await query('nft', 'list', 'table', ...name.split(' '))).stdout,
@@ -70,11 +66,15 @@ async function firewalldFacts(): Promise<FirewallFacts['firewalld']> {
 }
 
 export function judgeFirewall(facts: FirewallFacts, traffic: Traffic): Finding[] {
+  // firewalld's own report gives better advice than its table does.
+  const tables = Object.entries(facts.nftTables).filter(
+    ([name]) => !(facts.firewalld && name.endsWith(` ${firewalldTable}`)),
+  );
   return problemsOr(
     [
       ...judgeIptables(facts.iptables, traffic),
       ...judgeFirewalld(facts.firewalld, traffic),
-      ...Object.entries(facts.nftTables).flatMap(([name, text]) => judgeNftTable(name, text, traffic)),
+      ...tables.flatMap(([name, text]) => judgeNftTable(name, text, traffic)),
     ],
     ok("no firewall on this machine blocks the cluster's ports"),
   );

@@ -8,6 +8,8 @@ export interface NftChain {
   policy?: string;
 }
 
+export const firewalldTable = 'firewalld';
+
 export function parseChains(json: string): NftChain[] {
   const { nftables = [] } = JSON.parse(json) as { nftables?: { chain?: NftChain }[] };
   return nftables.flatMap(({ chain }) => chain ?? []);
@@ -27,7 +29,7 @@ export function droppingTables(chains: readonly NftChain[]): string[] {
     (chain) =>
       ['ip', 'ip6', 'inet'].includes(chain.family) &&
       (chain.hook === 'input' || chain.hook === 'forward') &&
-      (chain.policy === 'drop' || chain.table === 'firewalld') &&
+      (chain.policy === 'drop' || chain.table === firewalldTable) &&
       !isIptablesChain(chain),
   );
   return tablesOf(dropping);

@@ -131,6 +131,12 @@ describe('the firewall', () => {
     expect(problems(judge({ firewalld: { ports: '6443/tcp 2379-10250/tcp', hasBridge: true } }))).toBe('');
   });
 
+  it('of firewalld is judged by its nftables table only if firewall-cmd does not respond', () => {
+    const nftTables = { 'inet firewalld': 'type filter hook input priority filter + 10; policy accept;' };
+    expect(problems(judge({ nftTables }))).toContain('inet firewalld drops packets by default');
+    expect(problems(judge({ nftTables, firewalld: { ports: '1-65535/tcp', hasBridge: true } }))).toBe('');
+  });
+
   it('of nftables is reported until it has rules for the ports and for tasks', () => {
     const table = (rules: string) => ({
       'inet filter': `chain input {\n type filter hook input priority filter; policy drop;\n${rules}\n}`,
