@@ -24,7 +24,7 @@ const outboundComponents = /^(apiserver|controllers|dashboard|node-.+)$/;
 export const outboundFile = ({ recordFile }: Home): string => join(dirname(recordFile), 'outbound.json');
 
 /** Returns the variables to save from a command's environment. Throws ApiError BadRequest for an invalid proxy URL. */
-function outboundSettingsOf(env: Environment): OutboundVariables {
+export function outboundSettingsOf(env: Environment): OutboundVariables {
   const given = outboundVariables(env);
   try {
     for (const name of ['HTTPS_PROXY', 'HTTP_PROXY'] as const) if (given[name]) parseProxy(name, given[name]);

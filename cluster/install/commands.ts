@@ -6,7 +6,7 @@
 import { join as joinPaths, resolve } from 'node:path';
 import { type Caller, homesOf } from '../caller.ts';
 import { clusterNames } from '../cluster-names.ts';
-import { saveOutboundSettings } from '../host/outbound-settings.ts';
+import { outboundSettingsOf, saveOutboundSettings } from '../host/outbound-settings.ts';
 import { packageRoot } from '../host/package-root.ts';
 import { installPackages, packagesScript } from '../host/system-packages.ts';
 import { ComponentFailure } from '../readiness.ts';
@@ -24,7 +24,7 @@ import { startMachine } from './start-supervisor.ts';
 const installation = { node: process.execPath, dist: joinPaths(packageRoot, 'dist') };
 
 export function join(server: string | undefined, flags: JoinFlags, caller: Caller): Promise<number> {
-  return onMachine(flags, caller, (context) => joinCluster(server, flags, context));
+  return install(flags, caller, (context) => joinCluster(server, flags, context));
 }
 
 export function leave(flags: LeaveFlags, caller: Caller): Promise<number> {
@@ -32,8 +32,14 @@ export function leave(flags: LeaveFlags, caller: Caller): Promise<number> {
 }
 
 export function server(flags: ServerFlags, caller: Caller): Promise<number> {
-  return onMachine(flags, caller, (context) => startServer(flags, context));
+  return install(flags, caller, (context) => startServer(flags, context));
 }
+
+/** Refuses an invalid proxy URL before the command changes the machine or adds an etcd member. */
+const install: typeof onMachine = async (flags, caller, body) => {
+  outboundSettingsOf(caller.env);
+  return onMachine(flags, caller, body);
+};
 
 async function onMachine(
   flags: DirectoryFlags & Pick<MachineFlags, 'foreground'>,

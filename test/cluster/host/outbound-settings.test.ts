@@ -8,6 +8,8 @@ import {
   saveOutboundSettings,
   withOutboundSettings,
 } from '../../../cluster/host/outbound-settings.ts';
+import { join as joinCluster } from '../../../cluster/install/commands.ts';
+import { VirtualClock } from '../../../lib/clock.ts';
 
 let directory: string;
 let home: { recordFile: string };
@@ -64,4 +66,17 @@ it('without valid variables, nothing is saved and the components are unchanged',
   });
   expect(await readdir(directory)).toEqual([]);
   expect(await withOutboundSettings(components, home, [])).toEqual(components);
+});
+
+it('an installation refuses an invalid proxy URL before its first step', async () => {
+  const flags = { configDir: directory, dataDir: directory, runDir: directory, wait: '1s' };
+  const caller = {
+    io: { out: () => {}, err: () => {} },
+    clock: new VirtualClock(),
+    env: { HTTPS_PROXY: 'socks5://proxy.test' },
+    signal: new AbortController().signal,
+    kubeconfigFiles: [],
+  };
+  await expect(joinCluster(undefined, flags, caller)).rejects.toThrow('HTTPS_PROXY must be an http');
+  expect(await readdir(directory)).toEqual([]);
 });
