@@ -21,8 +21,8 @@ const folder = (name: string): string => {
   mkdirSync(path, { recursive: true });
   return path;
 };
-const npm = (cwd: string, ...args: string[]) =>
-  execa('npm', [...args, '--no-audit', '--no-fund', '--loglevel=error', '--prefer-offline'], { cwd });
+const npmFlags = ['--no-audit', '--no-fund', '--loglevel=error', '--prefer-offline'];
+const npm = (cwd: string, ...args: string[]) => execa('npm', [...args, ...npmFlags], { cwd });
 
 let archive = '';
 const build = (): number => statSync(join(root, 'dist')).ino;
@@ -58,13 +58,23 @@ async function repository(): Promise<string> {
   return copy;
 }
 
+let installation: Promise<unknown> | undefined;
+
+/** Returns a project that has the tarball as a dependency. Several tests share it, as installing is slow. */
+async function projectWithPackage(): Promise<string> {
+  const project = folder('controller');
+  if (!installation) {
+    writeFileSync(join(project, 'package.json'), JSON.stringify({ name: 'settings', type: 'module' }));
+    installation = npm(project, 'install', archive, '@types/node@20');
+  }
+  await installation;
+  return project;
+}
+
 describe.each([
   {
     way: 'a tarball in a project',
-    install: async (project: string) => {
-      await npm(project, 'install', archive);
-      return [join(project, 'node_modules/.bin/gantry')];
-    },
+    install: async () => [join(await projectWithPackage(), 'node_modules/.bin/gantry')],
   },
   {
     way: 'a tarball for everybody (-g)',
@@ -75,7 +85,7 @@ describe.each([
   },
   {
     way: 'npx',
-    install: async () => ['npx', '--yes', '--package', archive, 'gantry'],
+    install: async () => ['npx', ...npmFlags, '--yes', '--package', archive, 'gantry'],
   },
   {
     way: 'a git address',
@@ -138,8 +148,7 @@ describe("the SDK page's controller in a project created by tsc --init", () => {
   let running: ResultPromise | undefined;
 
   beforeAll(async () => {
-    writeFileSync(join(project, 'package.json'), JSON.stringify({ name: 'settings', type: 'module' }));
-    await npm(project, 'install', archive, '@types/node@20');
+    await projectWithPackage();
     await execa(compiler, ['--init'], { cwd: project });
     writeFileSync(join(project, 'settings-controller.ts'), source);
     await cluster.up('--nodes', '1');
