@@ -25,7 +25,7 @@ import {
 import { hasReason, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import { conditionOf, isConditionTrue } from '../../api/meta/conditions.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
-import type { Caches, KeyMapping, ReconcileContext, Result } from '../../client/controller.ts';
+import type { KeyMapping, ReconcileContext, Result } from '../../client/controller.ts';
 import { RecentMap } from '../../lib/recent-map.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
 
@@ -100,7 +100,7 @@ export async function followSettings(
   const [wanted, changed] = [new Map<string, Pin>(), new Map<string, Pin>()];
   for (const name of followedConfigObjects(job.spec.template.spec)) {
     const known = followed.get(name);
-    const setting = settingNamed(job, name, context);
+    const setting = await settingNamed(job, name, context);
     const next = setting && (await nextPin(setting, known, { context, recent }));
     const pin = next ?? (hasGoneBack ? pins.get(name) : undefined) ?? known;
     if (next) changed.set(name, next);
@@ -129,10 +129,28 @@ function isNamed({ spec, status }: Job, name: string): boolean {
   return templates.some((template) => followedConfigObjects(template.spec).includes(name));
 }
 
-function settingNamed({ metadata }: Job, name: string, { cache }: Caches): Setting | undefined {
+/**
+ * Returns a ConfigMap or Secret of the job. A new spec is often written together with them, and the cache may
+ * see the job first. Its tasks would then start twice, so the controller asks the API server for a new spec.
+ */
+async function settingNamed(job: Job, name: string, context: ReconcileContext): Promise<Setting | undefined> {
+  const isNewSpec = job.status.observedGeneration !== job.metadata.generation;
+  if (isNewSpec) return readSetting(job, name, context);
   const [kind, ...rest] = name.split('/');
-  const key = `${metadata.namespace}/${rest.join('/')}`;
-  return kind === 'secret' ? cache(Secret).get(key) : cache(ConfigMap).get(key);
+  const key = `${job.metadata.namespace}/${rest.join('/')}`;
+  return kind === 'secret' ? context.cache(Secret).get(key) : context.cache(ConfigMap).get(key);
+}
+
+function readSetting(
+  { metadata }: Job,
+  name: string,
+  { client }: ReconcileContext,
+): Promise<Setting | undefined> {
+  const [kind, ...rest] = name.split('/');
+  const resource = (kind === 'secret' ? Secret : ConfigMap) as typeof ConfigMap;
+  return client
+    .get<Setting>(resource, { namespace: metadata.namespace, name: rest.join('/') })
+    .catch(undefinedIfNotFound);
 }
 
 interface FollowContext {
@@ -184,17 +202,12 @@ async function differs(setting: Setting, revision: string, { client }: Reconcile
  * `changed` lists their cached revisions. The result is true if the API server has a different revision of
  * any of them, or if one has been deleted.
  */
-async function isOutOfDate({ metadata }: Job, changed: Pins, { client }: ReconcileContext): Promise<boolean> {
-  const { namespace } = metadata;
+async function isOutOfDate(job: Job, changed: Pins, context: ReconcileContext): Promise<boolean> {
   const states = await Promise.all(
-    [...changed].map(async ([setting, { revision }]) => {
-      const [kind, ...rest] = setting.split('/');
-      const resource = (kind === 'secret' ? Secret : ConfigMap) as typeof ConfigMap;
-      const now = await client
-        .get<Setting>(resource, { namespace, name: rest.join('/') })
-        .catch(undefinedIfNotFound);
-      return now?.metadata.resourceVersion === revision;
-    }),
+    [...changed].map(
+      async ([name, { revision }]) =>
+        (await readSetting(job, name, context))?.metadata.resourceVersion === revision,
+    ),
   );
   return states.includes(false);
 }

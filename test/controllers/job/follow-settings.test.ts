@@ -294,3 +294,13 @@ test('a cached ConfigMap version that has already been superseded is not rolled 
   expect(await followSettings(job, context, new RecentSettings())).toEqual({ requeueAfterMs: 2000 });
   expect((await plane.client.get(Job, key('web'))).metadata.generation).toBe(job.metadata.generation);
 });
+
+test('a new job is pinned to ConfigMaps and Secrets that the cache does not have yet', async () => {
+  await plane.stopControllers();
+  const job = await createJob('web');
+  const cache = () => ({ get: () => undefined, by: () => [] });
+  const context = { cache, clock: { monotonicMs: () => 60_000 }, client: plane.client } as never;
+  expect(await followSettings(job, context, new RecentSettings())).toBe('written');
+  const { spec } = await plane.client.get(Job, key('web'));
+  expect([...parseConfigPins(spec.template.metadata).keys()]).toEqual(['configmap/conf', 'secret/db']);
+});
