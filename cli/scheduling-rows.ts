@@ -14,6 +14,7 @@ export const schedulingRows: readonly CommandRow[] = [
     examples: `  gantry why task/huge-0-0
   gantry why job/huge                      explain the job's first pending task
   gantry why workflow/etl                  show which steps run, wait or have failed
+  gantry why ingress/shop                  show its addresses, ready backends and problems
   gantry why hpa/shop                      explain the replica count; for an autoscaled job, use job/web
   gantry why reservation/night             show whether its capacity is reserved; use nodepool/big to explain a pool's size
   gantry why connection web db 5432        show whether network policies let web connect to db, and which rule decides`,

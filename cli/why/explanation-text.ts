@@ -2,6 +2,7 @@
 import { keyOf } from '../../api/meta/object-meta.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
 import type { Explanation, Note } from '../../operations/why/explain.ts';
+import type { IngressExplanation } from '../../operations/why/ingress-why.ts';
 import type { PoolExplanation } from '../../operations/why/pool-why.ts';
 import type { QueueExplanation } from '../../operations/why/queue-why.ts';
 import type { ReservationExplanation } from '../../operations/why/reservation-why.ts';
@@ -19,6 +20,8 @@ export function explanationText(explanation: Explanation | Note, nowMs: number):
       return `job ${explanation.job} has ${explanation.message.join('\n  ')}\n`;
     case 'TaskSize':
       return `size of job ${explanation.job}: ${explanation.message}\n`;
+    case 'Ingress':
+      return ingressText(explanation);
     case 'NodePool':
       return poolText(explanation, nowMs);
     case 'Reservation':
@@ -43,6 +46,14 @@ export function explanationText(explanation: Explanation | Note, nowMs: number):
  */
 export function noteText(note: Note, nowMs: number): string {
   return `${explanationText(note, nowMs)}${note.type === 'JobScale' ? '' : '\n'}`;
+}
+
+function ingressText({ ingress, addresses, backends, problems }: IngressExplanation): string {
+  const state = addresses.length > 0 ? `is at ${addresses.join(', ')}` : 'has no address';
+  const ready = backends === undefined ? '' : `; ready backends: ${backends}`;
+  const isUnexplained = addresses.length === 0 && problems.length === 0;
+  const details = isUnexplained ? ['no proxy serves it yet; its events may say why'] : problems;
+  return `${[`ingress ${ingress} ${state}${ready}`, ...details].join('\n  ')}\n`;
 }
 
 function poolText(

@@ -6,6 +6,7 @@ import {
   DaemonSet,
   Deployment,
   HorizontalPodAutoscaler,
+  Ingress,
   Job,
   NodePool,
   ReplicaSet,
@@ -20,6 +21,7 @@ import { type KubeObject, keyOf } from '../../api/meta/object-meta.ts';
 import { autoscalerLines, autoscalersOf } from '../jobs/autoscalers.ts';
 import { scaleLines } from '../jobs/scale-reason.ts';
 import { findTask, isTaskKind, type ObjectReference } from '../objects/task-name.ts';
+import { explainIngress, type IngressExplanation } from './ingress-why.ts';
 import { explainPool, type PoolExplanation } from './pool-why.ts';
 import { explainQueuedJob, type QueueExplanation } from './queue-why.ts';
 import { explainReservation, type ReservationExplanation } from './reservation-why.ts';
@@ -69,6 +71,7 @@ export type Explanation = (
   | AutoscalerExplanation
   | ReplicaFailureExplanation
   | JobScaleExplanation
+  | IngressExplanation
   | PoolExplanation
   | ReservationExplanation
   | QueueExplanation
@@ -106,6 +109,8 @@ export async function explain(object: ObjectReference, request: ExplainRequest):
     return explainReservation(await client.get(Reservation, { namespace, name }));
   if (kind === Workflow.kind && group === Workflow.group)
     return explainWorkflow(await client.get(Workflow, { namespace, name }));
+  if (kind === Ingress.kind && group === Ingress.group)
+    return explainIngress(await client.get(Ingress, { namespace, name }));
   if (kind === HorizontalPodAutoscaler.kind)
     return explainAutoscaler(await client.get(HorizontalPodAutoscaler, { namespace, name }), clock.now());
   if (onNote && kind !== undefined && !isTaskKind(kind))

@@ -17,9 +17,12 @@ export const certificateExpiryAnnotation = 'gantry.dev/certificate-end';
  */
 export const problemsAnnotation = 'gantry.dev/problems';
 
-export function problemsCell({ metadata }: KubeObject): string {
-  const lines = metadata.annotations?.[problemsAnnotation]?.split('\n') ?? [];
-  return [...new Set(lines.map((line) => line.split(':', 1)[0]))].join(',');
+export function problemsOf({ metadata }: KubeObject): string[] {
+  return metadata.annotations?.[problemsAnnotation]?.split('\n') ?? [];
+}
+
+export function problemsCell(object: KubeObject): string {
+  return [...new Set(problemsOf(object).map((line) => line.split(':', 1)[0]))].join(',');
 }
 
 export const backendsCell = ({ metadata }: KubeObject): string =>

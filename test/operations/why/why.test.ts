@@ -1,7 +1,7 @@
 /** Tests `gantry why` for a user who may read one namespace but not the whole cluster. */
 
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { Job, RoleBinding, Task, Workflow } from '../../../api/kinds/resources.ts';
+import { Ingress, Job, RoleBinding, Task, Workflow } from '../../../api/kinds/resources.ts';
 import { explanationText } from '../../../cli/why/explanation-text.ts';
 import type { Client } from '../../../client/client.ts';
 import { type TestCluster, testCluster } from '../../../cluster/testing/test-cluster.ts';
@@ -85,4 +85,22 @@ test('for a workflow, why shows what each step does or waits for', async () => {
     ' report Skipped depends on check, which did not complete',
     '',
   ]);
+});
+
+test('for an Ingress, why shows its problems, or its addresses and backends', async () => {
+  const key = { namespace, name: 'shop' };
+  const defaultBackend = { service: { name: 'shop', port: { number: 80 } } };
+  const problem = 'ClassNotFound: IngressClass "nginx" does not exist';
+  const metadata = { ...key, annotations: { 'gantry.dev/problems': problem } };
+  await cluster.client.create(Ingress, { metadata, spec: { defaultBackend } });
+  const { clock } = cluster;
+  const reference = { group: Ingress.group, kind: Ingress.kind, name: 'shop', text: 'ingress/shop' };
+  const text = async () =>
+    explanationText(await explain(reference, { client, clock, namespace, onWarning() {} }), clock.now());
+  expect(await text()).toBe(`ingress default/shop has no address\n  ${problem}\n`);
+  const annotations = { 'gantry.dev/problems': null, 'gantry.dev/ready-backends': '1/2' };
+  await cluster.client.patch(Ingress, key, { type: 'merge', body: { metadata: { annotations } } });
+  const status = { loadBalancer: { ingress: [{ ip: '192.0.2.1' }] } };
+  await cluster.client.patch(Ingress, key, { type: 'merge', body: { status } }, { subresource: 'status' });
+  expect(await text()).toBe('ingress default/shop is at 192.0.2.1; ready backends: 1/2\n');
 });
