@@ -13,6 +13,7 @@ import {
 } from '../../api/meta/conditions.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
 import { type Addresses, allAddresses } from '../network/ip-family.ts';
+import { mountStatus } from '../volumes/mount-modes.ts';
 import { qosClass } from './limits.ts';
 import { isInPlace } from './resize.ts';
 import { hasStarted, isEphemeral, isInit, isInitialised, isMain } from './task-order.ts';
@@ -180,6 +181,9 @@ function containerStatus(record: TaskRecord, container: ContainerRecord): Contai
     ...(running && container.cpus !== undefined ? { cpus: container.cpus } : {}),
     ...(spec.resources.requests ? { allocatedResources: spec.resources.requests } : {}),
     ...(running?.resources ? { resources: running.resources } : {}),
+    ...(spec.volumeMounts?.length
+      ? { volumeMounts: spec.volumeMounts.map((mount) => mountStatus(mount)) }
+      : {}),
     ...(image === undefined ? {} : { image }),
     ...(running ? { pid: running.pid } : {}),
     ...(cid === undefined ? {} : { containerID: `gantry://${cid}` }),

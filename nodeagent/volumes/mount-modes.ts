@@ -6,6 +6,7 @@
  */
 import { readFile, realpath } from 'node:fs/promises';
 import { release } from 'node:os';
+import type { VolumeMountStatus } from '../../api/kinds/tasks/task-schema.ts';
 import type { VolumeMount } from '../../api/kinds/tasks/task-volumes.ts';
 import { InFlightLimit } from '../../lib/in-flight-limit.ts';
 import { type MountSharing, mountHolding } from '../mounts.ts';
@@ -63,10 +64,22 @@ async function sharingOf(path: string): Promise<MountSharing> {
  */
 export function recursionOf({ name, recursiveReadOnly: mode }: VolumeMount, kernel = release()): boolean {
   if (mode !== 'IfPossible' && mode !== 'Enabled') return false;
-  const [major = 0, minor = 0] = kernel.split('.').map((part) => Number.parseInt(part, 10));
-  const isSupported = major > 5 || (major === 5 && minor >= 12);
+  const isSupported = hasRecursiveReadOnly(kernel);
   if (isSupported || mode === 'IfPossible') return isSupported;
   throw new Error(
     `volume ${name}: recursiveReadOnly: Enabled needs Linux 5.12, but this node runs ${kernel}`,
   );
+}
+
+function hasRecursiveReadOnly(kernel: string): boolean {
+  const [major = 0, minor = 0] = kernel.split('.').map((part) => Number.parseInt(part, 10));
+  return major > 5 || (major === 5 && minor >= 12);
+}
+
+/** Describes a mount for the container's status, with `IfPossible` resolved for this node. */
+export function mountStatus(mount: VolumeMount, kernel = release()): VolumeMountStatus {
+  const { name, mountPath, readOnly, recursiveReadOnly: mode = 'Disabled' } = mount;
+  if (!readOnly) return { name, mountPath };
+  const isRecursive = mode !== 'Disabled' && hasRecursiveReadOnly(kernel);
+  return { name, mountPath, readOnly, recursiveReadOnly: isRecursive ? 'Enabled' : 'Disabled' };
 }

@@ -232,7 +232,6 @@ const containerStatuses = listOf(
     allocatedResources: open('The resource requests that are allocated to the container on the node.'),
     allocatedResourcesStatus: listOf(open('The health of a resource that is allocated to the container.')),
     resources: open('The resource requests and limits that are currently applied to the container.'),
-    volumeMounts: listOf(open('The status of a volume mount.')),
     user: open('The user and group IDs that the container was started with.'),
     stopSignal: text('The signal that is sent to stop the container.'),
   }),

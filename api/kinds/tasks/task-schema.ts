@@ -176,6 +176,20 @@ const containerStateShape = closedObject(
   { description: 'The state of a container. Only one of waiting, running and terminated is set.' },
 );
 
+const volumeMountStatusShape = closedObject(
+  {
+    name: text('The name of the volume.'),
+    mountPath: text('The path at which the volume is mounted in the container.'),
+    readOnly: optional(flag('Whether the mount is read-only.')),
+    recursiveReadOnly: optional(
+      text(
+        'For a read-only mount, whether the file systems that are mounted below it are read-only too: Enabled or Disabled.',
+      ),
+    ),
+  },
+  { description: 'The status of one volume mount.' },
+);
+
 const containerStatusShape = closedObject(
   {
     name: text('The name of the container.'),
@@ -201,6 +215,7 @@ const containerStatusShape = closedObject(
         "The CPU cores assigned exclusively to the container, such as 2-3. Requires the node agent's --cpu-policy static.",
       ),
     ),
+    volumeMounts: optional(list(volumeMountStatusShape, "The status of the container's volume mounts.")),
     image: optional(text('The image that the container runs.')),
     imageID: optional(text('The ID of the image that the container runs.')),
     containerID: optional(text('The ID of the container.')),
@@ -361,6 +376,7 @@ export const taskShape = objectShape(
 export type Task = Static<typeof taskShape>;
 export type TaskSpec = Static<typeof taskSpecShape>;
 export type TaskStatus = Static<typeof taskStatusShape>;
+export type VolumeMountStatus = Static<typeof volumeMountStatusShape>;
 export type ContainerStatus = Static<typeof containerStatusShape>;
 export type ContainerState = Static<typeof containerStateShape>;
 export type Pending = Static<typeof pendingShape>;

@@ -141,7 +141,8 @@ HostIP: 1 ip
 PodIP: 1 ip
 ContainerStatus: 1 name, 2 state ContainerState, 3 lastState ContainerState, 4 ready flag,
   5 restartCount number, 6 image, 7 imageID, 8 containerID, 9 started flag, 10 allocatedResources {quantity},
-  11 resources ResourceRequirements, 15 stopSignal
+  11 resources ResourceRequirements, 12 volumeMounts VolumeMountStatus[], 15 stopSignal
+VolumeMountStatus: 1 name, 2 mountPath, 3 readOnly flag?, 4 recursiveReadOnly
 ContainerState: 1 waiting ContainerStateWaiting, 2 running ContainerStateRunning,
   3 terminated ContainerStateTerminated
 ContainerStateWaiting: 1 reason, 2 message
