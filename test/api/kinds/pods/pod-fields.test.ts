@@ -27,7 +27,10 @@ interface Field {
   inTasks: boolean;
 }
 
-/** The fields that the client library knows from versions after 1.34. */
+/**
+ * The client library has every PodSpec field in the OpenAPI document of kube-apiserver 1.34.3, and two from later
+ * versions: this one, and `userAnnotations` of a `podCertificate`, which Gantry accepts with a warning.
+ */
 const newerFields = ['schedulingGroup'];
 const models = kubernetes as unknown as Record<
   string,
