@@ -6,7 +6,7 @@ import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import type { ImageConfig } from '../images/image-config.ts';
 import type { ImagePuller } from '../images/image-puller.ts';
 import type { NodeFacts } from '../node/node-facts.ts';
-import type { ContainerRoot, ContainerSpec, ContainerStartFailure } from '../runtime/runtime.ts';
+import type { ContainerRoot, ContainerSpec, ContainerStartFailure, DriverName } from '../runtime/runtime.ts';
 import type { ContainerRecord, TaskRecord } from '../task/task-record.ts';
 import type { TaskVolumes } from '../volumes/task-volumes.ts';
 
@@ -16,6 +16,7 @@ import type { TaskVolumes } from '../volumes/task-volumes.ts';
  */
 export interface Start {
   readonly node: NodeFacts;
+  readonly driver: DriverName;
   readonly record: TaskRecord;
   readonly container: Container;
   readonly containerRecord: ContainerRecord;

@@ -20,6 +20,7 @@ import { fenceHook } from './fence.ts';
 import { fetchHook } from './fetch.ts';
 import type { Postponement, Start, StartHook } from './hook.ts';
 import { imageHook } from './image.ts';
+import { ipcHook } from './ipc.ts';
 import { limitsHook } from './limits.ts';
 import { logHook } from './logs.ts';
 import { mountPointsHook } from './mount-points.ts';
@@ -45,6 +46,7 @@ export const startHooks: readonly StartHook[] = [
   processHook,
   networkHook,
   usersHook,
+  ipcHook,
   sysctlsHook,
   executorHook,
   environmentHook,

@@ -20,12 +20,12 @@ import { InFlightLimit } from '../../lib/in-flight-limit.ts';
 import type { Family } from '../../lib/ip-address.ts';
 import { runCommand, tryCommand } from '../command.ts';
 import { mountPoints } from '../mounts.ts';
+import { makeNamespace } from '../namespaces.ts';
 import type { NetworkNamespace, UserRange } from '../runtime/runtime.ts';
 import { runStartCommand } from '../start-command.ts';
 import { allDone } from '../task/all-done.ts';
 import { type CniCall, type CniResult, type PluginConfig, runPlugin } from './cni.ts';
 import { type Addresses, familySyntax } from './ip-family.ts';
-import { makeNetworkNamespace } from './network-namespace.ts';
 import { hasRates, rateLimit, removeQueues } from './rate-limit.ts';
 import { taskBridge } from './service-table.ts';
 
@@ -179,7 +179,7 @@ export class TaskNetworks {
       return { namespace: { path, ...(known.hasUsers ? { users } : {}) }, ...addressesOf(known) };
     await this.remove(uid);
     await mkdir(this.#directory, { recursive: true, mode: 0o700 });
-    await makeNetworkNamespace(path, userRange && { range: userRange, path: users });
+    await makeNamespace('net', path, userRange && { range: userRange, path: users });
     await runStartCommand('nsenter', [`--net=${path}`, 'ip', 'link', 'set', 'lo', 'up']);
     await runStartCommand('nsenter', [
       `--net=${path}`,

@@ -50,6 +50,11 @@ export interface ContainerSpec {
   hostPID?: boolean;
   /** Whether the container uses the node's IPC namespace and /dev/shm. */
   hostIPC?: boolean;
+  /**
+   * The task's IPC namespace, and the user namespace that owns it unless that is the host's. If unset, the
+   * `oci` driver creates one for the container. A container engine uses that of the task's sandbox.
+   */
+  ipcNamespace?: { path: string; users?: string };
   /** The kernel parameters to set in the container's IPC namespace, by name. */
   ipcSysctls?: Record<string, string>;
   /** The container's privileges. Defaults to those of a container without a securityContext. */
@@ -72,6 +77,8 @@ export interface BindMount {
   readOnly: boolean;
   /** Whether `readOnly` also applies to the mounts below the source. */
   recursiveReadOnly?: boolean;
+  /** Whether to forbid running programs from the mount. Only the `oci` driver applies it. */
+  noExec?: boolean;
   /** How later mounts below the source propagate. If unset, they do not. */
   propagation?: Propagation;
   /**
@@ -124,6 +131,9 @@ export interface ContainerStartFailure {
   /** Whether the container can never start on this node. If true, the task fails instead of retrying. */
   isFinal?: boolean;
 }
+
+/** The size of /dev/shm. */
+export const sharedMemoryBytes = 64 * 1024 ** 2;
 
 export const maxOutputBytes = 10 * 1024;
 

@@ -28,7 +28,7 @@ import { type ContainerRecord, containerId, containerSpec, type TaskRecord } fro
 import { failedToStart, leaseExpiredFailure } from './terminations.ts';
 
 export interface ContainerStartOptions {
-  runtime: Pick<Runtime, 'create' | 'start'>;
+  runtime: Pick<Runtime, 'name' | 'create' | 'start'>;
   node: NodeFacts;
   images: Pick<ImagePuller, 'ensure'>;
   volumes: TaskVolumes;
@@ -146,6 +146,7 @@ export class ContainerStart {
     const { node, volumes, images, tasks, onEvent, clock } = this.#options;
     return {
       node,
+      driver: this.#options.runtime.name,
       record: this.#record,
       container: containerSpec(this.#record, containerRecord),
       containerRecord,

@@ -6,6 +6,7 @@ import { readdir, realpath, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { runCommand, tryCommand } from '../command.ts';
 import { mountPoints } from '../mounts.ts';
+import { runStartCommand } from '../start-command.ts';
 import { allDone } from '../task/all-done.ts';
 
 export function volumeDirectoryIn(rootDirectory: string): string {
@@ -29,6 +30,27 @@ export function taskVolumeDirectory(taskDirectory: string, name = ''): string {
  */
 export function containerDirectory(taskDirectory: string, cid: string): string {
   return join(taskDirectory, 'mounts', cid);
+}
+
+/**
+ * Mounts a tmpfs at `directory`, unless one is already mounted there. An earlier call or a previous agent
+ * process may have mounted it.
+ */
+export async function mountTmpfs(directory: string, options: readonly string[]): Promise<void> {
+  if (await isMounted(directory)) return;
+  await runStartCommand('mount', [
+    '-t',
+    'tmpfs',
+    '-o',
+    ['nosuid', 'nodev', ...options].join(','),
+    'tmpfs',
+    directory,
+  ]);
+}
+
+export async function isMounted(path: string): Promise<boolean> {
+  // The mount table lists paths without symlinks.
+  return (await mountPoints()).includes(await realpath(path).catch(() => path));
 }
 
 /**

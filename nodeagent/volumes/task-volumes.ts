@@ -17,7 +17,6 @@ import { resourceAmounts } from '../../api/meta/quantity.ts';
 import type { NodeFacts } from '../node/node-facts.ts';
 import { isAtOrBelow } from '../runtime/oci/node-files.ts';
 import type { BindMount, Propagation } from '../runtime/runtime.ts';
-import { runStartCommand } from '../start-command.ts';
 import type { TaskRecord } from '../task/task-record.ts';
 import { apiAccessVolume, hasApiAccess } from './api-access.ts';
 import { type ConfigData, type ConfigKind, type ConfigSource, formatConfigRef } from './config-source.ts';
@@ -29,7 +28,7 @@ import { bindHandle, handlePath, openBelow } from './safe-path.ts';
 import { hasCode } from './system-errors.ts';
 import {
   containerDirectory,
-  mountsBelow,
+  mountTmpfs,
   removeTaskDirectory,
   taskDirectory,
   taskVolumeDirectory,
@@ -299,23 +298,6 @@ export class TaskVolumes {
 async function openTo(directory: string, group: number | undefined): Promise<void> {
   if (group !== undefined) await chown(directory, 0, group);
   await chmod(directory, group === undefined ? 0o777 : 0o2777);
-}
-
-/**
- * Mounts a tmpfs at `directory`, unless one is already mounted there. An earlier call or a previous agent
- * process may have mounted it.
- */
-async function mountTmpfs(directory: string, options: readonly string[]): Promise<void> {
-  const mounted = await mountsBelow(join(directory, '..'));
-  if (mounted.includes(directory)) return;
-  await runStartCommand('mount', [
-    '-t',
-    'tmpfs',
-    '-o',
-    ['nosuid', 'nodev', ...options].join(','),
-    'tmpfs',
-    directory,
-  ]);
 }
 
 /**

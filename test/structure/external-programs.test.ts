@@ -6,7 +6,7 @@ import { sourceFiles, textOf } from './source-tree.ts';
 /** The files that may import node:child_process, and why. */
 const exceptions: Record<string, string> = {
   'nodeagent/start-command.ts': 'task start: mounts, CNI plugins and packet filter rules',
-  'nodeagent/network/network-namespace.ts': 'task start: holds a new user namespace open',
+  'nodeagent/namespaces.ts': 'task start: holds a new user namespace open',
   'nodeagent/runtime/oci/conmon.ts': 'task start: creates the container',
   'nodeagent/runtime/oci/exec-fifo.ts': 'task start: starts the container',
   'nodeagent/runtime/detached-process.ts': 'task start: starts the task where there is no conmon',

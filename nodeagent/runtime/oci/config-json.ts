@@ -5,7 +5,7 @@
 import { containerSecurity } from '../../task/container-security.ts';
 import type { ContainerLimits } from '../../task/limits.ts';
 import { cpuPeriodMicros, cpuQuotaMicros } from '../../task/limits.ts';
-import type { BindMount, ContainerSpec } from '../runtime.ts';
+import { type BindMount, type ContainerSpec, sharedMemoryBytes } from '../runtime.ts';
 import type { DeviceParts, Mount } from './device-edits.ts';
 import type { HostFacts } from './host-facts.ts';
 import { userRangeSize } from './id-mapping.ts';
@@ -111,15 +111,17 @@ function usesHostName({ hostPID = false, networkNamespace }: ContainerSpec): boo
 }
 
 function namespacesOf(spec: ContainerSpec, needsIdMappings: boolean): object {
-  const { userRange, processesOf, sharedProcesses, networkNamespace, hostPID, hostIPC } = spec;
+  const { userRange, processesOf, sharedProcesses, networkNamespace, ipcNamespace, hostPID, hostIPC } = spec;
   const shared = processesOf === undefined ? {} : { path: `/proc/${processesOf}/ns/pid` };
   const pid = hostPID ? [] : [{ type: 'pid', ...shared }];
-  const types = [...(hostIPC ? [] : ['ipc']), ...(usesHostName(spec) ? [] : ['uts']), 'mount', 'cgroup'];
-  const { path, users = sharedProcesses?.userRange && `/proc/${processesOf}/ns/user` } =
-    networkNamespace ?? {};
+  const ofPause = userRange && sharedProcesses?.userRange && `/proc/${processesOf}/ns`;
+  const ipcPath = ofPause ? `${ofPause}/ipc` : ipcNamespace?.path;
+  const ipc = hostIPC ? [] : [{ type: 'ipc', ...(ipcPath === undefined ? {} : { path: ipcPath }) }];
+  const types = [...(usesHostName(spec) ? [] : ['uts']), 'mount', 'cgroup'];
+  const { path, users = ofPause ? `${ofPause}/user` : ipcNamespace?.users } = networkNamespace ?? {};
   const network = path === undefined ? [] : [{ type: 'network', path }];
   const user = userRange ? [{ type: 'user', ...(users === undefined ? {} : { path: users }) }] : [];
-  const namespaces = [...pid, ...types.map((type) => ({ type })), ...user, ...network];
+  const namespaces = [...pid, ...ipc, ...types.map((type) => ({ type })), ...user, ...network];
   if (!userRange || (users !== undefined && !needsIdMappings)) return { namespaces };
   const mappings = [{ containerID: 0, hostID: userRange.base, size: userRangeSize }];
   return { namespaces, uidMappings: mappings, gidMappings: mappings };
@@ -159,7 +161,7 @@ const ownMounts: Mount[] = [
     destination: '/dev/shm',
     type: 'tmpfs',
     source: 'shm',
-    options: ['nosuid', 'noexec', 'nodev', 'mode=1777', 'size=65536k'],
+    options: ['nosuid', 'noexec', 'nodev', 'mode=1777', `size=${sharedMemoryBytes}`],
   },
   { destination: '/dev/mqueue', type: 'mqueue', source: 'mqueue', options: ['nosuid', 'noexec', 'nodev'] },
 ];
@@ -186,7 +188,8 @@ function boundSys(source: string): Mount {
 }
 
 /**
- * Returns the /proc, /dev and /sys mounts. A privileged container gets the host's /dev and a writable /sys.
+ * Returns the /proc, /dev and /sys mounts. A privileged container gets the host's /dev, except for /dev/shm, and
+ * a writable /sys.
  */
 function systemMounts(privileged: boolean, sysfs: string | undefined): Mount[] {
   const sys = sysfs === undefined ? ownSys : boundSys(sysfs);
@@ -197,8 +200,8 @@ function systemMounts(privileged: boolean, sysfs: string | undefined): Mount[] {
   });
   // `rslave` keeps the mounts in the container's /dev from the node, even if another mount is Bidirectional.
   const devices = { destination: '/dev', type: 'bind', source: '/dev', options: ['rbind', 'rslave', 'rw'] };
-  const proc = ownMounts.filter(({ destination }) => destination === '/proc');
-  return [...proc, devices, writable(ownSys), writable(cgroupMount)];
+  const own = (path: string): Mount[] => ownMounts.filter(({ destination }) => destination === path);
+  return [...own('/proc'), devices, ...own('/dev/shm'), writable(ownSys), writable(cgroupMount)];
 }
 
 /** Replaces the container's own /dev/shm, which holds POSIX shared memory, with the node's. */
@@ -214,6 +217,7 @@ function taskMount({
   destination,
   readOnly,
   recursiveReadOnly,
+  noExec,
   propagation,
   volume,
 }: BindMount): Mount {
@@ -221,6 +225,7 @@ function taskMount({
     'rbind',
     propagationOptions[propagation ?? 'None'],
     ...(volume === 'hostPath' ? [] : ['nosuid', 'nodev']),
+    ...(noExec ? ['noexec'] : []),
     readOnly ? 'ro' : 'rw',
     ...(recursiveReadOnly ? ['rro'] : []),
   ];

@@ -16,7 +16,7 @@ import { runCommand } from '../../../nodeagent/command.ts';
 import { findImage } from '../../../nodeagent/images/image-store.ts';
 import { readLog } from '../../../nodeagent/logs/log-reader.ts';
 import { rotateLog } from '../../../nodeagent/logs/log-rotation.ts';
-import { makeNetworkNamespace } from '../../../nodeagent/network/network-namespace.ts';
+import { makeNamespace } from '../../../nodeagent/namespaces.ts';
 import { networkDirectory, unmountTaskNetworks } from '../../../nodeagent/network/task-networks.ts';
 import { CriRuntime } from '../../../nodeagent/runtime/cri/cri-runtime.ts';
 import { defaultSecurity } from '../../../nodeagent/runtime/oci/config-json.ts';
@@ -537,7 +537,7 @@ describe.each([
     const directory = networkDirectory(runDirectory);
     const path = join(directory, 'task');
     mkdirSync(directory, { recursive: true });
-    await makeNetworkNamespace(path);
+    await makeNamespace('net', path);
     const ip = (...args: string[]) => runCommand('nsenter', [`--net=${path}`, 'ip', ...args]);
     try {
       await ip('link', 'set', 'lo', 'up');

@@ -5,6 +5,7 @@ import {
   existsSync,
   mkdirSync,
   mkdtempSync,
+  readdirSync,
   readFileSync,
   readlinkSync,
   rmSync,
@@ -181,7 +182,17 @@ describe.each(['oci', 'cri'] as const)('with the driver %s,', (driver) => {
       'cat /all/disk/file; for d in /all /all/disk /top /top/disk; do touch $d/new 2>/dev/null && echo $d; done',
     );
     const volumes = [{ name: 'node', hostPath: { path: unshared } }];
-    expect(await outputOf('recursive', { command, volumeMounts }, { volumes })).toBe('data\n/top/disk\n');
+    await agent.create('recursive', { command, volumeMounts }, { volumes, restartPolicy: 'Never' });
+    const task = await agent.over('recursive');
+    expect(said(task)).toBe('data\n/top/disk\n');
+    expect(task.status.containerStatuses?.[0]).toMatchObject({
+      state: { terminated: { exitCode: 0 } },
+      volumeMounts: [
+        { name: 'node', mountPath: '/all', readOnly: true, recursiveReadOnly: 'Enabled' },
+        { name: 'node', mountPath: '/top', readOnly: true, recursiveReadOnly: 'Disabled' },
+      ],
+    });
+    await agent.delete('recursive');
   });
 
   it('volumes can be mounted inside read-only volumes', async () => {
@@ -220,6 +231,62 @@ describe.each(['oci', 'cri'] as const)('with the driver %s,', (driver) => {
     expect(output.trim().split('\n')).toEqual(Object.values(values));
     expect(onNode()).toEqual(before);
   });
+
+  const ownNetwork = { hostNetwork: false, offline: true };
+  const ipcCases: [string, Partial<Task['spec']>][] = [["the node's network", {}]];
+  if (driver === 'oci')
+    ipcCases.push(
+      ['their own network', ownNetwork],
+      ["the node's users", { hostUsers: true }],
+      ['a shared process namespace', { shareProcessNamespace: true }],
+    );
+
+  it.each(ipcCases)('containers with %s share IPC and /dev/shm within their task', async (_case, spec) => {
+    const script = 'set -e; readlink /proc/self/ns/ipc; touch /dev/mqueue/$0 /dev/shm/$0';
+    const command = (name: string): string[] => [...sh(`${script}; trap exit TERM; sleep 1000 & wait`), name];
+    const other = { name: 'other', command: command('other') } as Container;
+    await agent.create('ipc', { command: command('main') }, { ...spec, containers: [other] });
+    const task = await agent.running('ipc');
+    const files = (path: string): string => readdirSync(agent.inside(task, path)).sort().join();
+    await eventually('both have written', () => files('/dev/shm') === 'main,other');
+    expect(files('/dev/mqueue')).toBe('main,other');
+    expect(readFileSync(`/proc/${task.status.containerStatuses?.[0]?.pid}/mounts`, 'utf8')).toMatch(
+      /\/dev\/shm tmpfs \S*noexec/,
+    );
+    const namespace = await eventually('it is logged', () => said(task));
+    expect(namespace.trim()).not.toBe(readlinkSync('/proc/self/ns/ipc'));
+    const cid = task.status.containerStatuses?.[0]?.containerID?.replace('gantry://', '') ?? '';
+    const signal = AbortSignal.timeout(30_000);
+    const exec = await agent.runtime.run(cid, ['readlink', '/proc/self/ns/ipc'], signal);
+    expect(exec).toMatchObject({ output: namespace });
+    await agent.delete('ipc');
+    expect(tracesOf(agent.marker).filter((line) => line.includes('/ipc/'))).toEqual([]);
+  });
+
+  // With `cri`, shared memory belongs to the sandbox, which ends when the task has no container.
+  if (driver === 'oci')
+    it('/dev/shm outlives containers and the agent, and spans user namespaces', async () => {
+      const resources = {};
+      const command = sh('readlink /proc/self/ns/ipc > /dev/shm/first');
+      const first = { name: 'first', image: 'busybox', command, resources } as Container;
+      const second = {
+        ...first,
+        name: 'second',
+        command: sh('echo second > /dev/shm/second; until [ -e /dev/shm/go ]; do sleep 0.1; done'),
+        securityContext: privileged,
+      } as Container;
+      const main = {
+        command: sh('readlink /proc/self/ns/ipc | cmp - /dev/shm/first && cat /dev/shm/second'),
+      };
+      await agent.create('kept', main, { restartPolicy: 'Never', initContainers: [first, second] });
+      const pidOf = ({ status }: Task) => status.initContainerStatuses?.[1]?.pid;
+      const pid = pidOf(await agent.until('kept', 'waits', (task) => pidOf(task) !== undefined));
+      await agent.stop();
+      await up();
+      writeFileSync(`/proc/${pid}/root/dev/shm/go`, '');
+      expect(said(await agent.over('kept'))).toBe('second\n');
+      await agent.delete('kept');
+    });
 
   if (driver === 'oci')
     it('a mount that is not shared causes a warning, or keeps a Bidirectional mount waiting', async () => {

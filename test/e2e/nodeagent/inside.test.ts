@@ -8,7 +8,7 @@ import { delimiter, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { silentLogger } from '../../../lib/logger.ts';
 import { type Cgroups, detectCgroups } from '../../../nodeagent/cgroup/cgroups.ts';
-import { makeNetworkNamespace } from '../../../nodeagent/network/network-namespace.ts';
+import { makeNamespace } from '../../../nodeagent/namespaces.ts';
 import { networkDirectory, unmountTaskNetworks } from '../../../nodeagent/network/task-networks.ts';
 import { OciRuntime } from '../../../nodeagent/runtime/oci/oci-runtime.ts';
 import { makeSkeleton } from '../../../nodeagent/runtime/oci/root-filesystem.ts';
@@ -46,7 +46,7 @@ describe.each(runcs)('containers of %s', (runc) => {
     cgroups = (await detectCgroups()) as Cgroups;
     makeSkeleton(rootfs);
     mkdirSync(networkDirectory(runDirectory), { recursive: true });
-    await makeNetworkNamespace(network, { range: own, path: ownNetwork.users });
+    await makeNamespace('net', network, { range: own, path: ownNetwork.users });
   });
   afterAll(async () => {
     for (const cid of await runtime.list()) await runtime.delete(cid);

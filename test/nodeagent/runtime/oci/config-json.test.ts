@@ -64,6 +64,7 @@ describe('the privileges of a container', () => {
     expect(linux).not.toHaveProperty('maskedPaths');
     expect(linux.resources).toMatchObject({ devices: [{ allow: true }] });
     expect(mounts).toContainEqual(expect.objectContaining({ destination: '/dev', type: 'bind' }));
+    expect(mounts).toContainEqual(expect.objectContaining({ destination: '/dev/shm', type: 'tmpfs' }));
   });
 
   it('include the supplemental groups of its task', () => {
