@@ -2,7 +2,8 @@
  * Splits a list of objects into consecutive batches, called waves. The objects in one wave can be written
  * concurrently. Some kinds are prerequisites for other objects: namespaces, CustomResourceDefinitions,
  * classes, roles, service accounts, LimitRanges and ResourceQuotas. An object of one of these kinds is written
- * before the objects of other kinds that follow it in the list.
+ * before the objects of other kinds that follow it in the list. So are ConfigMaps and Secrets, because a task
+ * that starts before they are written gets their old content, or has to start again.
  */
 
 import type { ObjectKey } from '../../client/client.ts';
@@ -21,17 +22,23 @@ export function wavesOf<T>(items: readonly T[], placeOf: (item: T) => Placed): T
   const waves: T[][] = [];
   const seen = new Set<string>();
   let last: Placed['resource'] | undefined;
+  let hasConfig = false;
   for (const item of items) {
     const { resource, key } = placeOf(item);
     const id = [resource.group, resource.kind, key.namespace, key.name].join('/');
     const begins =
-      !last || seen.has(id) || (!isSame(last, resource) && (isFoundation(last) || isFoundation(resource)));
+      !last ||
+      seen.has(id) ||
+      (hasConfig && !isConfig(resource)) ||
+      (!isSame(last, resource) && (isFoundation(last) || isFoundation(resource)));
     if (begins) {
       waves.push([]);
       seen.clear();
+      hasConfig = false;
     }
     waves.at(-1)!.push(item);
     seen.add(id);
+    hasConfig ||= isConfig(resource);
     last = resource;
   }
   return waves;
@@ -39,6 +46,10 @@ export function wavesOf<T>(items: readonly T[], placeOf: (item: T) => Placed): T
 
 function isSame(left: Placed['resource'], right: Placed['resource']): boolean {
   return left.kind === right.kind && left.group === right.group;
+}
+
+function isConfig({ group, kind }: Placed['resource']): boolean {
+  return group === '' && (kind === 'ConfigMap' || kind === 'Secret');
 }
 
 function isFoundation({ kind, namespaced }: Placed['resource']): boolean {

@@ -14,8 +14,12 @@ function waves(text: string): string {
 }
 
 test.each([
-  ['objects that do not depend on each other go together', 'ConfigMap/a Job/a ConfigMap/b Secret/a'],
-  ['namespaces are applied before the objects in them', 'Namespace/a Namespace/b | ConfigMap/a Job/a'],
+  ['objects that do not depend on each other go together', 'Service/a Job/a ConfigMap/b Secret/a'],
+  [
+    'configuration is applied before the objects that follow it',
+    'ConfigMap/a Secret/a | Job/a Secret/b | Job/b',
+  ],
+  ['namespaces are applied before the objects in them', 'Namespace/a Namespace/b | Service/a Job/a'],
   [
     'objects that admission depends on are applied before their dependents',
     'ConfigMap/a | ServiceAccount/a | Role/a | RoleBinding/a Job/a | Queue/a | Job/b',
