@@ -3,8 +3,9 @@
  * and after a small change.
  */
 
-import { type Applicant, allocateShares } from '../../controllers/queue/fair-share.ts';
+import { allocateShares } from '../../controllers/queue/fair-share.ts';
 import type { QueueTerms } from '../../controllers/queue/ledger.ts';
+import type { Applicant } from '../../controllers/queue/shares.ts';
 import { percentile, type Table } from '../kit/table.ts';
 
 const sizes = [

@@ -15,8 +15,8 @@ import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
 import { controllerOf } from '../../api/meta/object-meta.ts';
 import { largerAmounts, type ResourceAmounts, resourceAmounts } from '../../api/meta/quantity.ts';
 import { isUpdating, requestsOfTasks, surgeOf } from '../job/admission.ts';
-import type { Applicant, Leftover } from './fair-share.ts';
 import type { QueueTerms } from './ledger.ts';
+import type { Applicant, Leftover } from './shares.ts';
 
 export function termsOf({ metadata, spec }: Queue): QueueTerms {
   return {

@@ -17,9 +17,10 @@ import {
   standaloneApplicant,
   termsOf,
 } from './applicants.ts';
-import { type Applicant, allocateShares, type Leftover, type Shares } from './fair-share.ts';
+import { allocateShares } from './fair-share.ts';
 import type { QueueTerms } from './ledger.ts';
 import { coverageIn, placedUnits, uncoveredPart } from './reservation-cover.ts';
+import type { Applicant, Leftover, Shares } from './shares.ts';
 
 /**
  * `settledQueues` predicts the queues' steady state by running the admission algorithm repeatedly. This is

@@ -5,7 +5,7 @@
  * preempts a job of B and borrows CPU from A. Both preempted jobs now fit into their queue's guarantee, so they
  * reclaim the memory and the CPU, and the urgent jobs preempt them again.
  */
-import type { Applications, Shares } from './fair-share.ts';
+import type { Applications, Shares } from './shares.ts';
 
 /** Allocations settle or repeat within a few passes. This limit bounds the cost if they do neither. */
 const maxPasses = 32;

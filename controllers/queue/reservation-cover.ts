@@ -21,8 +21,9 @@ import type { Task } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { controllerOf, keyOf } from '../../api/meta/object-meta.ts';
 import { addAmounts, type ResourceAmounts } from '../../api/meta/quantity.ts';
-import { type Applicant, byQueueOrder, type Leftover } from './fair-share.ts';
+import { byQueueOrder } from './fair-share.ts';
 import type { QueueTerms } from './ledger.ts';
+import type { Applicant, Leftover } from './shares.ts';
 
 export interface Cover {
   /**

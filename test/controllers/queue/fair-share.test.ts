@@ -4,8 +4,9 @@
  */
 import fc from 'fast-check';
 import { describe, expect, it, test } from 'vitest';
-import { type Applicant, allocateShares } from '../../../controllers/queue/fair-share.ts';
+import { allocateShares } from '../../../controllers/queue/fair-share.ts';
 import { Ledger, type QueueTerms } from '../../../controllers/queue/ledger.ts';
+import type { Applicant } from '../../../controllers/queue/shares.ts';
 
 const queue = (name: string, terms: Partial<QueueTerms> = {}): QueueTerms => ({
   name,

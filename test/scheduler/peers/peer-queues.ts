@@ -3,8 +3,9 @@
  * gives them.
  */
 
-import { type Applicant, allocateShares } from '../../../controllers/queue/fair-share.ts';
+import { allocateShares } from '../../../controllers/queue/fair-share.ts';
 import type { QueueTerms } from '../../../controllers/queue/ledger.ts';
+import type { Applicant } from '../../../controllers/queue/shares.ts';
 
 export interface PeerQueue {
   name: string;
