@@ -49,9 +49,12 @@ export function describePod(pod: Loose, kind: Kind): string {
     .join(' ');
 }
 
-/** Groups the pods of a DaemonSet by node, without naming the nodes: Kubernetes updates them in random order. */
+/**
+ * Groups the pods of a DaemonSet by node, without naming the nodes: Kubernetes updates them in random order.
+ * It disregards terminating pods when it picks a node, so they are left out.
+ */
 export function describeNodes(all: readonly Loose[]): Map<string | undefined, string> {
-  const pods = all.filter(({ metadata }) => metadata.labels.app === 'web');
+  const pods = all.filter(({ metadata }) => metadata.labels.app === 'web' && !metadata.deletionTimestamp);
   const nodes = [...new Set(pods.map(nodeOf))];
   const on = (node: string | undefined) => pods.filter((pod) => nodeOf(pod) === node);
   return new Map(
@@ -77,7 +80,10 @@ export async function snapshotOf(client: Client, kind: Kind, namespace: string):
   );
   const lines = [
     ...objects.map((object) => describeObject(object, objects)),
-    ...(kind === 'DaemonSet' ? describeNodes(pods).values() : pods.map((pod) => describePod(pod, kind))),
+    ...(kind === 'DaemonSet' ? describeNodes(pods).values() : []),
+    ...pods
+      .filter(({ metadata }) => kind !== 'DaemonSet' || metadata.deletionTimestamp)
+      .map((pod) => describePod(pod, kind)),
     ...pods.flatMap((pod) => describeOwner(pod, objects)),
   ];
   return lines.sort();
@@ -122,7 +128,8 @@ function progressOf(deployment: Loose, all: readonly Loose[]): string | undefine
   const { reason, message = '' } = conditionOf(deployment.status.conditions, 'Progressing') ?? {};
   const current = all.find((one) => one.kind === 'ReplicaSet' && imageOf(one) === imageOf(deployment));
   const { replicas = 0, updatedReplicas = 0 } = deployment.status;
-  const isAboutCurrent = deployment.spec.replicas === 0 || message.includes(`"${current?.metadata.name}"`);
+  const isAboutCurrent =
+    current && (deployment.spec.replicas === 0 || message.includes(`"${current.metadata.name}"`));
   const isComplete = isAboutCurrent && replicas === updatedReplicas;
   if (reason === 'NewReplicaSetAvailable' && isComplete) return reason;
   return reason === 'DeploymentPaused' || reason === 'ProgressDeadlineExceeded' ? reason : 'underway';
