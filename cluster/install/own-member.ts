@@ -75,7 +75,9 @@ export async function explainFailure(
   context: OnMachine,
 ): Promise<never> {
   if (!machine.server?.member || !(error instanceof ApiError)) throw error;
-  const hasPeers = (await readSavedMembers(context.home))?.peers.length !== 0;
+  // The member list is saved only after etcd has responded once.
+  const saved = await readSavedMembers(context.home);
+  const hasPeers = (saved?.peers ?? endpointsInUrl(machine.server.store).slice(1)).length > 0;
   const isStuck = hasPeers && !(await withEtcd(context, [localEndpoint], hasQuorum));
   const cause =
     diskShortage(context.home.store) ??
