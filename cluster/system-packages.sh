@@ -107,21 +107,24 @@ if [ "$(id -u)" != 0 ]; then
 fi
 
 echo "gantry: installing Debian packages, which can take a minute:$packages" >&2
+log=$(mktemp)
+trap 'rm -f "$log"' EXIT
 # A mask, unlike a disabled unit, keeps the service from starting during this installation and after every
 # upgrade of the package. It comes first, so that an interrupted installation leaves no service enabled.
 masked=""
 if [ -n "$new_services" ] && command -v systemctl >/dev/null 2>&1; then
+  # Even with --quiet, systemctl remarks that the units do not exist yet.
   # shellcheck disable=SC2086
-  if systemctl --quiet mask $new_services; then
+  if systemctl --quiet mask $new_services 2>"$log"; then
     masked=$new_services
     echo "gantry: masked the packages' own services, because Gantry runs these programs itself:$masked" >&2
+  else
+    tail -n 5 "$log" >&2
   fi
 fi
 
 # Ubuntu's needrestart would restart the services of the machine after the installation.
 export DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1
-log=$(mktemp)
-trap 'rm -f "$log"' EXIT
 # On a machine that has just booted, automatic updates often hold the package lock.
 # shellcheck disable=SC2086
 install() { apt-get install -y -qq --no-install-recommends -o DPkg::Lock::Timeout=300 $packages; }

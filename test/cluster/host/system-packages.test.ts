@@ -55,6 +55,14 @@ describe('the script, on a machine without etcd,', () => {
     });
   });
 
+  it("shows systemctl's messages only if it cannot mask the service", async () => {
+    const ending = (status: number) => ({
+      systemctl: `[ $2 != mask ] || { echo remark >&2; exit ${status}; }`,
+    });
+    expect((await install(ending(0))).stderr).not.toContain('remark');
+    expect((await install(ending(1))).stderr).toContain('remark');
+  });
+
   it('leaves a service of the same name alone if the user already has one', async () => {
     const { changes } = await install({ systemctl: 'echo etcd.service enabled enabled' });
     expect(changes).toEqual([installation]);
