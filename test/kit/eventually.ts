@@ -8,12 +8,17 @@ import { sleep, systemClock } from '../../lib/clock.ts';
 /** Options for `vi.waitFor` and `expect.poll`, whose default timeout is only one second. */
 export const patience = { timeout: 90_000, interval: 20 };
 
+/** A probe that takes longer than this most likely starts a process. */
+const expensiveProbeMs = 200;
+
 /**
- * A long wait polls an expensive probe less often, because a probe that starts a process would keep a core busy. Cheap probes
- * keep the short interval: some advance a virtual clock, and need many calls.
+ * An expensive probe is polled less often, because it takes CPU time from what the test waits for. Cheap probes
+ * keep a short interval: some advance a virtual clock, and need many calls.
  */
-const pauseAfter = (waitedMs: number, probeMs: number): number =>
-  Math.max(patience.interval, Math.min(waitedMs / 8, probeMs * 10, 1000));
+function pauseAfter(waitedMs: number, probeMs: number): number {
+  const wantedMs = probeMs > expensiveProbeMs ? probeMs * 2 : Math.min(waitedMs / 8, probeMs * 10);
+  return Math.max(patience.interval, Math.min(wantedMs, 1000));
+}
 
 /** Calls `probe` until it returns something other than undefined or false, and returns that. An exception counts as "not yet". */
 export async function eventually<T>(
