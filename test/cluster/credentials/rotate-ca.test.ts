@@ -228,10 +228,22 @@ it('replaces every certificate and then the CA, wherever the command is killed',
 });
 
 it('reports a node that does not complete a phase, and resumes once it does', async () => {
-  const hasReported = async () =>
-    (await readCredentialsRecord(plane.client))['ca-report.10.0.0.2']?.includes('Trust');
+  const hasReported = async () => {
+    const record = await readCredentialsRecord(plane.client);
+    return [1, 2].every((server) => record[`ca-report.10.0.0.${server}`]?.includes('Trust'));
+  };
   let isLate = false;
-  const late = { ...clock, monotonicMs: () => clock.monotonicMs() + (isLate ? 100_000 : 0) };
+  let nowMs = 0;
+  // Time advances only while the command sleeps, so it reads the reports again before it times out.
+  const late: Clock = {
+    ...clock,
+    monotonicMs: () => nowMs,
+    after: (delayMs, callback) =>
+      clock.after(delayMs, () => {
+        if (isLate) nowMs += 100_000;
+        callback();
+      }),
+  };
   const failed = expect(rotateCa(context({ clock: late }), {})).rejects.toThrow(
     'node n3 (not ready) did not complete the rotation phase Trust',
   );
