@@ -127,6 +127,9 @@ export class Supervisor {
    */
   async start(parts: readonly Component[]): Promise<void> {
     const known = await readComponents(this.#home);
+    // Fail before starting anything if the file cannot be written. The next supervisor would not know the
+    // components that this one started, and would start them a second time.
+    await writeJson(this.#home.partsFile, known);
     this.setParts(parts, known.parts);
     await this.#check();
     await this.#save();

@@ -3,7 +3,7 @@
  * Stopping the supervisor does not stop containers.
  */
 
-import { chmod } from 'node:fs/promises';
+import { chmod, mkdir } from 'node:fs/promises';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
@@ -143,6 +143,8 @@ export function superviseMachine(home: MachineHome, supervision: Supervision): S
   };
   return {
     start: async () => {
+      // A reboot removes the run directory.
+      await mkdir(home.run, { recursive: true });
       // Make the log directory accessible only to its owner, because the logs mention objects from all
       // namespaces. This runs at every supervisor start, so it also fixes machines that were upgraded from an
       // older version.

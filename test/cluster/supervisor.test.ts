@@ -97,6 +97,14 @@ describe('the supervisor', () => {
     expect((await readComponents(home)).supervisor?.pid).toBe(process.pid);
   });
 
+  it('starts nothing if it cannot record what it starts', async () => {
+    const self = identify(process.pid)!;
+    const partsFile = join(scratch, 'missing/parts.json');
+    const supervisor = new Supervisor({ partsFile }, { clock, logger: silentLogger, self });
+    await expect(supervisor.start([part('a', 'sleep 1')])).rejects.toThrow('ENOENT');
+    expect(supervisor.pidOf('a')).toBeUndefined();
+  });
+
   it('restarts an adopted component when it dies', async () => {
     const before = await supervise(part('a', 'sleep 1000'));
     const first = await running('a');
