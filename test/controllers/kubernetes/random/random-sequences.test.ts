@@ -85,6 +85,7 @@ async function compare(
 
   const readTheirs = async (): Promise<string[]> => {
     if (kind === 'StatefulSet') await unblockStatefulSet(theirs);
+    await theirs.resyncAfterTaint();
     return theirs.snapshot();
   };
   const step = async (what: string, act: (side: Side) => Promise<unknown>): Promise<boolean> => {

@@ -179,6 +179,16 @@ export class Side {
     for (const one of pods.filter(isRunning)) await this.#report(one, 'Unknown', { Ready: 'False' });
   }
 
+  /**
+   * Kubernetes does not resync a DaemonSet when a node only gains a NoSchedule taint. Its status is therefore
+   * stale if the controller saw the pod change first. Any change to the DaemonSet causes a resync.
+   */
+  async resyncAfterTaint(): Promise<void> {
+    if (!this.#lost?.node) return;
+    const annotations = { resync: `${this.#options.clock.now()}` };
+    await this.#patch('DaemonSet', name, { metadata: { annotations } }).catch(undefinedIfNotFound);
+  }
+
   async #podsOn(node: string): Promise<Loose[]> {
     return (await this.list('Pod')).filter(
       (pod) => nodeOf(pod) === node && pod.metadata.labels.app === labels.app,
