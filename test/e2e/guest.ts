@@ -43,6 +43,6 @@ export function bootGuest(
   return execa('sh', ['-c', launcher, 'sh', ...flags, ...consoles], options);
 }
 
-function firstAllowedCpu(): string {
+export function firstAllowedCpu(): string {
   return /Cpus_allowed_list:\s*(\d+)/.exec(readFileSync('/proc/self/status', 'utf8'))?.[1] ?? '0';
 }

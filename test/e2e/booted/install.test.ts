@@ -1,0 +1,188 @@
+/**
+ * Follows the installation page on a freshly installed machine that really boots. Containers hide what this
+ * test finds: services that packages start, udev, and the order of a boot. It runs on request.
+ */
+import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { execa } from 'execa';
+import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
+import type { Diagnosis } from '../../../cluster/doctor/commands.ts';
+import type { Finding } from '../../../cluster/doctor/finding.ts';
+import { root as asRoot, needs, onRequest } from '../../kit/prerequisites.ts';
+import { root } from '../../structure/source-tree.ts';
+import { BootedMachine, guestPatienceMs } from './booted-machine.ts';
+import { buildFilesDisk, mountFiles } from './guest-files.ts';
+
+const release = process.env['GANTRY_GUEST_RELEASE'] ?? 'bookworm';
+const images = process.env['GANTRY_GUEST_IMAGES'] ?? join(root, 'node_modules/.cache/guest-images');
+const [kernel, disk] = [join(images, 'linux'), join(images, `${release}.img`)];
+const patience = { timeout: 180_000, interval: 2000 };
+
+const curl = "ip netns exec outside curl -fsS --max-time 10 -H 'Host: web.example' http://198.51.100.10/";
+/** The guest has no time server. */
+const isProblem = ({ check, status }: Finding): boolean => status !== 'ok' && check !== 'clock';
+
+const labels = { app: 'web' };
+const container = {
+  name: 'web',
+  image: 'busybox',
+  imagePullPolicy: 'Never',
+  resources: { requests: { cpu: '10m' }, limits: { cpu: '500m', memory: '64Mi' } },
+  command: ['sh', '-c', 'echo hello > /tmp/index.html && exec httpd -f -p 8080 -h /tmp'],
+};
+const backend = { service: { name: 'web', port: { number: 80 } } };
+const items = [
+  {
+    apiVersion: 'apps/v1',
+    kind: 'Deployment',
+    spec: {
+      replicas: 2,
+      selector: { matchLabels: labels },
+      template: { metadata: { labels }, spec: { terminationGracePeriodSeconds: 1, containers: [container] } },
+    },
+  },
+  { apiVersion: 'v1', kind: 'Service', spec: { selector: labels, ports: [{ port: 80, targetPort: 8080 }] } },
+  {
+    apiVersion: 'networking.k8s.io/v1',
+    kind: 'Ingress',
+    spec: { rules: [{ host: 'web.example', http: { paths: [{ path: '/', pathType: 'Prefix', backend }] } }] },
+  },
+].map((item) => ({ ...item, metadata: { name: 'web' } }));
+
+const options = { ...needs(onRequest('GANTRY_BOOTED_GUEST'), asRoot), timeout: 2 * guestPatienceMs };
+
+describe(`a freshly installed ${release} machine`, options, () => {
+  let scratch: string;
+  let machine: BootedMachine;
+  beforeAll(async () => {
+    scratch = mkdtempSync(join(tmpdir(), 'gantry-test-booted-'));
+    const build = (script: string, ...args: string[]) =>
+      execa('sh', [join(import.meta.dirname, script), ...args]);
+    if (!existsSync(kernel)) await build('build-kernel.sh', kernel);
+    if (!existsSync(disk)) await build('build-image.sh', release, disk);
+    machine = new BootedMachine({ kernel, disk, files: await buildFilesDisk(scratch), scratch });
+    await machine.boot();
+    await machine.run(mountFiles);
+  }, 6 * guestPatienceMs);
+  afterEach(async ({ task }) => {
+    if (task.result?.state === 'fail')
+      console.error((await machine.try('journalctl -u gantry -n 80 --no-pager -o cat')).stdout);
+  });
+  afterAll(async () => {
+    await machine?.powerOff();
+    rmSync(scratch, { recursive: true, force: true });
+  });
+
+  const enabledUnits = async (): Promise<string[]> =>
+    (await machine.run("find /etc/systemd/system -path '*.wants/*' -printf '%f\\n'")).split('\n');
+  const apply = (object: object, flags = ''): Promise<string> =>
+    machine.run(`gantry apply -f - ${flags} <<'END'\n${JSON.stringify(object)}\nEND`);
+  const isServed = (): Promise<void> =>
+    vi.waitFor(async () => {
+      expect(await machine.run(curl)).toBe('hello');
+    }, patience);
+  const pods = (): Promise<string> => {
+    const status = '.status.containerStatuses[0]';
+    const row = `{.metadata.uid} {.status.podIP} {${status}.restartCount} {${status}.state.running.startedAt}`;
+    return machine.run(`gantry get pods -l app=web -o 'jsonpath={range .items[*]}${row}{"\\n"}{end}'`);
+  };
+  const inPod = (script: string): Promise<string> =>
+    machine.run(`kubectl exec deployment/web -- sh -c '${script}'`);
+  /** A new agent runs a new task only after it has adopted the existing ones. */
+  const runsPod = async (name: string): Promise<void> => {
+    const spec = { restartPolicy: 'Never', containers: [{ ...container, command: ['true'] }] };
+    await vi.waitFor(() => apply({ apiVersion: 'v1', kind: 'Pod', metadata: { name }, spec }), patience);
+    await machine.run(`gantry wait pod/${name} --for='jsonpath={.status.phase}=Succeeded' --timeout 5m`);
+  };
+  /** Returns the cgroups of all etcd processes, which name their units. */
+  const etcdUnits = (): Promise<string> =>
+    machine.run('for pid in $(pgrep -x etcd); do cat /proc/$pid/cgroup; done');
+  const doctor = async (...flags: string[]): Promise<Diagnosis> =>
+    JSON.parse(await machine.run(`gantry doctor -o json ${flags.join(' ')}`));
+
+  it('becomes a cluster with one command, and gains no other service', async () => {
+    expect(await machine.run('stat -f -c %T /sys/fs/cgroup; systemctl is-active systemd-udevd')).toBe(
+      'cgroup2fs\nactive',
+    );
+    const before = await enabledUnits();
+    expect(await machine.run('gantry server --wait 10m')).toContain('web1 is Ready');
+    expect((await enabledUnits()).filter((unit) => !before.includes(unit))).toEqual(['gantry.service']);
+    expect((await machine.try('systemctl is-active etcd haproxy')).stdout).toBe('inactive\ninactive');
+  });
+
+  it("keeps etcd's port when the etcd package is upgraded", async () => {
+    await machine.run('apt-get install -y --reinstall etcd-server');
+    expect(await etcdUnits()).toBe('0::/system.slice/gantry.service');
+    expect((await machine.try('systemctl is-active etcd')).stdout).toBe('inactive');
+  });
+
+  it('serves a Deployment behind an Ingress', async () => {
+    await machine.run('gantry image load /opt/busybox.tar');
+    await apply({ apiVersion: 'v1', kind: 'List', items }, '--wait --timeout 5m');
+    await isServed();
+  });
+
+  it('restarts no pod when the agent restarts', async () => {
+    const before = await pods();
+    expect(before).toMatch(/^(\S+ 10\.64\.0\.\d+ 0 \S+\n?){2}$/);
+    await machine.run("pkill -KILL -f 'dist/nodeagent/[m]ain.js'");
+    await runsPod('after-agent');
+    expect(await pods()).toBe(before);
+    await isServed();
+  });
+
+  it('brings everything back after a reboot', async () => {
+    await machine.reboot();
+    await isServed();
+    expect(await etcdUnits()).toBe('0::/system.slice/gantry.service');
+    await vi.waitFor(
+      async () => expect(await pods()).toMatch(/^(\S+ 10\.64\.0\.\d+ \d+ \S+\n?){2}$/),
+      patience,
+    );
+    const { host = [], cluster = [] } = await vi.waitFor(() => doctor(), patience);
+    expect([...host, ...cluster].filter(isProblem)).toEqual([]);
+  });
+
+  it('keeps its pods and their limits when systemd reloads and restarts the unit', async () => {
+    const before = await pods();
+    await machine.run('systemctl daemon-reload; systemctl restart gantry');
+    await runsPod('after-unit');
+    expect(await pods()).toBe(before);
+    expect(await inPod('cat /sys/fs/cgroup/memory.max /sys/fs/cgroup/cpu.max')).toBe(
+      '67108864\n50000 100000',
+    );
+    await isServed();
+  });
+
+  it("lets kubectl debug enter the namespaces of the node's first process", async () => {
+    const script = 'cat /host/etc/hostname; chroot /host nsenter -t 1 -a systemctl is-active gantry';
+    await machine.run(
+      `kubectl debug node/web1 -n kube-system --profile=sysadmin --image=busybox --image-pull-policy=Never -- sh -c '${script}'`,
+    );
+    const logs =
+      'kubectl logs -n kube-system $(kubectl get pods -n kube-system -o name | grep node-debugger)';
+    await vi.waitFor(async () => expect(await machine.run(logs)).toBe('Web1.Example.com\nactive'), patience);
+  });
+
+  it('is told by doctor which ports ufw blocks', async () => {
+    await machine.run(
+      'apt-get install -y --no-install-recommends ufw; ufw allow 6443/tcp; ufw --force enable',
+    );
+    expect((await doctor('--only', 'host')).host).toContainEqual(
+      expect.objectContaining({
+        status: 'warning',
+        message: expect.stringMatching(/^ufw blocks TCP 2379, 2380, 10250,/),
+      }),
+    );
+  });
+
+  it('serves behind ufw with the rules of the manual', async () => {
+    expect((await machine.try(curl)).exitCode).toBe(28);
+    await machine.run('ufw allow from 198.51.100.0/24 to any port 6443,2379,2380,10250 proto tcp');
+    await machine.run('ufw allow 80,443/tcp');
+    await isServed();
+    await vi.waitFor(async () => expect(await inPod('wget -qO- -T 10 http://web')).toBe('hello'), patience);
+    expect((await doctor('--only', 'host')).host?.filter(isProblem)).toEqual([]);
+  });
+});
