@@ -76,8 +76,8 @@ describe(`a freshly installed ${release} machine`, options, () => {
 
   const enabledUnits = async (): Promise<string[]> =>
     (await machine.run("find /etc/systemd/system -path '*.wants/*' -printf '%f\\n'")).split('\n');
-  const apply = (object: object, flags = ''): Promise<string> =>
-    machine.run(`gantry apply -f - ${flags} <<'END'\n${JSON.stringify(object)}\nEND`);
+  const apply = (object: object): Promise<string> =>
+    machine.run(`gantry apply -f - <<'END'\n${JSON.stringify(object)}\nEND`);
   const isServed = (): Promise<void> =>
     vi.waitFor(async () => {
       expect(await machine.run(curl)).toBe('hello');
@@ -119,7 +119,8 @@ describe(`a freshly installed ${release} machine`, options, () => {
 
   it('serves a Deployment behind an Ingress', async () => {
     await machine.run('gantry image load /opt/busybox.tar');
-    await apply({ apiVersion: 'v1', kind: 'List', items }, '--wait --timeout 5m');
+    await apply({ apiVersion: 'v1', kind: 'List', items });
+    await machine.run('gantry rollout status deployment/web --timeout 5m');
     await isServed();
   });
 
