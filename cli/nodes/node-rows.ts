@@ -61,7 +61,6 @@ export const nodeRows: readonly CommandRow[] = [
   },
   {
     name: 'rebalance',
-    arguments: '[nothing...]',
     summary:
       'move tasks of long-running jobs to other nodes, one at a time, starting each replacement before the old task stops; the default goals are to spread tasks over nodes and zones and to make room for pending tasks',
     flags: [

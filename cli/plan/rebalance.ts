@@ -31,11 +31,7 @@ const usualMoves = '10';
 const usualAims = 'room,spread';
 const usualTimeout = '15m';
 
-export const rebalance: CommandFunction<RebalanceOptions> = async (context, args, options) => {
-  if (args.length > 0)
-    throw new UsageError(
-      `gantry rebalance considers all nodes and takes no arguments, got ${JSON.stringify(args[0])}`,
-    );
+export const rebalance: CommandFunction<RebalanceOptions> = async (context, _args, options) => {
   const { dryRun = false, timeout = usualTimeout, output, profile } = options;
   if (output !== undefined && (output !== 'json' || !dryRun))
     throw new UsageError('-o: only json is supported, and it requires --dry-run');

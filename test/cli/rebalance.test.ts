@@ -16,7 +16,7 @@ it.each([
     '--for: unknown objective "luck"; expected one or more of room, spread, pack, even',
   ],
   ['rebalance --for pack,even', '--for: the objectives "pack" and "even" are mutually exclusive'],
-  ['rebalance n1', 'gantry rebalance considers all nodes'],
+  ['rebalance n1', "too many arguments for 'rebalance'"],
   ['plan rebalance n1', 'plan rebalance considers all nodes'],
   ['rebalance -o json', '-o: only json is supported, and it requires --dry-run'],
 ])('%s is rejected with a reason', async (words, why) => {
