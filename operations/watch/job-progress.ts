@@ -2,7 +2,7 @@
 import { desiredTaskCount } from '../../api/kinds/jobs/job-state.ts';
 import type { Job, Task } from '../../api/kinds/resources.ts';
 import { whyNotRunning } from '../../api/kinds/tasks/task-phase.ts';
-import { conditionOf, isConditionTrue } from '../../api/meta/conditions.ts';
+import { type Condition, conditionOf, isConditionTrue } from '../../api/meta/conditions.ts';
 import { newSettings } from '../jobs/job-settings.ts';
 
 export interface Progress {
@@ -28,7 +28,8 @@ export function progressOf(
   if (spec.suspend) return { state: 'stuck', text: 'is suspended' };
   const waits = conditionOf(status.conditions, 'Admitted');
   if (waits?.status === 'False') return { state: 'underway', text: `waiting: ${waits.message}` };
-  if (spec.type === 'Batch') return { state: 'underway', text: batchText(job) };
+  const refusal = creationFailureText(status.conditions);
+  if (spec.type === 'Batch') return { state: 'underway', text: batchText(job) + refusal };
   const reverted = conditionOf(status.conditions, 'Reverted');
   if (reverted?.status === 'True' && (reverted.observedGeneration ?? 0) >= since)
     return { state: 'stuck', text: `was rolled back: ${reverted.message}` };
@@ -38,8 +39,18 @@ export function progressOf(
     const text = `${serviceText(job, nowMs)}; to update the remaining tasks, run gantry rollout promote job/${metadata.name}`;
     return { state: 'done', text };
   }
-  const isSettled = progressing?.reason === 'NewTasksAvailable';
-  return { state: isSettled ? 'done' : 'underway', text: serviceText(job, isSettled ? undefined : nowMs) };
+  if (progressing?.reason === 'NewTasksAvailable')
+    return { state: 'done', text: serviceText(job, undefined) };
+  return { state: 'underway', text: serviceText(job, nowMs) + refusal };
+}
+
+/**
+ * Returns the clause that says why tasks cannot be created, for example because of a quota, or an empty
+ * string. No task exists that could show the reason.
+ */
+export function creationFailureText(conditions: readonly Condition[] | undefined): string {
+  const failure = conditionOf(conditions, 'ReplicaFailure');
+  return failure?.status === 'True' ? ` (${failure.message})` : '';
 }
 
 /**

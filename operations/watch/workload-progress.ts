@@ -1,7 +1,7 @@
 /** Summarizes the rollout progress of a Deployment, StatefulSet or DaemonSet. Pure functions. */
 import type { DaemonSet, Deployment, StatefulSet } from '../../api/kinds/resources.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
-import type { Progress } from './job-progress.ts';
+import { creationFailureText, type Progress } from './job-progress.ts';
 
 export type Workload = Deployment | StatefulSet | DaemonSet;
 
@@ -32,7 +32,10 @@ export function workloadProgress(workload: Workload): Progress {
   const isDone = updated >= toUpdate && available >= wanted && all <= wanted && old <= wanted - toUpdate;
   if (isDone) return { state: 'done', text };
   const stop = whatStops(workload);
-  return stop === undefined ? { state: 'underway', text } : { state: 'stuck', text: `${text}; ${stop}` };
+  const explained = text + creationFailureText(status.conditions);
+  return stop === undefined
+    ? { state: 'underway', text: explained }
+    : { state: 'stuck', text: `${explained}; ${stop}` };
 }
 
 function countsOf(workload: Workload): Counts {

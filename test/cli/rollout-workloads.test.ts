@@ -3,6 +3,7 @@ import {
   ControllerRevision,
   DaemonSet,
   Deployment,
+  Job,
   ReplicaSet,
   type Resource,
   StatefulSet,
@@ -111,6 +112,29 @@ test('rollout status follows a Deployment until its pods are updated and availab
       '',
     ].join('\n'),
   });
+});
+
+test.each([
+  ['deploy', Deployment, { selector: { matchLabels: { app: 'web' } } }],
+  ['job', Job, {}],
+])('rollout status says why the pods of a %s are refused', async (type, kind, spec) => {
+  const { client } = line.cluster;
+  const resource = kind as Resource<KubeObject>;
+  const created = await client.create(resource, {
+    metadata: { ...metadata, name: 'refused' },
+    spec: { ...spec, template: templateOf('web:1') },
+  } as KubeObject);
+  const failure = {
+    type: 'ReplicaFailure',
+    status: 'True',
+    reason: 'FailedCreate',
+    message: 'exceeded quota',
+  };
+  const conditions = [{ ...failure, lastTransitionTime: created.metadata.creationTimestamp }];
+  const body = { status: { observedGeneration: 1, conditions } };
+  await client.patch(resource, created.metadata, { type: 'merge', body }, { subresource: 'status' });
+  const { err } = await line.gantry(`rollout status ${type}/refused --timeout 1ms`);
+  expect(err).toMatch(/refused: 0 of 1 .* \(exceeded quota\)/);
 });
 
 test('a partitioned StatefulSet rollout is done when the pods from the partition up are updated', async () => {
