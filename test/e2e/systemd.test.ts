@@ -34,10 +34,11 @@ describe('a machine with systemd', needs(program('systemctl'), program('linux.um
 
   const property = async (name: string): Promise<string> =>
     machine.run('systemctl', 'show', 'gantry', '--value', '--property', name);
+  // While the components start on the guest's only core, the API server can be too slow for the client.
+  const whenResponding = (...args: string[]): Promise<string> =>
+    eventually('the server responds', () => machine.run(gantry, ...args));
   const tasks = async (): Promise<string[]> =>
-    [...(await machine.run(gantry, 'get', 'tasks', '-o', 'json')).matchAll(/"pid": \d+/g)].map(
-      ([pid]) => pid,
-    );
+    [...(await whenResponding('get', 'tasks', '-o', 'json')).matchAll(/"pid": \d+/g)].map(([pid]) => pid);
   const isHealthy = (): Promise<unknown> =>
     eventually('the node is ready', async () => {
       const wait = ['wait', 'node/s1', '--for=condition=Ready', '--timeout=1s'];
@@ -80,9 +81,7 @@ describe('a machine with systemd', needs(program('systemctl'), program('linux.um
     expect(await tasks()).toEqual(before);
     await machine.run('systemctl', 'restart', 'gantry');
     await isHealthy();
-    expect(await eventually('the server responds', () => machine.run(gantry, 'version'))).toContain(
-      '.ccccccc',
-    );
+    expect(await whenResponding('version')).toContain('.ccccccc');
   });
 
   it('removes the unit when the machine leaves', async () => {
