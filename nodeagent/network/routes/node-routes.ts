@@ -3,6 +3,7 @@
  * and rules stay in place when the agent exits, because tasks keep running. The kernel drops routes when
  * their interface goes down, so a periodic sync restores missing routes.
  */
+import { readFile } from 'node:fs/promises';
 import type { NodeRange } from '../../../api/kinds/nodes/node-ranges.ts';
 import { type Clock, sleep } from '../../../lib/clock.ts';
 import { messageOf } from '../../../lib/errors.ts';
@@ -64,6 +65,8 @@ export class NodeRoutes {
    */
   #rules: { text: string; atMs: number } | undefined;
   #hasTunnel = false;
+  /** The inputs of the last sync, if it found nothing to change. */
+  #inSync: string | undefined;
 
   constructor(options: NodeRoutesOptions) {
     const { clock, logger } = options;
@@ -157,6 +160,11 @@ export class NodeRoutes {
     // default route.
     if (family === 6) await allowForwarding(family);
     const known = ranges.others.filter(({ address }) => familySyntax(address).family === family);
+    // Starting `ip` every few seconds would be a large part of an idle agent's CPU time.
+    const table = await readFile(`/proc/net/${family === 4 ? 'route' : 'ipv6_route'}`, 'utf8');
+    const inputs = JSON.stringify([own, known, table]);
+    if (inputs === this.#inSync && this.#hasFreshRules()) return;
+    this.#inSync = undefined;
     const routes = await readJson<KernelRoute>('ip', option, 'route', 'show');
     const ways = decideNodeRoutes(known, routes, mode);
     const others = known.map(({ range }) => range);
@@ -171,8 +179,17 @@ export class NodeRoutes {
       await this.#ipBatch(routeChanges(straight, routes));
       throw error;
     }
-    await this.#ipBatch(routeChanges(ways, routes));
-    if (!this.#hasTunnel) await removeTunnel(family);
+    const changes = routeChanges(ways, routes);
+    await this.#ipBatch(changes);
+    // The routing table does not show the state of a tunnel, so a node that has one always syncs.
+    if (this.#hasTunnel) return;
+    await removeTunnel(family);
+    if (changes.length === 0) this.#inSync = inputs;
+  }
+
+  #hasFreshRules(): boolean {
+    const ageMs = this.#options.clock.monotonicMs() - (this.#rules?.atMs ?? 0);
+    return Boolean(this.#rules?.text) && ageMs < rulesIntervalMs;
   }
 
   async #ipBatch(lines: readonly string[]): Promise<void> {
@@ -181,7 +198,7 @@ export class NodeRoutes {
 
   async #putRules(text: string): Promise<void> {
     const nowMs = this.#options.clock.monotonicMs();
-    if (this.#rules?.text === text && nowMs - this.#rules.atMs < rulesIntervalMs) return;
+    if (this.#rules?.text === text && this.#hasFreshRules()) return;
     await runCommand('nft', ['-f', '-'], { input: text });
     this.#rules = { text, atMs: nowMs };
   }

@@ -47,3 +47,9 @@ describe('two nodes on one link, and a third behind a router', () => {
     }
   });
 });
+
+it('restores a route that was deleted, or that the kernel dropped with its interface', async () => {
+  const script = join(import.meta.dirname, 'restored-route.ts');
+  const run = ['--net', process.execPath, '--import', 'tsx', script];
+  expect(await execa('unshare', run, { reject: false })).toMatchObject({ exitCode: 0, stderr: '' });
+});
