@@ -23,12 +23,12 @@ const limits = { testTimeout: 300_000, hookTimeout: 300_000 };
 const quick = { ...limits, maxWorkers: availableParallelism(), sequence: { groupOrder: 0 } };
 
 /**
- * Settings for tests that mostly wait for other processes. They use two more workers than there are cores, up
- * to a maximum of six.
+ * Settings for tests that mostly wait for other processes. They use one more worker than there are cores, up to
+ * a maximum of six. Further workers add the CPU time of their idle clusters, and gain nothing.
  */
 const waiting = {
   ...limits,
-  maxWorkers: Math.min(availableParallelism() + 2, 6),
+  maxWorkers: Math.min(availableParallelism() + 1, 6),
   sequence: { groupOrder: 1 },
 };
 
