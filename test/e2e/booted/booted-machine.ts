@@ -3,6 +3,7 @@
  * build-image.sh. It has no network device that leads to the host. QEMU would boot the distribution's kernel
  * too, but without KVM it is so slow that the API server's requests to etcd time out.
  */
+import { randomBytes } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { execa, type ResultPromise } from 'execa';
@@ -89,6 +90,8 @@ write test-commands.service /etc/systemd/system/test-commands.service`;
       ...['mem=2048M', `uml_dir=${scratch}`, `hostfs=${this.#shared}`, 'con=null', 'con0=null,fd:1'],
       ...[`ubda=${this.#disk}`, `ubdbr=${files}`, 'root=/dev/ubda', 'rw'],
       ...['systemd.wants=test-commands.service', 'systemd.mask=getty.target'],
+      // The guest has no source of entropy, and its boot would wait minutes for some.
+      `systemd.random_seed=${randomBytes(48).toString('base64')}`,
     ];
     // The guest's processes switch among each other quickly only on one core. The kernel signals its whole
     // process group when it ends, so it gets a group of its own.
