@@ -93,7 +93,9 @@ describe(`a freshly installed ${release} machine`, options, () => {
   const runsPod = async (name: string): Promise<void> => {
     const spec = { restartPolicy: 'Never', containers: [{ ...container, command: ['true'] }] };
     await vi.waitFor(() => apply({ apiVersion: 'v1', kind: 'Pod', metadata: { name }, spec }), patience);
-    await machine.run(`gantry wait pod/${name} --for='jsonpath={.status.phase}=Succeeded' --timeout 5m`);
+    // While the components start on the guest's only core, the API server can be too slow for the client.
+    const phase = `gantry get pod/${name} -o 'jsonpath={.status.phase}'`;
+    await vi.waitFor(async () => expect(await machine.run(phase)).toBe('Succeeded'), patience);
   };
   /** Returns the cgroups of all etcd processes, which name their units. */
   const etcdUnits = (): Promise<string> =>
