@@ -120,10 +120,11 @@ test.each([
 ])('rollout status says why the pods of a %s are refused', async (type, kind, spec) => {
   const { client } = line.cluster;
   const resource = kind as Resource<KubeObject>;
-  const created = await client.create(resource, {
+  const refused = {
     metadata: { ...metadata, name: 'refused' },
     spec: { ...spec, template: templateOf('web:1') },
-  } as KubeObject);
+  };
+  const created = await client.create(resource, refused);
   const failure = {
     type: 'ReplicaFailure',
     status: 'True',
