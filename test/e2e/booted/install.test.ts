@@ -159,7 +159,7 @@ describe(`a freshly installed ${release} machine`, options, () => {
   });
 
   it("lets kubectl debug enter the namespaces of the node's first process", async () => {
-    const script = 'cat /host/etc/hostname; chroot /host nsenter -t 1 -a systemctl is-active gantry';
+    const script = 'cat /host/etc/hostname; chroot /host /usr/bin/nsenter -t 1 -a systemctl is-active gantry';
     await machine.run(
       `kubectl debug node/web1 -n kube-system --profile=sysadmin --image=busybox --image-pull-policy=Never -- sh -c '${script}'`,
     );
