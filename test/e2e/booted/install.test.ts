@@ -185,7 +185,10 @@ describe(`a freshly installed ${release} machine`, options, () => {
     await machine.run('ufw allow from 198.51.100.0/24 to any port 6443,2379,2380,10250 proto tcp');
     await machine.run('ufw allow 80,443/tcp');
     await isServed();
-    await vi.waitFor(async () => expect(await inPod('wget -qO- -T 10 http://web')).toBe('hello'), patience);
+    await vi.waitFor(
+      async () => expect(await inPod('timeout 10 wget -qO- http://web')).toBe('hello'),
+      patience,
+    );
     expect((await doctor('--only', 'host')).host?.filter(isProblem)).toEqual([]);
   });
 });
