@@ -2,8 +2,9 @@
 import { desiredTaskCount } from '../../api/kinds/jobs/job-state.ts';
 import type { Job, Task } from '../../api/kinds/resources.ts';
 import { whyNotRunning } from '../../api/kinds/tasks/task-phase.ts';
-import { type Condition, conditionOf, isConditionTrue } from '../../api/meta/conditions.ts';
+import { conditionOf, isConditionTrue } from '../../api/meta/conditions.ts';
 import { newSettings } from '../jobs/job-settings.ts';
+import { replicaFailureOf } from '../jobs/replica-failure.ts';
 
 export interface Progress {
   text: string;
@@ -28,7 +29,7 @@ export function progressOf(
   if (spec.suspend) return { state: 'stuck', text: 'is suspended' };
   const waits = conditionOf(status.conditions, 'Admitted');
   if (waits?.status === 'False') return { state: 'underway', text: `waiting: ${waits.message}` };
-  const refusal = creationFailureText(status.conditions);
+  const refusal = creationFailureText(replicaFailureOf(job));
   if (spec.type === 'Batch') return { state: 'underway', text: batchText(job) + refusal };
   const reverted = conditionOf(status.conditions, 'Reverted');
   if (reverted?.status === 'True' && (reverted.observedGeneration ?? 0) >= since)
@@ -48,9 +49,8 @@ export function progressOf(
  * Returns the clause that says why tasks cannot be created, for example because of a quota, or an empty
  * string. No task exists that could show the reason.
  */
-export function creationFailureText(conditions: readonly Condition[] | undefined): string {
-  const failure = conditionOf(conditions, 'ReplicaFailure');
-  return failure?.status === 'True' ? ` (${failure.message})` : '';
+export function creationFailureText(cause: string | undefined): string {
+  return cause === undefined ? '' : ` (${cause})`;
 }
 
 /**

@@ -1,6 +1,7 @@
 /** Summarizes the rollout progress of a Deployment, StatefulSet or DaemonSet. Pure functions. */
 import type { DaemonSet, Deployment, StatefulSet } from '../../api/kinds/resources.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
+import { replicaFailureOf } from '../jobs/replica-failure.ts';
 import { creationFailureText, type Progress } from './job-progress.ts';
 
 export type Workload = Deployment | StatefulSet | DaemonSet;
@@ -32,7 +33,7 @@ export function workloadProgress(workload: Workload): Progress {
   const isDone = updated >= toUpdate && available >= wanted && all <= wanted && old <= wanted - toUpdate;
   if (isDone) return { state: 'done', text };
   const stop = whatStops(workload);
-  const explained = text + creationFailureText(status.conditions);
+  const explained = text + creationFailureText(replicaFailureOf(workload));
   return stop === undefined
     ? { state: 'underway', text: explained }
     : { state: 'stuck', text: `${explained}; ${stop}` };

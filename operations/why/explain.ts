@@ -1,6 +1,7 @@
 /**
  * Chooses the explanation that applies to an object's current state. Used by `gantry why` and the dashboard.
  */
+
 import {
   BatchJob,
   DaemonSet,
@@ -19,6 +20,7 @@ import {
 import { type Condition, conditionOf } from '../../api/meta/conditions.ts';
 import { type KubeObject, keyOf } from '../../api/meta/object-meta.ts';
 import { autoscalerLines, autoscalersOf } from '../jobs/autoscalers.ts';
+import { replicaFailureOf } from '../jobs/replica-failure.ts';
 import { scaleLines } from '../jobs/scale-reason.ts';
 import { findTask, isTaskKind, type ObjectReference } from '../objects/task-name.ts';
 import { explainIngress, type IngressExplanation } from './ingress-why.ts';
@@ -189,9 +191,4 @@ async function explainJob(
     onNote?.(scale);
   }
   return undefined;
-}
-
-function replicaFailureOf({ status }: Workload): string | undefined {
-  const condition = conditionOf(status.conditions, 'ReplicaFailure');
-  return condition?.status === 'True' ? (condition.message ?? condition.reason) : undefined;
 }

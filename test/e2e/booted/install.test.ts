@@ -168,7 +168,7 @@ describe(`a freshly installed ${release} machine`, options, () => {
     await vi.waitFor(async () => expect(await machine.run(logs)).toBe('Web1.Example.com\nactive'), patience);
   });
 
-  it('is told by doctor which ports ufw blocks', async () => {
+  it('lists the ports that ufw blocks in gantry doctor', async () => {
     await machine.run(
       'apt-get install -y --no-install-recommends ufw; ufw allow 6443/tcp; ufw --force enable',
     );
