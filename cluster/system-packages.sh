@@ -60,6 +60,7 @@ for set in "$@"; do
       need zstd zstd
       need xz xz-utils
       need haproxy haproxy haproxy
+      need rsync rsync
       ;;
     # containerd.service stays as the package sets it up: it takes no port, and Docker depends on it.
     cri) need containerd containerd ;;

@@ -72,10 +72,22 @@ export class ClaimDirectories {
     return hostPath ? (hostPath.type ?? '') : 'Directory';
   }
 
+  /** Returns the path of one of this node's PersistentVolumes. Throws if the node has no such volume. */
+  async pathOf(name: string): Promise<string> {
+    const volume = (await this.#volumes()).find(({ metadata }) => metadata.name === name);
+    const path = volume && pathOfVolume(volume);
+    if (path !== undefined) return path;
+    throw new Error(`PersistentVolume ${name} is not on node ${this.#options.node}`);
+  }
+
   async #volumeAt(path: string): Promise<PersistentVolume | undefined> {
+    return (await this.#volumes()).find((volume) => pathOfVolume(volume) === path);
+  }
+
+  async #volumes(): Promise<PersistentVolume[]> {
     const { node, client, clock } = this.#options;
     const found = client.list(PersistentVolume, { fieldSelector: `spec.nodeName=${node}` });
-    return (await withApiTimeout(clock, found)).items.find((volume) => pathOfVolume(volume) === path);
+    return (await withApiTimeout(clock, found)).items;
   }
 
   /** Annotates the PersistentVolume when its directory is created, goes missing or reappears. */

@@ -102,7 +102,9 @@ export class TaskVolumes {
       );
       const volume = this.#volume(mount.name);
       const readOnly =
-        mount.readOnly || isWrittenByAgent(volume) || (volume.persistentVolumeClaim?.readOnly ?? false);
+        mount.readOnly ||
+        isWrittenByAgent(volume) ||
+        ((volume.persistentVolumeClaim ?? volume.persistentVolume)?.readOnly ?? false);
       const propagation = await checkPropagation(mount, origin, warn);
       bound.push({
         ...source,
@@ -135,8 +137,7 @@ export class TaskVolumes {
       const source = subPath ? bindOpened(handle, target) : this.#wholeHostPath(handle, target.propagation);
       return { ...(await source), volume: 'hostPath' };
     }
-    const { persistentVolumeClaim: claim } = volume;
-    const path = claim && this.#claimPath(claim.claimName);
+    const path = await this.#persistentPath(volume);
     const own = path === undefined ? undefined : await this.#node.claims?.open(path);
     if (path !== undefined && own === undefined)
       return bindOpened(
@@ -144,7 +145,7 @@ export class TaskVolumes {
         target,
       );
     const directory = await this.#make(volume, own);
-    if (target.propagation && !claim && this.#node.cgroups) await shareDirectory(directory);
+    if (target.propagation && path === undefined && this.#node.cgroups) await shareDirectory(directory);
     const isProjected = isWrittenByAgent(volume);
     if (!subPath)
       return { source: directory, origin: directory, volume: isProjected ? 'projected' : 'directory' };
@@ -161,6 +162,14 @@ export class TaskVolumes {
     const isOwn = this.#node.ownDirectories?.some((directory) => isAtOrBelow(dirname(source), directory));
     if (propagation && isOwn) await shareDirectory(source);
     return { source, origin: source };
+  }
+
+  /** Returns the path on the node of a persistent volume, or undefined for a volume that the task owns. */
+  async #persistentPath({ persistentVolumeClaim, persistentVolume }: Volume): Promise<string | undefined> {
+    if (persistentVolumeClaim) return this.#claimPath(persistentVolumeClaim.claimName);
+    if (!persistentVolume) return undefined;
+    if (!this.#node.claims) throw new Error('this node does not support persistent volumes');
+    return this.#node.claims.pathOf(persistentVolume.name);
   }
 
   #claimPath(claim: string): string {

@@ -2,7 +2,7 @@
  * Tests PersistentVolumeClaims on a real cluster with kubectl. Data survives tasks, agent restarts and node
  * reboots, and is deleted with its claim.
  */
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { get } from 'node:https';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -10,6 +10,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Node } from '../../api/kinds/resources.ts';
 import { affinityTo } from '../../api/kinds/storage/volume-names.ts';
 import { signal } from '../../cluster/host/process-identity.ts';
+import { dataTask } from '../../controllers/volumes/data-task.ts';
 import { readAll } from '../../lib/read-all.ts';
 import { eventually } from '../kit/eventually.ts';
 import { LocalCluster } from './local-cluster.ts';
@@ -145,6 +146,25 @@ describe('a claim', () => {
     await kubectl('wait', 'pod/reader', '--for=condition=Ready', '--timeout=60s');
     const { stderr } = await cluster.kubectl('exec', 'reader', '--', 'touch', '/data/mine');
     expect(stderr).toContain('Read-only file system');
+  });
+
+  it('is open to a data task, which cannot follow links to the node or expand its input', async () => {
+    const name = await kubectl('get', 'pvc', 'data', '-o', 'jsonpath={.spec.volumeName}');
+    writeFileSync(join(outside, 'private'), 'of the node');
+    await kubectl('exec', 'two', '--', 'ln', '-s', join(outside, 'private'), '/data/link');
+    const task = dataTask({
+      name: 'reader',
+      purpose: 'test',
+      node: await nodeOf('two'),
+      script: 'head -n 1 /source/log; echo "$INPUT"; cat /source/link 2>/dev/null || echo unreadable',
+      env: { PASSWORD: 'secret', INPUT: '$(PASSWORD)' },
+      mounts: { '/source': { persistentVolume: { name, readOnly: true } } },
+    });
+    await apply({ apiVersion: 'gantry.dev/v1', kind: 'Task', ...task });
+    const system = ['-n', 'kube-system', 'pod/reader'];
+    await kubectl('wait', ...system, '--for=jsonpath={.status.phase}=Succeeded', '--timeout=60s');
+    expect((await kubectl('logs', ...system)).split('\n')).toEqual(['one', '$(PASSWORD)', 'unreadable']);
+    await kubectl('delete', ...system);
   });
 
   it('is not deleted while a task uses it, and is then deleted with its data', async () => {

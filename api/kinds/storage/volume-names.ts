@@ -25,6 +25,9 @@ export const selectedNodeAnnotation = 'volume.kubernetes.io/selected-node';
 /** The annotation on a bound claim. kube-scheduler treats a claim without it as unbound. */
 export const bindCompletedAnnotation = 'pv.kubernetes.io/bind-completed';
 
+/** The label of the tasks that copy, back up or restore volumes. Its value is the task's purpose. */
+export const dataTaskLabel = 'gantry.dev/data-task';
+
 export function selectedNodeOf({ metadata }: { metadata: ObjectMeta }): string | undefined {
   return metadata.annotations?.[selectedNodeAnnotation] || undefined;
 }

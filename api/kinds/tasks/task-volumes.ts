@@ -154,6 +154,18 @@ export const volumeShape = closedObject({
       },
     ),
   ),
+  persistentVolume: optional(
+    closedObject(
+      {
+        name: text("The name of a PersistentVolume that the task's node can mount."),
+        readOnly: optional(flag('If true, the volume is read-only in all containers.')),
+      },
+      {
+        description:
+          'A PersistentVolume of any namespace, mounted without its claim. Gantry uses this to copy and back up volumes. Only tasks in kube-system may use it.',
+      },
+    ),
+  ),
   foreign: optional(
     text(
       "Set by Gantry when a Pod's volume has a Kubernetes volume type that Gantry does not support. Holds the name of that type, such as nfs. Containers that mount the volume do not start.",
@@ -271,6 +283,8 @@ function validateSource({ name: _name, ...sources }: Volume, path: string): Caus
   const { emptyDir, hostPath, configMap, secret, downwardAPI, projected, persistentVolumeClaim } = sources;
   if (persistentVolumeClaim)
     return objectNameCauses(persistentVolumeClaim.claimName, `${path}.persistentVolumeClaim.claimName`);
+  if (sources.persistentVolume)
+    return objectNameCauses(sources.persistentVolume.name, `${path}.persistentVolume.name`);
   if (downwardAPI) return validateDownward(downwardAPI.items ?? [], `${path}.downwardAPI.items`);
   if (projected)
     return projected.sources.flatMap((source, index) =>

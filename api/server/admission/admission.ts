@@ -13,6 +13,7 @@ import {
   systemNamespace,
 } from '../../kinds/names.ts';
 import type { ServiceAccount } from '../../kinds/resources.ts';
+import type { Volume } from '../../kinds/tasks/task-volumes.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { authorize } from '../access/authorize.ts';
@@ -145,6 +146,16 @@ function refuseEphemeral({ served }: Call, { metadata, spec }: AnyObject): void 
   ]);
 }
 
+/** A task that mounts a PersistentVolume by name could read the data of any namespace. */
+function refuseDirectVolumes({ served }: Call, { metadata, spec }: AnyObject): void {
+  const index = ((spec?.['volumes'] ?? []) as Volume[]).findIndex(({ persistentVolume }) => persistentVolume);
+  if (index < 0 || metadata.namespace === systemNamespace) return;
+  const message = `Forbidden: only tasks in ${systemNamespace} may mount a PersistentVolume by name; use persistentVolumeClaim`;
+  throw invalidError(served.kind, metadata.name, [
+    { field: `spec.volumes[${index}].persistentVolume`, message, reason: 'FieldValueForbidden' },
+  ]);
+}
+
 function admitTask(call: Call, task: AnyObject): void {
   const { served } = call;
   refuseEphemeral(call, task);
@@ -159,6 +170,7 @@ function admitTask(call: Call, task: AnyObject): void {
       },
     ]);
   }
+  refuseDirectVolumes(call, task);
   assignPriority(call, task);
   admitAccount(call, task);
 }
