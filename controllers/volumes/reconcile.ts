@@ -83,10 +83,12 @@ async function reconcileClaim(claim: PersistentVolumeClaim, context: Context): P
   const { volumeName, storageClassName = '' } = claim.spec;
   const key = keyOf(claim);
   const volumes = cache(PersistentVolume);
+  const cached = volumeName === undefined ? undefined : volumes.get(volumeName);
+  // After a switch to another volume, the cached volume may not name the claim yet. The claim is not Lost.
   const volume =
-    volumeName === undefined
-      ? undefined
-      : (volumes.get(volumeName) ?? (await found(() => client.get(PersistentVolume, { name: volumeName }))));
+    volumeName === undefined || cached?.spec.claimRef?.uid === claim.metadata.uid
+      ? cached
+      : await found(() => client.get(PersistentVolume, { name: volumeName }));
   const isKept = ({ spec: { claimRef } }: PersistentVolume): boolean =>
     claimRef?.name === claim.metadata.name && claimRef.namespace === claim.metadata.namespace;
   const actions = decideClaim(claim, {

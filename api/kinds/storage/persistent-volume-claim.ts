@@ -25,6 +25,7 @@ import {
   unsetDiffersFromEmpty,
   withDefault,
 } from '../shapes.ts';
+import { holderOf } from './claim-hold.ts';
 import { claimProtection } from './volume-names.ts';
 
 const modes = ['ReadWriteOnce', 'ReadOnlyMany', 'ReadWriteMany', 'ReadWriteOncePod'] as const;
@@ -188,10 +189,11 @@ export function storageCauses(storage: string | undefined, field: string): Cause
   return parseQuantity(storage).nano > 0n ? [] : [{ field, message: 'must be greater than 0' }];
 }
 
-/** Rejects changes to a claim's spec, except for setting volumeName if it was unset. */
+/** Rejects changes to a claim's spec, except for setting volumeName if it was unset or the claim is held. */
 function fixedCauses({ spec }: PersistentVolumeClaim, old: PersistentVolumeClaim | undefined): Cause[] {
   if (!old) return [];
-  const before = { ...old.spec, volumeName: old.spec.volumeName ?? spec.volumeName };
+  const fixedName = holderOf(old) === undefined ? old.spec.volumeName : undefined;
+  const before = { ...old.spec, volumeName: fixedName ?? spec.volumeName };
   if (isDeepStrictEqual(JSON.parse(JSON.stringify(spec)), JSON.parse(JSON.stringify(before)))) return [];
   const message = 'Forbidden: spec is immutable after creation except volumeName for unbound claims';
   return [{ field: 'spec', message, reason: 'FieldValueForbidden' }];

@@ -23,6 +23,7 @@ import { kindId } from '../objects/keys.ts';
 import { invalidError } from '../schema/field-errors.ts';
 import { componentNames } from '../user.ts';
 import { admitBootstrapToken } from './bootstrap-token.ts';
+import { admitClaimHold } from './claim-hold.ts';
 import { admitCredentialRecord, guardCredentialRecord } from './credential-records.ts';
 import { admitClaim, admitIngress } from './default-class.ts';
 import { warnOfDataLoss } from './definition-changes.ts';
@@ -87,6 +88,7 @@ export function admit(call: Call, object: AnyObject, old?: AnyObject): void {
   if (old && kindId(served.kind) === kindId(names.Secret)) populateServiceAccountSecret(call, object);
   if (kindId(served.kind) === kindId(names.Secret)) admitBootstrapToken(call, object);
   if (!old && kindId(served.kind) === kindId(names.PersistentVolumeClaim)) admitClaim(call, object);
+  if (kindId(served.kind) === kindId(names.PersistentVolumeClaim)) admitClaimHold(call, object, old);
   if (!old && kindId(served.kind) === kindId(names.Ingress)) admitIngress(call, object);
   admitSecretUse(call, object, old);
   admitHostClaims(call, object, old);

@@ -8,6 +8,7 @@
  * - `ClaimPlan` holds the changes that one attempt of the transaction makes to those claims and volumes.
  */
 import { names } from '../../kinds/names.ts';
+import { holdProblem } from '../../kinds/storage/claim-hold.ts';
 import { bytesOf, localVolume } from '../../kinds/storage/local-volume.ts';
 import type { PersistentVolume } from '../../kinds/storage/persistent-volume.ts';
 import type { PersistentVolumeClaim } from '../../kinds/storage/persistent-volume-claim.ts';
@@ -139,6 +140,8 @@ export class ClaimPlan {
       const { claim, volume: bound } = this.#snapshots.of(key);
       const name = key.slice(key.indexOf('/') + 1);
       if (!claim) return `persistentvolumeclaim ${JSON.stringify(name)} not found`;
+      const hold = holdProblem(claim);
+      if (hold !== undefined) return `persistentvolumeclaim ${JSON.stringify(name)} ${hold}`;
       const known = this.#newVolumes.get(key) ?? bound;
       const volume = known ?? this.#make(claim, { node, space });
       const problem = typeof volume === 'string' ? volume : claimProblem(claim, volume, { node, key, space });

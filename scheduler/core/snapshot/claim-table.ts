@@ -7,6 +7,7 @@
  * volume's disk space as allocated even before it sees the new volume.
  */
 import type { PersistentVolume, PersistentVolumeClaim, StorageClass } from '../../../api/kinds/resources.ts';
+import { holdProblem } from '../../../api/kinds/storage/claim-hold.ts';
 import {
   isExternalProvisioner,
   isProvisioned,
@@ -78,6 +79,8 @@ export class ClaimTable {
     if (!claim) return { problem: 'not found' };
     const { metadata, spec } = claim;
     if (metadata.deletionTimestamp !== undefined) return { problem: 'is being deleted' };
+    const hold = holdProblem(claim);
+    if (hold !== undefined) return { problem: hold };
     const use = this.#uses.get(key);
     if (use && spec.accessModes.includes('ReadWriteOncePod'))
       return { problem: 'is ReadWriteOncePod and already in use by another task' };

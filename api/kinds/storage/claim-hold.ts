@@ -1,0 +1,18 @@
+/**
+ * A controller holds a PersistentVolumeClaim while it replaces the claim's volume. No task that uses a held claim
+ * is bound to a node, and only a held claim can be switched to another volume.
+ */
+import type { ObjectMeta } from '../../meta/object-meta.ts';
+
+/** The annotation on a held claim. Its value names the holder, such as `VolumeMove/data`. */
+export const heldByAnnotation = 'gantry.dev/held-by';
+
+export function holderOf({ metadata }: { metadata: ObjectMeta }): string | undefined {
+  return metadata.annotations?.[heldByAnnotation];
+}
+
+/** Returns why no task can start to use the claim, as a phrase that follows its name, or undefined. */
+export function holdProblem(claim: { metadata: ObjectMeta }): string | undefined {
+  const holder = holderOf(claim);
+  return holder === undefined ? undefined : `is held by ${holder}, which is replacing its volume`;
+}
