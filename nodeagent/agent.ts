@@ -157,6 +157,7 @@ export class NodeAgent {
 
   async #halt(): Promise<void> {
     this.#stopped = true;
+    this.#options.node.mounts?.stop();
     const loops = [this.#deferred, this.#orphanCleanup, this.#confirmation];
     await Promise.all([this.#tasks, ...loops].map((part) => part.stop()));
     await this.#options.executors?.stop();
@@ -259,6 +260,14 @@ export class NodeAgent {
       ...(node.fence ? [node.fence.keepOnly(this.#runners)] : []),
       removeStrayDirectories(node.volumeDirectory, this.#runners),
     ]);
+    // Do not wait, because a volume's server may be unresponsive.
+    for (const uid of new Set(node.mounts?.uses.map(({ task }) => task.uid)))
+      if (!this.#runners.has(uid))
+        node.mounts
+          ?.unmount(uid)
+          .catch((err: unknown) =>
+            logger.warn({ uid, err }, 'failed to unmount a volume that belongs to no task'),
+          );
   }
 
   #onExit(cid: string): void {

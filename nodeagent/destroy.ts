@@ -18,6 +18,7 @@ import type { Runtime } from './runtime/runtime.ts';
 import { UnconfinedRuntime } from './runtime/unconfined-runtime.ts';
 import { TaskRecords } from './task/task-records.ts';
 import { removeStrayDirectories, unmountBelow, volumeDirectoryIn } from './volumes/task-directory.ts';
+import { removeMountPoints } from './volumes/volume-uses.ts';
 
 export interface NodeRemains {
   rootDirectory: string;
@@ -47,6 +48,7 @@ export async function destroyNode({
   await removeNodeNetwork(runDirectory);
   await unmountTaskNetworks(runDirectory);
   await removeStrayDirectories(volumeDirectoryIn(rootDirectory), new Set());
+  await removeMountPoints(rootDirectory);
   // Unmount anything else that a killed agent left mounted, for example during its startup.
   await unmountBelow(rootDirectory);
   await removeCgroup(cgroupParent);

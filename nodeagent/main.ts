@@ -317,6 +317,7 @@ async function createRegistration(
           certificateCondition(serving.files, { address, nowMs: systemClock.now() }),
         ],
         images: await listImages(imageDirectory),
+        volumeTypes: facts.mounts?.types ?? [],
         devices: { capacity, allocatable: allocatable(healthy, flags.reserves, []) },
         ...(flags.sharedGpus.length > 0 ? { sharedGpus: shared } : {}),
         ...(resources.overcommit ? { reclaimable: resources.overcommit.reclaimable } : {}),

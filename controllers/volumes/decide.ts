@@ -18,7 +18,8 @@ import {
   provisionedByAnnotation,
   volumeProtection,
 } from '../../api/kinds/storage/volume-names.ts';
-import { decideProvisioning, type ProvisioningAction, type ProvisioningFacts } from './provisioning.ts';
+import { decideProvisioning, type ProvisioningFacts } from './provisioning.ts';
+import type { ProvisioningAction } from './provisioning-actions.ts';
 
 export type ClaimAction =
   | { do: 'release' }

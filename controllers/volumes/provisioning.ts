@@ -6,12 +6,7 @@
  * that the provisioner waits for. For Gantry's own provisioner, it creates the volume. Gantry's scheduler
  * needs neither step for local volumes (api/server/binding/bind-claims.ts).
  */
-import type {
-  Node,
-  PersistentVolume,
-  PersistentVolumeClaim,
-  StorageClass,
-} from '../../api/kinds/resources.ts';
+import type { Node, PersistentVolumeClaim, StorageClass } from '../../api/kinds/resources.ts';
 import { localVolume } from '../../api/kinds/storage/local-volume.ts';
 import {
   isExternalProvisioner,
@@ -21,12 +16,8 @@ import {
   selectedNodeOf,
   unsupportedClaimReason,
 } from '../../api/kinds/storage/volume-names.ts';
-
-export type ProvisioningAction =
-  /** Sets annotations on the claim. A null value removes the annotation. */
-  | { do: 'annotate'; annotations: Record<string, string | null> }
-  | { do: 'provision'; volume: PersistentVolume }
-  | { do: 'tell'; reason: string; message: string; type: 'Normal' | 'Warning' };
+import { builtInProvisioners } from './provisioners.ts';
+import type { ProvisioningAction } from './provisioning-actions.ts';
 
 export interface ProvisioningFacts {
   storageClass: StorageClass | undefined;
@@ -44,6 +35,8 @@ export function decideProvisioning(
   const selected = selectedNodeOf(claim);
   if (selected === undefined && volumeBindingMode === 'WaitForFirstConsumer') return [waitsForTask];
   if (selected !== undefined && !selectedNode) return deselect(`node ${selected} does not exist`);
+  const builtIn = builtInProvisioners.get(provisioner);
+  if (builtIn) return builtIn(claim, storageClass, selectedNode);
   return selectedNode && provisioner === localProvisioner
     ? provisionLocally(claim, storageClass, selectedNode)
     : askProvisioner(claim, provisioner);

@@ -10,10 +10,13 @@ import { sandboxPath } from '../../client/mesos/sandbox-path.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { apiAccessMounts, hasApiAccess } from '../volumes/api-access.ts';
 import { terminatingClaimUser } from '../volumes/claim-users.ts';
+import { needsMounter } from '../volumes/volume-mounts.ts';
 import { isPlainProcess, type Postponement, type Start, type StartHook } from './hook.ts';
 import { unknownVariable, variablesOf, withVariables } from './variable-references.ts';
 
 const retryMs = 500;
+/** The end of a mount wakes the task, so this interval is only a fallback. */
+const mountCheckMs = 10_000;
 
 export const volumesHook: StartHook = async (start) => {
   const { node, record, container, cid, spec, volumes } = start;
@@ -30,6 +33,8 @@ export const volumesHook: StartHook = async (start) => {
   const wrong = volumeMounts.map((mount) => subPathProblem(mount, variables)).find(Boolean);
   if (wrong) return { reason: 'CreateContainerConfigError', message: wrong };
   try {
+    const waiting = awaitMounters(start, volumeMounts);
+    if (waiting) return waiting;
     const mounts = volumeMounts.map((mount) => withSubPath(mount, variables));
     const warn = (message: string): void => start.onEvent('Warning', 'MountNotPropagated', message);
     spec.mounts = [...(spec.mounts ?? []), ...(await volumes.mount(cid, mounts, warn))];
@@ -38,6 +43,24 @@ export const volumesHook: StartHook = async (start) => {
     return { reason: 'FailedMount', message: messageOf(error) };
   }
 };
+
+/** Starts to mount the volumes that need a mounter, and returns why the container waits. Throws if a mount fails. */
+function awaitMounters(
+  { record, container, containerRecord: { life }, volumes, wake, nowMs }: Start,
+  mounts: readonly VolumeMount[],
+): Postponement | undefined {
+  const { spec } = record.task;
+  const needed = (spec.volumes ?? []).filter(
+    (volume) => needsMounter(spec, volume) && mounts.some(({ name }) => name === volume.name),
+  );
+  if (volumes.mounts.mount(container.name, needed, wake)) return undefined;
+  const retryAtMs = nowMs() + mountCheckMs;
+  // Keep showing the last failure during the next attempt, which may take long.
+  if (life.state === 'waiting' && life.reason === 'FailedMount')
+    return { reason: life.reason, message: life.message ?? '', retryAtMs };
+  const message = `waiting for volumes to be mounted: ${needed.map(({ name }) => name).join(', ')}`;
+  return { reason: 'ContainerCreating', message, retryAtMs };
+}
 
 /**
  * Sets up the Mesos sandbox (working directory) volume for a task that runs as a plain host process. Such a

@@ -18,6 +18,7 @@ import type { ClaimDirectories } from '../volumes/claim-directories.ts';
 import type { FetchCaches } from '../volumes/fetch-caches.ts';
 import type { AllowedPath } from '../volumes/host-path.ts';
 import type { TaskCertificates } from '../volumes/task-certificates.ts';
+import type { VolumeMounts } from '../volumes/volume-mounts.ts';
 
 export interface AgentPrograms {
   /** The path of the Node.js binary that runs Gantry's helper programs, such as `gantry-fetch`. */
@@ -49,6 +50,8 @@ export interface NodeFacts {
   volumeDirectory: string;
   /** The directories that back PersistentVolumeClaims. Unset if the node does not support claims. */
   claims?: ClaimDirectories;
+  /** Mounts network volumes and others that are not a path on this node alone. Unset if `claims` is. */
+  mounts?: VolumeMounts;
   /** The host paths that tasks may mount. Defaults to none. */
   allowedHostPaths?: readonly AllowedPath[];
   /** Whether hostPath volumes may also use paths outside `allowedHostPaths`. */

@@ -32,8 +32,10 @@ import { ApiAccess } from '../volumes/api-access.ts';
 import { ClaimDirectories } from '../volumes/claim-directories.ts';
 import { FetchCaches } from '../volumes/fetch-caches.ts';
 import { createKubeletDirectories } from '../volumes/host-root.ts';
+import { pathMounter } from '../volumes/path-mounter.ts';
 import { TaskCertificates } from '../volumes/task-certificates.ts';
 import { volumeDirectoryIn } from '../volumes/task-directory.ts';
+import { VolumeMounts } from '../volumes/volume-mounts.ts';
 import { bootId, diskCapacity, machineCapacity } from './machine.ts';
 import type { ServingCertificate } from './node-certificates.ts';
 import type { AgentPrograms, NodeFacts } from './node-facts.ts';
@@ -192,6 +194,7 @@ async function factsOf(setup: Omit<NodeSetup, 'facts'>, context: AgentContext): 
       ? {}
       : {
           claims: new ClaimDirectories({ rootDirectory, node: name, client, clock }),
+          mounts: await VolumeMounts.open({ rootDirectory, client, clock, mounters: [pathMounter] }),
           podLogs: new PodLogs({ hostRoot, logDirectory, staysOnLogDisk, logger }),
         }),
     ...(imageProblem === undefined ? {} : { imageProblem }),

@@ -55,6 +55,8 @@ export interface NodeState {
    */
   conditions: NewCondition[];
   images: Image[];
+  /** The volume types that the node's mounters support. */
+  volumeTypes?: string[];
   /** The amounts of the node's devices. The amounts in the node's identity override them. */
   devices?: { capacity: ResourceList; allocatable: ResourceList };
   /** The name and model of each GPU that several tasks can share. Unset without `--shared-gpus`. */
@@ -131,6 +133,7 @@ export function nodeStatus(
     daemonEndpoints: { kubeletEndpoint: { Port: identity.port } },
     nodeInfo: identity.nodeInfo,
     ...(identity.volumeDirectory === undefined ? {} : { volumeDirectory: identity.volumeDirectory }),
+    ...(state.volumeTypes?.length || known.volumeTypes ? { volumeTypes: state.volumeTypes ?? [] } : {}),
     ...(state.sharedGpus ? { devices: state.sharedGpus } : {}),
     images: state.images.map(({ names, sizeBytes }) => ({ names, sizeBytes })),
   };

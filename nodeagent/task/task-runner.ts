@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import type { Task } from '../../api/kinds/resources.ts';
 import type { Happening } from '../../client/event-recorder.ts';
 import { type Clock, systemClock } from '../../lib/clock.ts';
+import { messageOf } from '../../lib/errors.ts';
 import type { InFlightLimit } from '../../lib/in-flight-limit.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
@@ -304,8 +305,19 @@ export class TaskRunner {
       tried.then(() => node.networks?.remove(uid)),
       tried.then(() => this.#volumes.settled()).then(() => removeTaskDirectory(taskDirectory(node, uid))),
     ]);
+    if (!this.#hasUnmounted()) return;
     this.record.cleaned = true;
     await this.#file.save();
+  }
+
+  /** Unmounts the task's volumes in the background. A failure is retried at the next regular sync. */
+  #hasUnmounted(): boolean {
+    try {
+      return this.#volumes.mounts.unmount(() => this.wake());
+    } catch (error) {
+      this.#event('Warning', 'FailedUnmount', messageOf(error));
+      return false;
+    }
   }
 
   #event(type: Happening['type'], reason: string, message: string): void {

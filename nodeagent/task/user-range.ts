@@ -4,6 +4,7 @@ import { allCapabilities, capabilityName } from '../../api/kinds/tasks/capabilit
 import { sysctlNamespace } from '../../api/kinds/tasks/sysctls.ts';
 import type { TaskSpec } from '../../api/kinds/tasks/task.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
+import type { Volume } from '../../api/kinds/tasks/task-volumes.ts';
 import type { ContainerRoot, UserRange } from '../runtime/runtime.ts';
 import type { TaskRecord } from './task-record.ts';
 
@@ -46,7 +47,14 @@ export function userRangeOf(record: Holder, tasks: () => readonly Holder[]): Use
 
 type UserNamespaceSpec = Pick<
   TaskSpec,
-  'hostUsers' | 'hostNetwork' | 'hostPID' | 'hostIPC' | 'containers' | 'securityContext' | 'volumes'
+  | 'hostUsers'
+  | 'hostNetwork'
+  | 'hostPID'
+  | 'hostIPC'
+  | 'containers'
+  | 'securityContext'
+  | 'volumes'
+  | 'claimVolumes'
 >;
 type UserNamespaceContainer = Pick<Container, 'securityContext' | 'volumeMounts'>;
 
@@ -100,14 +108,23 @@ export function usesUserNamespace(
 
 /** Reports whether the container asks for access to the node that would not work in a user namespace. */
 function needsHostUsers(
-  { hostPID, hostIPC, hostNetwork = true, volumes = [], securityContext: common }: UserNamespaceSpec,
+  {
+    hostPID,
+    hostIPC,
+    hostNetwork = true,
+    volumes = [],
+    claimVolumes = {},
+    securityContext: common,
+  }: UserNamespaceSpec,
   { volumeMounts = [], securityContext }: UserNamespaceContainer,
 ): boolean {
   if (hostPID || hostIPC) return true;
-  // An idmapped mount has no submounts, and /proc, /sys, /dev and NFS cannot be idmapped at all.
+  // An idmapped mount has no submounts, and /proc, /sys, /dev and network file systems cannot be idmapped.
+  const isNodeMount = ({ hostPath, persistentVolumeClaim: claim }: Volume): boolean =>
+    hostPath !== undefined || (claim !== undefined && Object.hasOwn(claimVolumes, claim.claimName));
   const usesNodeMounts = volumeMounts.some(
     ({ name, mountPropagation = 'None' }) =>
-      mountPropagation !== 'None' || volumes.some((volume) => volume.name === name && volume.hostPath),
+      mountPropagation !== 'None' || volumes.some((volume) => volume.name === name && isNodeMount(volume)),
   );
   const added = (securityContext?.capabilities?.add ?? []).map(capabilityName);
   return (

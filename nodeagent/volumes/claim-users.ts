@@ -3,6 +3,7 @@
  * until they have stopped. Otherwise a recreated database could start while the old instance is still writing
  * to the same files. Pure functions.
  */
+import { isSingleNode } from '../../api/kinds/storage/volume-access.ts';
 import { allContainersTerminated, type TaskRecord } from '../task/task-record.ts';
 
 export interface ClaimUser {
@@ -22,11 +23,23 @@ export function terminatingClaimUser(
   const ending = others.filter(
     (other) => other.uid !== record.uid && other.stop && !allContainersTerminated(other),
   );
-  for (const [claim, path] of writtenClaims(record)) {
-    const user = ending.find((other) => writtenClaims(other).some(([, taken]) => taken === path));
+  for (const [claim, volume] of exclusiveClaims(record)) {
+    const user = ending.find((other) => exclusiveClaims(other).some(([, taken]) => taken === volume));
     if (user) return { claim, task: user.task.metadata.name };
   }
   return undefined;
+}
+
+/** Returns each single-node claim that the task may write to, with the path or the name of its volume. */
+function exclusiveClaims(record: TaskRecord): [claim: string, volume: string][] {
+  const { volumes = [], claimVolumes = {} } = record.task.spec;
+  const isWritten = (claim: string): boolean =>
+    volumes.some(({ persistentVolumeClaim: source }) => source?.claimName === claim && !source.readOnly);
+  const mounted = Object.entries(claimVolumes).flatMap(
+    ([claim, { volumeName, accessMode }]): [string, string][] =>
+      isSingleNode(accessMode) && isWritten(claim) ? [[claim, volumeName]] : [],
+  );
+  return [...writtenClaims(record), ...mounted];
 }
 
 /** Returns the name and volume path of each claim that the task may write to. */

@@ -3,7 +3,7 @@
  * directory is removed when the task terminates. Removal is idempotent.
  */
 import { readdir, realpath, rm } from 'node:fs/promises';
-import { join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { runCommand, tryCommand } from '../command.ts';
 import { mountPoints } from '../mounts.ts';
 import { runStartCommand } from '../start-command.ts';
@@ -85,12 +85,24 @@ export async function unmountBelow(directory: string): Promise<void> {
   let left = await mountsBelow(real);
   for (let rounds = 0; left.length > 0; rounds++, left = await mountsBelow(real)) {
     if (rounds === unmountRounds) throw new Error(`failed to unmount ${left[0]}`);
-    for (const path of outermost(left)) {
-      if ((await tryCommand('umount', [path])).exitCode === 0) continue;
-      if ((await tryCommand('mount', ['--make-rprivate', path])).exitCode === 0)
-        await tryCommand('umount', ['--lazy', path]);
-    }
+    for (const path of outermost(left)) await detach(path);
   }
+}
+
+/** Unmounts whatever is mounted on a directory, without accessing that file system from this process. */
+export async function unmountAt(directory: string): Promise<void> {
+  const real = join(await realpath(dirname(directory)).catch(() => dirname(directory)), basename(directory));
+  for (let rounds = 0; (await mountPoints()).includes(real); rounds++) {
+    if (rounds === unmountRounds) throw new Error(`failed to unmount ${real}`);
+    await detach(real);
+  }
+}
+
+async function detach(path: string): Promise<void> {
+  // With -c, the tools do not resolve the path, which would wait for a network file system's server.
+  if ((await tryCommand('umount', ['-c', path])).exitCode === 0) return;
+  if ((await tryCommand('mount', ['-c', '--make-rprivate', path])).exitCode === 0)
+    await tryCommand('umount', ['-c', '--lazy', path]);
 }
 
 function outermost(paths: readonly string[]): string[] {

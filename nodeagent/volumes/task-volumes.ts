@@ -33,6 +33,7 @@ import {
   taskDirectory,
   taskVolumeDirectory,
 } from './task-directory.ts';
+import { TaskMounts } from './task-mounts.ts';
 import {
   type FileSources,
   holdsSecrets,
@@ -58,6 +59,8 @@ interface BindTarget {
 }
 
 export class TaskVolumes {
+  /** The volumes that need a mounter. They must be ready before a container's `mount`. */
+  readonly mounts: TaskMounts;
   readonly #node: NodeFacts;
   readonly #record: TaskRecord;
   readonly #directory: string;
@@ -77,6 +80,7 @@ export class TaskVolumes {
 
   constructor(node: NodeFacts, record: TaskRecord, configs: Pick<ConfigSource, 'read'>) {
     this.#node = node;
+    this.mounts = new TaskMounts(node.mounts, record);
     this.#configs = configs;
     this.#record = record;
     this.#directory = taskDirectory(node, record.uid);
@@ -104,6 +108,7 @@ export class TaskVolumes {
       const readOnly =
         mount.readOnly ||
         isWrittenByAgent(volume) ||
+        this.mounts.get(mount.name)?.readOnly ||
         ((volume.persistentVolumeClaim ?? volume.persistentVolume)?.readOnly ?? false);
       const propagation = await checkPropagation(mount, origin, warn);
       bound.push({
@@ -124,7 +129,9 @@ export class TaskVolumes {
   }
 
   async #source(mount: VolumeMount, place: string): Promise<MountSource> {
-    const { name, subPath, readOnly } = mount;
+    const { name, subPath } = mount;
+    const mounted = this.mounts.get(name);
+    const readOnly = mount.readOnly || mounted?.readOnly === true;
     const volume = this.#volume(name);
     if (volume.foreign) throw new Error(`volume ${name}: volume type ${volume.foreign} is not supported`);
     const target = { place, propagation: propagationOf(mount) };
@@ -136,6 +143,12 @@ export class TaskVolumes {
       const handle = await fromNode(volume.hostPath);
       const source = subPath ? bindOpened(handle, target) : this.#wholeHostPath(handle, target.propagation);
       return { ...(await source), volume: 'hostPath' };
+    }
+    if (mounted?.hostPathType !== undefined)
+      return bindOpened(await fromNode({ path: mounted.path, type: mounted.hostPathType }), target);
+    if (mounted) {
+      const handle = await openBelow(mounted.path, subPath ?? '', { create: !mounted.readOnly });
+      return { ...(await bindOpened(handle, target)), ...(mounted.readOnly ? {} : { volume: 'directory' }) };
     }
     const path = await this.#persistentPath(volume);
     const own = path === undefined ? undefined : await this.#node.claims?.open(path);

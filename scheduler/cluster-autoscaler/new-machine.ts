@@ -2,9 +2,11 @@
  * Predicts what a new machine of a node pool offers to pending tasks. The autoscaler and `gantry why` use the
  * same prediction. Pure functions.
  */
+
 import { templateNode } from '../../api/kinds/autoscaling/pool-template.ts';
 import { nodeFit } from '../../api/kinds/jobs/node-fit.ts';
 import type { Job, Node, NodePool } from '../../api/kinds/resources.ts';
+import { anyVolumeType } from '../../api/kinds/storage/volume-access.ts';
 import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
 import { addAmounts, type ResourceAmounts } from '../../api/meta/quantity.ts';
 import { diskResource } from '../core/plugins/volume-binding.ts';
@@ -17,7 +19,10 @@ export function newMachine(pool: NodePool, name: string): Node {
   const node = templateNode(pool, name);
   const allocatable = { [diskResource]: unknownDisk, ...node.status.allocatable };
   // The scheduler only checks that a node has a volume directory, and does not use the path.
-  return { ...node, status: { ...node.status, allocatable, volumeDirectory: '/' } };
+  return {
+    ...node,
+    status: { ...node.status, allocatable, volumeDirectory: '/', volumeTypes: [anyVolumeType] },
+  };
 }
 
 /** Returns the PerNode jobs, including those of DaemonSets, that would start a task on the node. */

@@ -155,7 +155,8 @@ export class PoolScaler {
       resource,
       Math.min(amount, facts.allocatable[resource] ?? 0),
     ]);
-    return { ...machine, allocatable: Object.fromEntries(real), provisionsVolumes: facts.provisionsVolumes };
+    const { provisionsVolumes, volumeTypes = [] } = facts;
+    return { ...machine, allocatable: Object.fromEntries(real), provisionsVolumes, volumeTypes };
   }
 
   #decide(

@@ -115,6 +115,12 @@ const nodeStatusShape = closedObject(
     volumeDirectory: optional(
       text('The directory in which the node stores persistent volumes. If unset, the node cannot host them.'),
     ),
+    volumeTypes: optional(
+      list(
+        text('A volume type, such as nfs, or csi/ followed by the name of a CSI driver.'),
+        'The types of volumes that the node can mount, besides the basic types that every node supports.',
+      ),
+    ),
     config: optional(opaqueObject('Accepted for Kubernetes compatibility; not used.')),
     features: optional(opaqueObject("The features that the node's container runtime supports.")),
     runtimeHandlers: optional(

@@ -19,6 +19,7 @@ export const taskOnlyFields = [
   'gang',
   'devices',
   'claimPaths',
+  'claimVolumes',
   'lent',
   'lentRoom',
   'runPolicy',

@@ -1,5 +1,5 @@
 /**
- * PersistentVolume (core/v1): a directory on one node that outlives the tasks that mount it.
+ * PersistentVolume (core/v1): storage that outlives the tasks that mount it.
  *
  *   Available ──▶ Bound ──▶ Released (claim deleted) ──▶ deleted, or retained (reclaim policy Retain)
  */
@@ -28,7 +28,7 @@ import { nodeSelectorTermsShape } from '../tasks/task-affinity.ts';
 import { hostPathTypes } from '../tasks/task-volumes.ts';
 import { unsupportedVolumeTypes } from '../tasks/unsupported-volumes.ts';
 import { accessModesShape, shortModes, storageCauses, volumeModeShape } from './persistent-volume-claim.ts';
-import { nodeOfVolume, nodeThatMounts, pathOfVolume, volumeProtection } from './volume-names.ts';
+import { nodeOfVolume, pathOfVolume, volumeProtection } from './volume-names.ts';
 
 export const reclaimPolicyShape = oneOf(
   ['Delete', 'Retain', 'Recycle'],
@@ -64,7 +64,7 @@ const volumeShape = objectShape(
       ),
       hostPath: optional(
         opaqueObject(
-          'A path on the node, with the fields path and type of a hostPath volume. Tasks can mount it if nodeAffinity selects one node, and that node allows the path.',
+          'A path on the node, with the fields path and type of a hostPath volume. Tasks can mount it on the nodes that nodeAffinity selects, if those nodes allow the path.',
         ),
       ),
       ...foreignSources,
@@ -98,14 +98,14 @@ const volumeShape = objectShape(
       {},
     ),
   },
-  'A PersistentVolume is a directory on a node that outlives the tasks that mount it.',
+  'A PersistentVolume is storage that outlives the tasks that mount it.',
 );
 
 export type PersistentVolume = Static<typeof volumeShape>;
 
 export const persistentVolumeKind = defineKind<PersistentVolume>({
   ...names.PersistentVolume,
-  description: 'A PersistentVolume is a directory on a node that outlives the tasks that mount it.',
+  description: 'A PersistentVolume is storage that outlives the tasks that mount it.',
   schema: volumeShape,
   statusSubresource: true,
   selectableFields: { 'spec.nodeName': nodeOfVolume },
@@ -171,11 +171,9 @@ export const persistentVolumeKind = defineKind<PersistentVolume>({
       ...(old ? fixedCauses(volume, old) : hostPathCauses(volume)),
     ],
     warnings: (volume) => [
-      ...(nodeThatMounts(volume) !== undefined
-        ? []
-        : [
-            "spec: tasks cannot mount this volume; it must be a local or hostPath volume whose nodeAffinity selects the volume's node by kubernetes.io/hostname",
-          ]),
+      ...unsupportedVolumeTypes
+        .filter((source) => source in volume.spec && source !== 'csi' && source !== 'nfs')
+        .map((source) => `spec.${source}: tasks cannot mount this volume, because its type is not supported`),
       ...(volume.spec.persistentVolumeReclaimPolicy === 'Recycle'
         ? ['spec.persistentVolumeReclaimPolicy: Recycle is not supported and is treated as Retain']
         : []),

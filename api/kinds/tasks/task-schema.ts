@@ -24,6 +24,15 @@ import { ephemeralContainerShape } from './task-ephemeral.ts';
 import { taskPhases } from './task-phase.ts';
 import { templateSpecFields } from './task-spec.ts';
 
+const claimVolumeShape = closedObject({
+  volumeName: text('The name of the PersistentVolume.'),
+  accessMode: oneOf(
+    ['ReadWriteOnce', 'ReadOnlyMany', 'ReadWriteMany', 'ReadWriteOncePod'],
+    'The access mode with which the task uses the volume.',
+  ),
+});
+export type ClaimVolume = Static<typeof claimVolumeShape>;
+
 const executorShape = closedObject(
   {
     task: text(
@@ -91,6 +100,14 @@ export const taskSpecShape = closedObject(
       stringMap(
         'The path on the node of each PersistentVolumeClaim, keyed by claim name. Set when the task is bound to a node.',
       ),
+    ),
+    claimVolumes: optional(
+      Type.Unsafe<Record<string, ClaimVolume>>({
+        type: 'object',
+        additionalProperties: claimVolumeShape,
+        description:
+          'The volume of each PersistentVolumeClaim that is not in claimPaths, keyed by claim name. Set when the task is bound to a node.',
+      }),
     ),
     lent: optional(
       flag(

@@ -1,17 +1,20 @@
 /**
- * Determines which namespaces, ConfigMaps and Secrets a node may read. A node may read an object if a task on
- * that node references the object and has not terminated.
+ * Determines which namespaces, ConfigMaps, Secrets and PersistentVolumes a node may read. A node may read an
+ * object if a task on that node references the object and has not terminated. A task also references the
+ * Secrets that its CSI volumes name for node operations.
  *
  * A task can be pinned to an older revision of a ConfigMap or Secret. The node may read an older revision
  * only if one of its unterminated tasks is pinned to that revision.
  */
 
 import { publicNamespace } from '../../kinds/access/cluster-info.ts';
-import { systemNamespace } from '../../kinds/names.ts';
+import { names, systemNamespace } from '../../kinds/names.ts';
+import type { PersistentVolume } from '../../kinds/storage/persistent-volume.ts';
 import { parseConfigPins } from '../../kinds/tasks/config-pins.ts';
 import type { Task } from '../../kinds/tasks/task.ts';
 import { isTerminal, type TaskPhase } from '../../kinds/tasks/task-phase.ts';
 import { taskReferences } from '../../kinds/tasks/task-references.ts';
+import type { CachedObject } from '../objects/cached-object.ts';
 import type { KindTable } from '../objects/kind-table.ts';
 import type { WatchCache } from '../watch/watch-cache.ts';
 
@@ -37,6 +40,8 @@ export function isReferencedFrom(
 ): boolean {
   // ConfigMaps in kube-public are meant to be readable by all clients.
   if (namespace === publicNamespace && plural === 'configmaps') return true;
+  if (plural === 'persistentvolumes')
+    return isMountedOn(cache, node, cache.kind(names.PersistentVolume).get(name));
   const isNamespace = plural === 'namespaces';
   if (isNamespace && name === systemNamespace) return true;
   const taskNamespace = isNamespace ? name : namespace;
@@ -53,5 +58,39 @@ export function isReferencedFrom(
       asOf === undefined ? undefined : parseConfigPins(metadata).get(`${plural.slice(0, -1)}/${name}`);
     if (asOf === undefined || pin?.revision === String(asOf)) return true;
   }
+  if (plural !== 'secrets' || asOf !== undefined) return false;
+  for (const volume of cache.kind(names.PersistentVolume).list({}))
+    if (namesNodeSecret(volume, { namespace, name }) && isMountedOn(cache, node, volume)) return true;
+  return false;
+}
+
+const nodeSecretFields = ['nodeStageSecretRef', 'nodePublishSecretRef', 'nodeExpandSecretRef'];
+
+function namesNodeSecret(volume: CachedObject, { namespace, name }: Omit<Reference, 'plural'>): boolean {
+  if (!volume.bytes.includes('SecretRef"')) return false;
+  const csi = (volume.parse<PersistentVolume>().spec.csi ?? {}) as Record<
+    string,
+    Partial<Reference> | undefined
+  >;
+  return nodeSecretFields.some((field) => csi[field]?.name === name && csi[field].namespace === namespace);
+}
+
+/** Returns whether a task on the node uses the volume, through its claim or as a data task. */
+function isMountedOn(cache: WatchCache, node: string, volume: CachedObject | undefined): boolean {
+  if (!volume) return false;
+  const {
+    metadata,
+    spec: { claimRef },
+  } = volume.parse<PersistentVolume>();
+  for (const namespace of new Set([claimRef?.namespace ?? systemNamespace, systemNamespace]))
+    for (const cached of cache.kind(names.Task).list({ namespace })) {
+      if (!cached.bytes.includes(`"${metadata.name}"`)) continue;
+      const { spec, status } = cached.parse<Task>();
+      const used = [
+        ...Object.values(spec.claimVolumes ?? {}).map(({ volumeName }) => volumeName),
+        ...(spec.volumes ?? []).map(({ persistentVolume }) => persistentVolume?.name),
+      ];
+      if (spec.nodeName === node && !isTerminal(status.phase) && used.includes(metadata.name)) return true;
+    }
   return false;
 }

@@ -1,7 +1,8 @@
 /**
  * The equivalent of the Kubernetes NodeRestriction admission plugin. A node agent may access only its own
- * Node, Lease and Events, and the tasks bound to its node. It may also read the namespaces, ConfigMaps and
- * Secrets that those tasks reference. A stolen node credential therefore compromises only that node's tasks.
+ * Node, Lease and Events, and the tasks bound to its node. It may also read the namespaces, ConfigMaps,
+ * Secrets and PersistentVolumes that those tasks reference. A stolen node credential therefore compromises only
+ * that node's tasks.
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -135,11 +136,15 @@ function csrDenialReason(node: string, { verb, object, old }: Change): string | 
   return 'a node may only request certificates for itself and its tasks, and read its own requests';
 }
 
-function volumeDenialReason(node: string, { verb, object, old, subresource }: Change): string | undefined {
+function volumeDenialReason(
+  node: string,
+  { verb, object, old, subresource, isReferenced }: Change,
+): string | undefined {
+  if (verb === 'get' && isReferenced?.(node)) return undefined;
   const touched = [old, object].filter((volume) => volume !== undefined);
   const own = touched.every((volume) => nodeOfVolume(volume as PersistentVolume) === node);
   if (!own || touched.length === 0)
-    return 'a node may only change PersistentVolumes that are located on that node';
+    return 'a node may only change PersistentVolumes that are located on that node, and read those that its tasks use';
   const [next, previous] = [object, old].map(withoutDataAnnotations);
   if (verb !== 'patch' || (subresource === undefined && onlyFinalizersDiffer(next, previous)))
     return undefined;

@@ -162,7 +162,7 @@ function admitTask(call: Call, task: AnyObject): void {
   const { served } = call;
   refuseEphemeral(call, task);
   const spec = (task.spec ??= {});
-  for (const field of ['nodeName', 'devices', 'claimPaths', 'unit', 'lent']) {
+  for (const field of ['nodeName', 'devices', 'claimPaths', 'claimVolumes', 'unit', 'lent']) {
     if (spec[field] === undefined || (field === 'nodeName' && mayBind(call, task))) continue;
     throw invalidError(served.kind, task.metadata.name, [
       {

@@ -2,7 +2,8 @@
  * Handles the PersistentVolumeClaims of tasks that are being bound to nodes. When the first task that uses an
  * unbound claim is bound, the same transaction creates a local volume for the claim on that node. Later tasks
  * that use the claim can be bound only to that node. Two tasks that share a new claim therefore never end up
- * on different nodes, even with several schedulers.
+ * on different nodes, even with several schedulers. A volume that several nodes can mount is checked against
+ * its other users instead (volume-users.ts).
  *
  * - `ClaimSnapshots` holds the last known state of claims and their volumes, from the cache or the store.
  * - `ClaimPlan` holds the changes that one attempt of the transaction makes to those claims and volumes.
@@ -14,6 +15,13 @@ import type { PersistentVolume } from '../../kinds/storage/persistent-volume.ts'
 import type { PersistentVolumeClaim } from '../../kinds/storage/persistent-volume-claim.ts';
 import type { StorageClass } from '../../kinds/storage/storage-class.ts';
 import {
+  accessModeOf,
+  isSingleNode,
+  reachOf,
+  unmetCondition,
+  volumeTypeOf,
+} from '../../kinds/storage/volume-access.ts';
+import {
   isExternalProvisioner,
   localProvisioner,
   nodeThatMounts,
@@ -22,6 +30,8 @@ import {
 } from '../../kinds/storage/volume-names.ts';
 import type { Task } from '../../kinds/tasks/task.ts';
 import { claimKeysOf } from '../../kinds/tasks/task-references.ts';
+import type { ClaimVolume } from '../../kinds/tasks/task-schema.ts';
+import { keyOf } from '../../meta/object-meta.ts';
 import type { Compare, KeyValue, Operation } from '../../store/store.ts';
 import type { Backend } from '../call.ts';
 import { CachedObject } from '../objects/cached-object.ts';
@@ -29,6 +39,7 @@ import { storeKey } from '../objects/keys.ts';
 import { encodeObject } from '../objects/object-bytes.ts';
 import { stampObject } from '../objects/object-lifecycle.ts';
 import { diskResource, type NodeSpace } from '../writes/allocation.ts';
+import { type VolumeUser, volumeUsers } from './volume-users.ts';
 
 type ClaimBackend = Pick<Backend, 'writes' | 'cache' | 'clock' | 'random'>;
 
@@ -75,10 +86,11 @@ export class ClaimSnapshots {
     const { volumeName } = snapshotOf(claim, () => undefined).claim?.spec ?? {};
     const volume =
       volumeName === undefined ? undefined : await this.#read(names.PersistentVolume, volumeName);
-    this.#seen.set(
-      key,
-      snapshotOf(claim, (name) => volume && CachedObject.fromStore(name, volume)),
-    );
+    const snapshot = snapshotOf(claim, (name) => volume && CachedObject.fromStore(name, volume));
+    // The users of such a volume are read from the cache, which must not be older than the claim.
+    if (snapshot.volume && nodeThatMounts(snapshot.volume) === undefined)
+      await this.backend.cache.waitUntilCurrent();
+    this.#seen.set(key, snapshot);
   }
 
   async #read(kind: Parameters<typeof storeKey>[0], key: string): Promise<KeyValue | undefined> {
@@ -107,6 +119,10 @@ function snapshotOf(
 export interface TaskClaims {
   /** The host path of each claim's volume, keyed by claim name. Stored in the task's `spec.claimPaths`. */
   paths: Record<string, string>;
+  /** The volumes that are not a path on one node, keyed by claim name. Stored in `spec.claimVolumes`. */
+  volumes: Record<string, ClaimVolume>;
+  /** The task as a user of its single-node claims in `volumes`, keyed by each claim's `namespace/name`. */
+  users: Map<string, VolumeUser>;
   /**
    * The `namespace/name` of each PersistentVolumeClaim that the task uses. They are saved in the node's
    * allocation record, which lists the tasks bound to the node.
@@ -125,6 +141,7 @@ export class ClaimPlan {
   readonly #snapshots: ClaimSnapshots;
   readonly #used = new Set<string>();
   readonly #newVolumes = new Map<string, PersistentVolume>();
+  readonly #users = new Map<string, VolumeUser>();
 
   constructor(snapshots: ClaimSnapshots) {
     this.#snapshots = snapshots;
@@ -135,7 +152,14 @@ export class ClaimPlan {
    * there. Has no side effects.
    */
   resolveClaims(task: Task, node: string, space: NodeSpace): TaskClaims | string {
-    const resolved: TaskClaims = { paths: {}, keys: claimKeysOf(task), newVolumes: new Map(), bytes: 0 };
+    const resolved: TaskClaims = {
+      paths: {},
+      volumes: {},
+      users: new Map(),
+      keys: claimKeysOf(task),
+      newVolumes: new Map(),
+      bytes: 0,
+    };
     for (const key of resolved.keys) {
       const { claim, volume: bound } = this.#snapshots.of(key);
       const name = key.slice(key.indexOf('/') + 1);
@@ -144,10 +168,18 @@ export class ClaimPlan {
       if (hold !== undefined) return `persistentvolumeclaim ${JSON.stringify(name)} ${hold}`;
       const known = this.#newVolumes.get(key) ?? bound;
       const volume = known ?? this.#make(claim, { node, space });
-      const problem = typeof volume === 'string' ? volume : claimProblem(claim, volume, { node, key, space });
+      const problem =
+        typeof volume === 'string'
+          ? volume
+          : (claimProblem(claim, volume, { node, space }) ?? this.#conflict(claim, volume, { node, space }));
       if (typeof volume === 'string' || problem !== undefined)
         return `persistentvolumeclaim ${JSON.stringify(name)} ${problem}`;
-      resolved.paths[name] = pathOfVolume(volume)!;
+      const accessMode = accessModeOf(claim);
+      if (nodeThatMounts(volume) !== undefined) resolved.paths[name] = pathOfVolume(volume)!;
+      else {
+        resolved.volumes[name] = { volumeName: volume.metadata.name, accessMode };
+        if (isSingleNode(accessMode)) resolved.users.set(key, { task: keyOf(task), node });
+      }
       if (known) continue;
       resolved.newVolumes.set(key, volume);
       resolved.bytes += bytesOf(volume);
@@ -159,8 +191,9 @@ export class ClaimPlan {
    * Adds a task's PersistentVolumeClaims and new volumes to the pending transaction, and counts the new
    * volumes against the node's disk space.
    */
-  take({ keys, newVolumes }: TaskClaims, { allocation, used }: NodeSpace): void {
+  take({ keys, newVolumes, users }: TaskClaims, { allocation, used }: NodeSpace): void {
     for (const key of keys) this.#used.add(key);
+    for (const [key, user] of users) this.#users.set(key, user);
     for (const [key, volume] of newVolumes) {
       const bytes = bytesOf(volume);
       this.#newVolumes.set(key, volume);
@@ -190,7 +223,11 @@ export class ClaimPlan {
   }
 
   get operations(): Operation[] {
-    return [...this.#newVolumes].flatMap(([key, volume]): Operation[] => {
+    // Rewriting a claim changes its revision, so a concurrent bind of the same claim fails and sees this one.
+    const rewrites = [...this.#users.keys()].map((key) =>
+      putOf(names.PersistentVolumeClaim, key, this.#snapshots.of(key).claim!),
+    );
+    const provisions = [...this.#newVolumes].flatMap(([key, volume]): Operation[] => {
       const claim = this.#snapshots.of(key).claim!;
       const bound = { ...claim, spec: { ...claim.spec, volumeName: volume.metadata.name } };
       return [
@@ -198,10 +235,34 @@ export class ClaimPlan {
         putOf(names.PersistentVolume, volume.metadata.name, volume),
       ];
     });
+    return [...rewrites, ...provisions];
   }
 
   async learn(current: readonly (KeyValue | undefined)[]): Promise<void> {
     await Promise.all([...this.#used].map((key, index) => this.#snapshots.learn(key, current[index])));
+  }
+
+  /** Returns why the claim's access mode excludes another user on the node, or undefined if it does not. */
+  #conflict(
+    claim: PersistentVolumeClaim,
+    volume: PersistentVolume,
+    { node, space }: { node: string; space: NodeSpace },
+  ): string | undefined {
+    const mode = accessModeOf(claim);
+    if (!isSingleNode(mode)) return undefined;
+    const key = keyOf(claim);
+    const planned = this.#users.get(key);
+    const users =
+      nodeThatMounts(volume) === undefined
+        ? volumeUsers(this.#snapshots.backend.cache, claim.metadata.namespace ?? '', volume.metadata.name)
+        : Object.entries(space.allocation.tasks).flatMap(([task, { claims = [] }]) =>
+            claims.includes(key) ? [{ task, node }] : [],
+          );
+    if (planned) users.push(planned);
+    if (mode === 'ReadWriteOncePod')
+      return users[0] && `is ReadWriteOncePod and already in use by task ${users[0].task}`;
+    const other = users.find((user) => user.node !== node);
+    return other && `is ReadWriteOnce and in use on node ${other.node} by task ${other.task}`;
   }
 
   #make(
@@ -234,19 +295,18 @@ export class ClaimPlan {
  * caller puts the claim's name in front of the reason.
  */
 function claimProblem(
-  { metadata, spec }: PersistentVolumeClaim,
+  { metadata }: PersistentVolumeClaim,
   volume: PersistentVolume,
-  { node, key, space }: { node: string; key: string; space: NodeSpace },
+  { node, space }: { node: string; space: NodeSpace },
 ): string | undefined {
   if (metadata.deletionTimestamp !== undefined) return 'is being deleted';
   if (volume.spec.claimRef?.uid !== metadata.uid) return `is waiting for volume ${volume.metadata.name}`;
-  const place = nodeThatMounts(volume);
-  if (place === undefined)
-    return `is bound to volume ${volume.metadata.name}, which no node can mount; only local and hostPath volumes with a nodeAffinity for exactly one node are supported`;
-  if (place !== node) return `is on node ${place}`;
-  if (!spec.accessModes.includes('ReadWriteOncePod')) return undefined;
-  const holder = Object.entries(space.allocation.tasks).find(([, { claims = [] }]) => claims.includes(key));
-  return holder && `is ReadWriteOncePod and already in use by task ${holder[0]}`;
+  const reach = reachOf(volume);
+  const unmet = unmetCondition(reach, { name: node, labels: space.labels, volumeTypes: space.volumeTypes });
+  if (unmet === 'node') return `is on node ${reach.node}`;
+  const bound = `is bound to volume ${volume.metadata.name}`;
+  if (unmet === 'affinity') return `${bound}, whose nodeAffinity excludes the node`;
+  return unmet && `${bound} of type ${volumeTypeOf(volume)}, which the node cannot mount`;
 }
 
 function putOf(

@@ -204,7 +204,7 @@ export class BindTransaction {
     addAmounts(space.used, taken);
     allocations.set(request.node, space.allocation);
     const nowMs = this.#backend.clock.now();
-    const bound = boundTask(placed, { node: request.node, wanted, claimPaths: claimed.paths, nowMs });
+    const bound = boundTask(placed, { node: request.node, wanted, claimed, nowMs });
     const value = encodeObject(names.Task, bound);
     describeValue(value, bound, object.kinds);
     accepted.push({ request, task: object, value });
@@ -325,11 +325,19 @@ function abortedWithPlan({ name }: BindRequest, refused: ReadonlyMap<BindRequest
  * version of the Node: call `cachedNode.fact(nodeSupplyOf)`.
  */
 export function nodeSupplyOf(node: AnyObject): Omit<NodeSpace, 'allocation' | 'used'> {
-  const { status } = node as Node;
+  const { metadata, status } = node as Node;
   const devices = (status.devices ?? []).map((device) => device.name);
-  const { volumeDirectory, conditions } = status;
+  const { volumeDirectory, volumeTypes, conditions } = status;
   const sharesPorts = conditionOf(conditions, 'Unconfined')?.status === 'True';
-  return { capacity: schedulableCapacity(status), devices, volumeDirectory, sharesPorts };
+  const { labels } = metadata;
+  return {
+    capacity: schedulableCapacity(status),
+    devices,
+    volumeDirectory,
+    volumeTypes,
+    labels,
+    sharesPorts,
+  };
 }
 
 function taskBindError(
@@ -422,11 +430,11 @@ function requiredFromNode(
 interface Place {
   node: string;
   wanted: TaskAllocation;
-  claimPaths: Record<string, string>;
+  claimed: TaskClaims;
   nowMs: number;
 }
 
-function boundTask(task: Task, { node, wanted, claimPaths, nowMs }: Place): AnyObject {
+function boundTask(task: Task, { node, wanted, claimed, nowMs }: Place): AnyObject {
   const { pending: _pending, nominatedNodeName: _nominated, ...status } = task.status;
   const conditions = withCondition(status.conditions, { type: 'Scheduled', status: 'True' }, nowMs);
   return {
@@ -435,7 +443,8 @@ function boundTask(task: Task, { node, wanted, claimPaths, nowMs }: Place): AnyO
       ...task.spec,
       nodeName: node,
       ...(wanted.devices ? { devices: wanted.devices } : {}),
-      ...(wanted.claims ? { claimPaths } : {}),
+      ...(wanted.claims ? { claimPaths: claimed.paths } : {}),
+      ...(Object.keys(claimed.volumes).length > 0 ? { claimVolumes: claimed.volumes } : {}),
       ...(wanted.lent ? { lent: true } : {}),
       ...(wanted.unit === undefined ? {} : { unit: splitKey(wanted.unit).name }),
     },

@@ -185,6 +185,9 @@ export interface NodeSpace {
    * volumes.
    */
   volumeDirectory: string | undefined;
+  /** The labels and volume types of the node, which decide the volumes that it can mount. */
+  labels?: Record<string, string> | undefined;
+  volumeTypes?: readonly string[] | undefined;
   /**
    * True if the node runs tasks as plain processes, without containers. Such a node shares its host ports
    * with any other nodes on the same machine, so automatically assigned ports should differ between those

@@ -1,5 +1,5 @@
 /**
- * Restricts a task to the node that holds the volumes of its PersistentVolumeClaims. If a claim is still
+ * Restricts a task to the nodes that can mount the volumes of its PersistentVolumeClaims. If a claim is still
  * unbound, the task needs a node with enough disk space. The API server provisions the volume on that node
  * when it binds the task. The volume of an external provisioner takes no disk space that Gantry accounts for.
  * This corresponds to two kube-scheduler plugins: VolumeBinding for WaitForFirstConsumer volumes, and the
@@ -7,19 +7,18 @@
  */
 
 import { matchesNodeTerms } from '../../../api/kinds/nodes/node-match.ts';
+import { type MountingNode, unmetCondition } from '../../../api/kinds/storage/volume-access.ts';
 import type { NodeSelectorTerm } from '../../../api/kinds/tasks/task-affinity.ts';
 import { feasible, type Plugin, type Rejection } from '../plugin.ts';
+import type { ClaimState } from '../snapshot/claim-table.ts';
 import type { SchedulingTask } from '../snapshot/scheduling-task.ts';
 import type { ResourceColumns, Snapshot } from '../snapshot/snapshot.ts';
 
 interface FilterState {
   /** The reason why one of the task's PersistentVolumeClaims currently cannot be used on any node. */
   problem: string | undefined;
-  /**
-   * One entry for each of the task's existing volumes: the node that holds the volume, and the name of its
-   * PersistentVolumeClaim.
-   */
-  places: readonly { node: string; claim: string }[];
+  /** The state of each of the task's PersistentVolumeClaims, with the claim's name. */
+  claims: readonly (ClaimState & { claim: string })[];
   /** The nodes on which external provisioners may create the volumes of the task's claims. */
   topologies: readonly { terms: readonly NodeSelectorTerm[]; claim: string }[];
   /** Whether any of the task's PersistentVolumeClaims needs a new local volume. */
@@ -68,7 +67,10 @@ export const volumeBinding = {
 
   hint(event, task, snapshot) {
     const state = stateOf(task, snapshot);
-    return !state || rejectionOf(state, snapshot, event.slot) === undefined;
+    if (!state || rejectionOf(state, snapshot, event.slot) === undefined) return true;
+    // A volume's last user may have been on a node that is gone. Other nodes can then mount the volume.
+    const isFree = ({ isExclusive, usedOn }: ClaimState): boolean => !!isExclusive && usedOn === undefined;
+    return event.type === 'TaskReleased' && state.claims.some(isFree);
   },
 } satisfies Plugin<FilterState>;
 
@@ -79,7 +81,7 @@ function stateOf(task: SchedulingTask, snapshot: Snapshot): FilterState | undefi
   const [bad] = states.filter(({ problem }) => problem !== undefined);
   return {
     problem: bad && `PersistentVolumeClaim "${bad.claim}" ${bad.problem}`,
-    places: states.flatMap(({ claim, node }) => (node === undefined ? [] : [{ claim, node }])),
+    claims: states,
     topologies: states.flatMap(({ claim, topologies: terms }) => (terms ? [{ claim, terms }] : [])),
     needsProvisioning: states.some((state) => state.bytes !== undefined),
     bytes: bytesToProvision(task, snapshot),
@@ -94,13 +96,16 @@ export function bytesToProvision({ claims = [] }: SchedulingTask, snapshot: Snap
 }
 
 function rejectionOf(
-  { problem, places, topologies, needsProvisioning, bytes, requested, disk }: FilterState,
-  { names, labels, provisionsVolumes }: Snapshot,
+  { problem, claims, topologies, needsProvisioning, bytes, requested, disk }: FilterState,
+  { names, labels, provisionsVolumes, volumeTypes }: Snapshot,
   slot: number,
 ): Rejection | undefined {
   if (problem !== undefined) return { reason: `excluded (${problem})` };
-  const elsewhere = places.find(({ node }) => node !== names[slot]);
-  if (elsewhere) return { reason: `without the volume of PersistentVolumeClaim "${elsewhere.claim}"` };
+  const node = { name: names[slot] ?? '', labels: labels[slot], volumeTypes: volumeTypes[slot] };
+  for (const claim of claims) {
+    const reason = claimRejection(claim, node);
+    if (reason !== undefined) return { reason };
+  }
   const outside = topologies.find(({ terms }) => !matchesNodeTerms(terms, names[slot] ?? '', labels[slot]));
   if (outside) return { reason: `outside the allowedTopologies of PersistentVolumeClaim "${outside.claim}"` };
   if (!needsProvisioning) return undefined;
@@ -113,6 +118,22 @@ function rejectionOf(
     reason: `insufficient ${diskResource} for volumes`,
     shortage: { resource: diskResource, missing, requested: requested + bytes, allocatable },
   };
+}
+
+function claimRejection(state: FilterState['claims'][number], node: MountingNode): string | undefined {
+  const { claim, volumeType, usedOn = node.name } = state;
+  switch (unmetCondition(state, node)) {
+    case 'node':
+      return `without the volume of PersistentVolumeClaim "${claim}"`;
+    case 'affinity':
+      return `outside the node affinity of the volume of PersistentVolumeClaim "${claim}"`;
+    case 'volumeType':
+      return `without support for ${volumeType} volumes, which PersistentVolumeClaim "${claim}" needs`;
+    default:
+      return usedOn === node.name
+        ? undefined
+        : `excluded (PersistentVolumeClaim "${claim}" is ReadWriteOnce and in use on ${usedOn})`;
+  }
 }
 
 function described(key: string, snapshot: Snapshot): string {

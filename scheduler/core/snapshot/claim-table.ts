@@ -9,11 +9,16 @@
 import type { PersistentVolume, PersistentVolumeClaim, StorageClass } from '../../../api/kinds/resources.ts';
 import { holdProblem } from '../../../api/kinds/storage/claim-hold.ts';
 import {
+  accessModeOf,
+  isSingleNode,
+  reachOf,
+  type VolumeReach,
+} from '../../../api/kinds/storage/volume-access.ts';
+import {
   isExternalProvisioner,
   isProvisioned,
   localProvisioner,
   nodeOfVolume,
-  nodeThatMounts,
   selectedNodeOf,
   unsupportedClaimReason,
 } from '../../../api/kinds/storage/volume-names.ts';
@@ -25,9 +30,11 @@ import { resourceAmounts } from '../../../api/meta/quantity.ts';
  * The constraints that a PersistentVolumeClaim puts on scheduling. Two values with the same constraints must
  * serialize to the same JSON, because the JSON is part of a cache key.
  */
-export interface ClaimState {
-  /** The node on which the claim's volume exists or will be provisioned. */
-  node?: string;
+export interface ClaimState extends VolumeReach {
+  /** Whether several nodes can mount the volume, but only one at a time. */
+  isExclusive?: true;
+  /** The node whose tasks currently use such a volume. */
+  usedOn?: string;
   /** The disk space, in bytes, needed to provision a volume for the claim. */
   bytes?: number;
   /** The `allowedTopologies` of an external provisioner's class. The node must match one of them. */
@@ -43,9 +50,11 @@ export interface ClaimState {
 export type ChargeDisk = (node: string, bytes: number) => void;
 
 interface Use {
+  /** The node of the first task, where an unbound claim gets its volume. */
   node: string;
   claimUid: string | undefined;
-  tasks: number;
+  /** The number of tasks on each node. */
+  tasks: Map<string, number>;
   /**
    * The disk space, in bytes, that is counted against the node for the claim's volume. This amount is counted
    * only until the scheduler receives the PersistentVolume object.
@@ -84,20 +93,16 @@ export class ClaimTable {
     const use = this.#uses.get(key);
     if (use && spec.accessModes.includes('ReadWriteOncePod'))
       return { problem: 'is ReadWriteOncePod and already in use by another task' };
-    const volume = this.#bound.get(boundKey(key, metadata.uid));
+    const volume = this.volumeOf(key);
     const storageClass = this.#classOf(claim);
     const isExternal = isExternalProvisioner(storageClass?.provisioner);
     const selected = spec.volumeName === undefined ? selectedNodeOf(claim) : undefined;
     // The API server binds a task only once the claim names its volume, which the volume controller does next.
     if (volume && isExternal && spec.volumeName === undefined)
       return { problem: 'is being bound to its volume' };
-    const node = volume ? nodeThatMounts(volume) : ((isExternal ? selected : undefined) ?? use?.node);
+    if (volume) return boundState(claim, volume, use);
+    const node = (isExternal ? selected : undefined) ?? use?.node;
     if (node !== undefined) return { node };
-    if (volume)
-      return {
-        problem:
-          'is bound to a volume that no node can mount; only local and hostPath PersistentVolumes on a single node are supported',
-      };
     if (spec.volumeName !== undefined)
       return { problem: 'is waiting to be bound to the volume in spec.volumeName' };
     if (storageClass && isExternal) return externalState(storageClass);
@@ -109,6 +114,16 @@ export class ClaimTable {
     if (spec.accessModes.some((mode) => mode === 'ReadWriteMany' || mode === 'ReadOnlyMany'))
       return { problem: 'requests ReadWriteMany or ReadOnlyMany, which local volumes do not support' };
     return { bytes: bytesOf(spec.resources.requests) };
+  }
+
+  /** Returns the volume that is bound to the claim, or that names the claim and is about to be bound. */
+  volumeOf(key: string): PersistentVolume | undefined {
+    const claim = this.#claims.get(key);
+    if (!claim) return undefined;
+    const { metadata, spec } = claim;
+    if (spec.volumeName === undefined) return this.#bound.get(boundKey(key, metadata.uid));
+    const named = this.#volumes.get(spec.volumeName);
+    return named?.spec.claimRef?.uid === metadata.uid ? named : undefined;
   }
 
   claim(key: string): PersistentVolumeClaim | undefined {
@@ -176,7 +191,7 @@ export class ClaimTable {
   /** Records that a task using the claim was placed on the node. */
   take(key: string, node: string): void {
     const use = this.#uses.get(key) ?? this.#firstUse(key, node);
-    use.tasks++;
+    use.tasks.set(node, (use.tasks.get(node) ?? 0) + 1);
     this.#uses.set(key, use);
   }
 
@@ -184,9 +199,13 @@ export class ClaimTable {
    * Records that a task no longer uses the PersistentVolumeClaim, because the task was removed or its
    * placement was rolled back.
    */
-  release(key: string): void {
+  release(key: string, node: string): void {
     const use = this.#uses.get(key);
-    if (!use || --use.tasks > 0) return;
+    if (!use) return;
+    const left = (use.tasks.get(node) ?? 0) - 1;
+    if (left > 0) use.tasks.set(node, left);
+    else use.tasks.delete(node);
+    if (use.tasks.size > 0) return;
     this.#uses.delete(key);
     this.#giveBack(use);
   }
@@ -194,7 +213,7 @@ export class ClaimTable {
   #firstUse(key: string, node: string): Use {
     const { bytes = 0 } = this.of(key);
     if (bytes > 0) this.#charge(node, bytes);
-    return { node, claimUid: this.#claims.get(key)?.metadata.uid, tasks: 0, bytes };
+    return { node, claimUid: this.#claims.get(key)?.metadata.uid, tasks: new Map(), bytes };
   }
 
   #giveBack(use: Use): void {
@@ -207,6 +226,19 @@ export class ClaimTable {
     const bytes = bytesOf(volume.spec.capacity);
     if (node !== undefined && bytes > 0 && isProvisioned(volume)) this.#charge(node, sign * bytes);
   }
+}
+
+function boundState(
+  claim: PersistentVolumeClaim,
+  volume: PersistentVolume,
+  use: Use | undefined,
+): ClaimState {
+  const reach = reachOf(volume);
+  if (reach.node !== undefined) return reach;
+  if (claim.spec.volumeName === undefined) return { problem: 'is being bound to its volume' };
+  if (!isSingleNode(accessModeOf(claim))) return reach;
+  const [usedOn] = use?.tasks.keys() ?? [];
+  return { ...reach, isExclusive: true, ...(usedOn === undefined ? {} : { usedOn }) };
 }
 
 function claimKeyOf({ spec: { claimRef } }: PersistentVolume): string | undefined {

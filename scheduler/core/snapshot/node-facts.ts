@@ -29,6 +29,8 @@ export interface NodeFacts {
   ready: boolean;
   /** Whether the node can provision local volumes for PersistentVolumeClaims. */
   provisionsVolumes: boolean;
+  /** The node's `status.volumeTypes`. */
+  volumeTypes?: readonly string[];
   /**
    * The time at which the node joined the cluster, in milliseconds since the epoch. Set only for nodes in a
    * node pool. Unlike other nodes, the autoscaler may remove these when they are idle.
@@ -55,6 +57,7 @@ export function nodeFacts({ metadata, spec, status }: Node): NodeFacts {
     unschedulable: spec.unschedulable ?? false,
     ready: isConditionTrue(status.conditions, 'Ready'),
     provisionsVolumes: status.volumeDirectory !== undefined,
+    ...(status.volumeTypes ? { volumeTypes: status.volumeTypes } : {}),
     ...(Number.isNaN(joinedMs) ? {} : { joinedMs }),
   };
 }
@@ -68,6 +71,7 @@ export function helpfulChanges(before: NodeFacts, after: NodeFacts): ReadonlySet
   if (grew(before.allocatable, after.allocatable) || differ(before.devices, after.devices))
     changes.add('allocatable');
   if (!before.provisionsVolumes && after.provisionsVolumes) changes.add('allocatable');
+  if (differ(before.volumeTypes, after.volumeTypes)) changes.add('allocatable');
   if (differ(before.labels, after.labels)) changes.add('labels');
   if (differ(before.taints, after.taints)) changes.add('taints');
   if (before.unschedulable && !after.unschedulable) changes.add('uncordoned');

@@ -56,6 +56,7 @@ export class NodeTable implements Snapshot {
   readonly resources = new Map<string, Columns>();
   readonly names: string[] = [];
   readonly labels: Labels[] = [];
+  readonly volumeTypes: (readonly string[] | undefined)[] = [];
   readonly imageBytes: ReadonlyMap<string, number>[] = [];
   readonly crashes = new CrashRecord();
   readonly #taintSets = new TaintSets(() => this.layout++);
@@ -220,6 +221,7 @@ export class NodeTable implements Snapshot {
     this.ready[slot] = Number(facts.ready);
     this.unschedulable[slot] = Number(facts.unschedulable);
     this.provisionsVolumes[slot] = Number(facts.provisionsVolumes);
+    this.volumeTypes[slot] = facts.volumeTypes;
     this.machines.set(slot, facts.joinedMs);
     this.taintSet[slot] = this.#taintSets.numberOf(facts.taints);
     this.labels[slot] = facts.labels;
@@ -275,7 +277,7 @@ export class NodeTable implements Snapshot {
   discharge(name: string, footprint: Footprint, ending = false): number {
     const { requests, ports, job, devices, claims, gpuDemand, identity, unitUse } = footprint;
     const slot = this.#slotFor(name);
-    if (claims) for (const claim of claims) this.claims.release(claim);
+    if (claims) for (const claim of claims) this.claims.release(claim, name);
     const given = unitUse ? this.units.change(slot, { use: unitUse, requests }, -1) : undefined;
     if (given) for (const resource in given) this.#columns(resource).use(slot, given[resource] ?? 0);
     else for (const resource in requests) this.#columns(resource).use(slot, -(requests[resource] ?? 0));

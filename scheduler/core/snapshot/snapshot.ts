@@ -50,6 +50,8 @@ export interface Snapshot {
   readonly unschedulable: Uint8Array;
   /** For each node, 1 if the node can provision local volumes for PersistentVolumeClaims. */
   readonly provisionsVolumes: Uint8Array;
+  /** For each node, the volume types that it can mount besides the basic ones. */
+  readonly volumeTypes: readonly (readonly string[] | undefined)[];
   /**
    * The number of long-running tasks (`restartPolicy: Always`) on each node. All other tasks count as
    * short-lived.

@@ -1,0 +1,76 @@
+/**
+ * Decides which nodes can mount a PersistentVolume, and how many tasks can use it at once. The scheduler, the
+ * API server and the volume controller all apply these rules. Pure functions.
+ *
+ * A volume that is a path on exactly one node needs nothing else. Every other volume has a volume type, and a
+ * node can mount it only if the node lists that type in `status.volumeTypes`.
+ */
+import type { Labels } from '../../meta/label-selector.ts';
+import { matchesNodeTerms } from '../nodes/node-match.ts';
+import type { NodeSelectorTerm } from '../tasks/task-affinity.ts';
+import { unsupportedVolumeTypes } from '../tasks/unsupported-volumes.ts';
+import type { PersistentVolume } from './persistent-volume.ts';
+import type { AccessMode, PersistentVolumeClaim } from './persistent-volume-claim.ts';
+import { nodeThatMounts } from './volume-names.ts';
+
+/** The conditions that a node must meet to mount a volume. */
+export interface VolumeReach {
+  /** The only node that has the volume. If it is set, the other fields are not. */
+  node?: string;
+  affinity?: NodeSelectorTerm[];
+  volumeType?: string;
+}
+
+export interface MountingNode {
+  name: string;
+  labels?: Labels | undefined;
+  volumeTypes?: readonly string[] | undefined;
+}
+
+/** Stands for all volume types, on a node that the cluster autoscaler has not created yet. */
+export const anyVolumeType = '*';
+
+const sources = ['local', 'hostPath', ...unsupportedVolumeTypes];
+
+/** Returns the name of the volume's source field, such as `nfs`. For a CSI volume, returns `csi/<driver>`. */
+export function volumeTypeOf({ spec }: Pick<PersistentVolume, 'spec'>): string {
+  if (spec.csi) return `csi/${(spec.csi as { driver?: unknown }).driver}`;
+  return sources.find((source) => source in spec) ?? '';
+}
+
+export function reachOf(volume: PersistentVolume): VolumeReach {
+  const node = nodeThatMounts(volume);
+  if (node !== undefined) return { node };
+  const affinity = volume.spec.nodeAffinity?.required?.nodeSelectorTerms;
+  return { ...(affinity ? { affinity } : {}), volumeType: volumeTypeOf(volume) };
+}
+
+/** Returns the first condition that the node does not meet, or undefined if it can mount the volume. */
+export function unmetCondition(
+  { node, affinity, volumeType }: VolumeReach,
+  { name, labels, volumeTypes = [] }: MountingNode,
+): keyof VolumeReach | undefined {
+  if (node !== undefined && node !== name) return 'node';
+  if (affinity && !matchesNodeTerms(affinity, name, labels)) return 'affinity';
+  const hasType =
+    volumeType === undefined || volumeTypes.includes(volumeType) || volumeTypes.includes(anyVolumeType);
+  return hasType ? undefined : 'volumeType';
+}
+
+/**
+ * Returns the one access mode that governs a claim. ReadWriteOnce prevails over ReadOnlyMany, because tasks of
+ * such a claim may write.
+ */
+export function accessModeOf({
+  spec,
+}: {
+  spec: Pick<PersistentVolumeClaim['spec'], 'accessModes'>;
+}): AccessMode {
+  const order = ['ReadWriteOncePod', 'ReadWriteMany', 'ReadWriteOnce'] as const;
+  return order.find((mode) => spec.accessModes.includes(mode)) ?? 'ReadOnlyMany';
+}
+
+/** Reports whether only one node at a time may mount the volume. */
+export function isSingleNode(mode: AccessMode): boolean {
+  return mode === 'ReadWriteOnce' || mode === 'ReadWriteOncePod';
+}

@@ -1,0 +1,20 @@
+/**
+ * The table of provisioners that run inside Gantry's controllers, other than the local one. For the scheduler
+ * and the volume controller they are external provisioners: with WaitForFirstConsumer the scheduler selects a
+ * node first, and a released volume is not deleted for them. Each therefore has a controller of its own that
+ * deletes the data and then the PersistentVolume.
+ */
+import type { Node, PersistentVolumeClaim, StorageClass } from '../../api/kinds/resources.ts';
+import type { ProvisioningAction } from './provisioning-actions.ts';
+
+/**
+ * Decides the next step for a claim without a volume. Usually that is to provision a volume whose claimRef names
+ * the claim; the claim controller then binds the two. `node` is unset if the class binds immediately.
+ */
+export type Provisioner = (
+  claim: PersistentVolumeClaim,
+  storageClass: StorageClass,
+  node: Node | undefined,
+) => ProvisioningAction[];
+
+export const builtInProvisioners = new Map<string, Provisioner>([]);

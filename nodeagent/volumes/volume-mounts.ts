@@ -1,0 +1,200 @@
+/**
+ * Mounts the volumes that are not a path on this node alone, each with the mounter of its type. All work runs in
+ * the background, so an unresponsive server delays only the tasks that need it.
+ *
+ *   read the PersistentVolume ──▶ save the use ──▶ mount ──▶ (task runs) ──▶ unmount ──▶ forget the use
+ *
+ * Invariant: a use is on disk for as long as anything may be mounted for it.
+ */
+import { PersistentVolume } from '../../api/kinds/resources.ts';
+import { accessModeOf, volumeTypeOf } from '../../api/kinds/storage/volume-access.ts';
+import { nodeThatMounts } from '../../api/kinds/storage/volume-names.ts';
+import type { Task } from '../../api/kinds/tasks/task.ts';
+import type { Volume } from '../../api/kinds/tasks/task-volumes.ts';
+import type { Client } from '../../client/client.ts';
+import type { Clock } from '../../lib/clock.ts';
+import { messageOf } from '../../lib/errors.ts';
+import { InFlightLimit } from '../../lib/in-flight-limit.ts';
+import { LinkedAbort } from '../../lib/linked-abort.ts';
+import { tryCommand } from '../command.ts';
+import { withApiTimeout } from './api-timeout.ts';
+import type { Mounted, Mounter, VolumeUse } from './mounter.ts';
+import { applyFsGroup } from './volume-group.ts';
+import {
+  createMountPoint,
+  forgetUse,
+  loadUses,
+  mountPointOf,
+  removeMountPoint,
+  saveUse,
+} from './volume-uses.ts';
+
+export interface VolumeMountsOptions {
+  rootDirectory: string;
+  client: Pick<Client, 'get'>;
+  clock: Clock;
+  mounters: readonly Mounter[];
+}
+
+export interface MountedVolume extends Mounted {
+  readOnly: boolean;
+}
+
+const responseSeconds = 30;
+
+/** Reports whether a task's volume may need a mounter. */
+export function needsMounter(
+  { claimVolumes = {} }: Pick<Task['spec'], 'claimVolumes'>,
+  volume: Volume,
+): boolean {
+  const claim = volume.persistentVolumeClaim?.claimName;
+  return claim === undefined ? volume.persistentVolume !== undefined : Object.hasOwn(claimVolumes, claim);
+}
+
+export class VolumeMounts {
+  readonly #options: VolumeMountsOptions;
+  readonly #uses: Set<VolumeUse>;
+  /** The uses whose files have been given to the task's fsGroup. */
+  readonly #grouped = new WeakSet<VolumeUse>();
+  /** The last queued call for each volume, by the volume's name. */
+  readonly #queues = new Map<string, Promise<unknown>>();
+  /** Changing groups accesses volumes in this process, so it may take only half of Node.js's four threads. */
+  readonly #groupSlots = new InFlightLimit(2);
+  readonly #calls = new Set<LinkedAbort>();
+  #isStopped = false;
+
+  static async open(options: VolumeMountsOptions): Promise<VolumeMounts> {
+    return new VolumeMounts(options, await loadUses(options.rootDirectory));
+  }
+
+  private constructor(options: VolumeMountsOptions, uses: readonly VolumeUse[]) {
+    this.#options = options;
+    this.#uses = new Set(uses);
+  }
+
+  /** The volume types that the node can mount now. */
+  get types(): string[] {
+    return this.#options.mounters.flatMap((mounter) => mounter.types()).sort();
+  }
+
+  /** The volumes that are mounted, or may be. */
+  get uses(): readonly VolumeUse[] {
+    return [...this.#uses];
+  }
+
+  /** Aborts the calls in progress. Mounted volumes stay mounted. */
+  stop(): void {
+    this.#isStopped = true;
+    for (const call of this.#calls) call.abort();
+  }
+
+  /**
+   * Mounts one of a task's volumes, and checks that it responds. Resolves with undefined if the volume turns out
+   * to be a path on one node. The caller must not mount the same volume of the task twice at once.
+   */
+  async mount(task: Task, source: Volume, signal: AbortSignal): Promise<MountedVolume | undefined> {
+    const known = this.uses.find((use) => use.task.uid === task.metadata.uid && use.name === source.name);
+    const use = known ?? (await this.#newUse(task, source));
+    if (!use) return undefined;
+    const mounted = await this.#inTurn(use, signal, async (either) => {
+      const mounter = this.#mounterOf(use);
+      if (!this.#uses.has(use)) await saveUse(this.#options.rootDirectory, use);
+      this.#uses.add(use);
+      await createMountPoint(use.mountPoint);
+      return mounter.mount(use, either);
+    });
+    await checkResponse(mounted, signal);
+    const { fsGroup, fsGroupChangePolicy } = task.spec.securityContext ?? {};
+    if (mounted.appliesFsGroup && fsGroup !== undefined && !use.readOnly && !this.#grouped.has(use)) {
+      await this.#groupSlots.run(() => applyFsGroup(mounted.path, fsGroup, fsGroupChangePolicy));
+      this.#grouped.add(use);
+    }
+    return { ...mounted, readOnly: use.readOnly };
+  }
+
+  /** Unmounts the volumes of a task whose containers are gone. A volume stays mounted for its other users. */
+  async unmount(uid: string): Promise<void> {
+    for (const use of this.uses.filter(({ task }) => task.uid === uid))
+      await this.#inTurn(use, undefined, (signal) => this.#unmount(use, signal)).catch((error: unknown) => {
+        throw new Error(`cannot unmount volume ${use.name}: ${messageOf(error)}`, { cause: error });
+      });
+  }
+
+  async #unmount(use: VolumeUse, signal: AbortSignal): Promise<void> {
+    if (!this.#uses.has(use)) return;
+    const isLast = !this.uses.some((other) => other !== use && other.mountPoint === use.mountPoint);
+    await this.#mounterOf(use).unmount?.(use, { isLast, signal });
+    if (isLast) await removeMountPoint(use.mountPoint);
+    await forgetUse(this.#options.rootDirectory, use);
+    this.#uses.delete(use);
+  }
+
+  async #newUse({ metadata, spec }: Task, source: Volume): Promise<VolumeUse | undefined> {
+    const { client, clock, rootDirectory } = this.#options;
+    const { persistentVolumeClaim: claim, persistentVolume: direct } = source;
+    const bound = claim && spec.claimVolumes?.[claim.claimName];
+    const name = bound?.volumeName ?? direct?.name ?? '';
+    const volume = await withApiTimeout(clock, client.get(PersistentVolume, { name }));
+    if (nodeThatMounts(volume) !== undefined) return undefined;
+    const accessMode = bound?.accessMode ?? accessModeOf(volume);
+    const { uid = '', namespace = '' } = metadata;
+    const { serviceAccountName, securityContext: { fsGroup } = {} } = spec;
+    return {
+      task: {
+        uid,
+        namespace,
+        name: metadata.name,
+        ...(serviceAccountName === undefined ? {} : { serviceAccountName }),
+        ...(fsGroup === undefined ? {} : { fsGroup }),
+      },
+      name: source.name,
+      volume,
+      accessMode,
+      readOnly: (claim ?? direct)?.readOnly === true || bound?.accessMode === 'ReadOnlyMany',
+      mountPoint: mountPointOf(rootDirectory, name),
+    };
+  }
+
+  #mounterOf({ volume }: VolumeUse): Mounter {
+    const type = volumeTypeOf(volume);
+    const mounter = this.#options.mounters.find((each) => each.types().includes(type));
+    if (mounter) return mounter;
+    throw new Error(
+      `this node does not support the volume type ${type}; it supports ${this.types.join(', ')}`,
+    );
+  }
+
+  /** Runs `call` after the earlier calls for the same volume. Rejects instead if it is aborted by then. */
+  #inTurn<T>(
+    { mountPoint }: VolumeUse,
+    signal: AbortSignal | undefined,
+    call: (signal: AbortSignal) => Promise<T>,
+  ): Promise<T> {
+    const abort = new LinkedAbort(signal);
+    if (this.#isStopped) abort.abort();
+    this.#calls.add(abort);
+    const result = (this.#queues.get(mountPoint) ?? Promise.resolve()).then(() => {
+      abort.signal.throwIfAborted();
+      return call(abort.signal);
+    });
+    const settled: Promise<void> = Promise.allSettled([result]).then(() => {
+      abort.release();
+      this.#calls.delete(abort);
+      if (this.#queues.get(mountPoint) === settled) this.#queues.delete(mountPoint);
+    });
+    this.#queues.set(mountPoint, settled);
+    return result;
+  }
+}
+
+/**
+ * Asks the file system for its size, which no client caches, in a child process. Starting a container accesses
+ * the volume in the agent's process, which must not happen while the server is unresponsive.
+ */
+async function checkResponse({ path, hostPathType }: Mounted, signal: AbortSignal): Promise<void> {
+  const options = { timeoutMs: responseSeconds * 1000, signal };
+  const { exitCode, stderr } = await tryCommand('stat', ['-f', '--', path], options);
+  if (exitCode === undefined) throw new Error(`its file system did not respond within ${responseSeconds} s`);
+  // A missing host path is created or reported when the agent opens it.
+  if (exitCode !== 0 && hostPathType === undefined) throw new Error(stderr.trim());
+}
