@@ -57,6 +57,8 @@ import { statefulSetController } from './stateful-set/reconcile.ts';
 import { taintEvictionController } from './taint-eviction/reconcile.ts';
 import { tokenCleaner } from './token-cleaner/reconcile.ts';
 import { verticalAutoscalerController } from './vertical-autoscaler/reconcile.ts';
+import { fillTaskController } from './volumes/populate/fill.ts';
+import { populateController } from './volumes/populate/reconcile.ts';
 import { claimController, volumeController } from './volumes/reconcile.ts';
 import { workflowController } from './workflow/reconcile.ts';
 
@@ -101,6 +103,8 @@ const controllers = (
   taintEvictionController(),
   claimController,
   volumeController,
+  populateController(),
+  fillTaskController,
   autoscalerController(),
   jobSizeController(),
   scaleFromZeroController,

@@ -18,6 +18,7 @@ import { Executors } from './executors/executors.ts';
 import { MessageRequests } from './executors/message-requests.ts';
 import type { Fence } from './fence/fence.ts';
 import { processFlags } from './flags.ts';
+import { taskCgroup } from './hooks/cgroup.ts';
 import { listImages } from './images/image-store.ts';
 import { NodeImages } from './images/node-images.ts';
 import { ImagePeers } from './images/registry/image-peers.ts';
@@ -50,6 +51,7 @@ import { StatsServer } from './stats/stats-server.ts';
 import { StreamServer } from './streams/stream-server.ts';
 import { TaskRecords } from './task/task-records.ts';
 import { LocalVolumes } from './volumes/local-volumes.ts';
+import { Views } from './volumes/point-in-time/views.ts';
 
 /**
  * The paths needed to run helper programs such as `gantry-fetch`. `node` is the Node.js binary, and
@@ -171,9 +173,20 @@ async function createComponents(base: Omit<AgentContext, 'records'>) {
     evict,
     clock: systemClock,
   });
+  const views =
+    cgroups &&
+    new Views({
+      ...context,
+      node,
+      rootDirectory: flags.rootDirectory,
+      bootId: facts.bootId ?? '',
+      freezerOf: (record) => cgroups.freezer(taskCgroup(facts, record)),
+      evict,
+      clock: systemClock,
+    });
   const agent: NodeAgent = new NodeAgent({
     client,
-    node: { ...facts, executors },
+    node: { ...facts, executors, views },
     executors,
     runtime,
     images: images.puller,
@@ -212,6 +225,7 @@ async function createComponents(base: Omit<AgentContext, 'records'>) {
   const renewals = await credentialLoops(context, { server, apiAccess: facts.apiAccess, clock: systemClock });
   const loops = [
     volumes,
+    views,
     cpus,
     setup.devices,
     logFiles,

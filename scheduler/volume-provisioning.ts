@@ -1,5 +1,5 @@
 /**
- * Delays the bind of a task whose claims need an external provisioner. Like kube-scheduler, it writes the
+ * Delays the bind of a task whose claims need an external provisioner or a data source. Like kube-scheduler, it writes the
  * chosen node to each claim, and waits until the claim is bound. The task keeps its capacity on the node
  * meanwhile. A gang waits as a whole.
  *
@@ -138,5 +138,5 @@ interface Selection {
 /** Returns the message for a task that waits for the volumes of these claims. */
 export function provisioningMessage(claims: readonly string[], node: string): string {
   const names = claims.map((key) => JSON.stringify(splitKey(key).name)).join(', ');
-  return `waiting for an external provisioner to create the volume of PersistentVolumeClaim ${names} on node ${node}; if this lasts, see the events of the claim`;
+  return `waiting for the volume of PersistentVolumeClaim ${names} to be provisioned on node ${node}; if this lasts, see the events of the claim`;
 }

@@ -7,6 +7,7 @@
 import { systemNamespace } from '../../api/kinds/names.ts';
 import type { Task } from '../../api/kinds/resources.ts';
 import { dataTaskLabel } from '../../api/kinds/storage/volume-names.ts';
+import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import type { Draft } from '../../client/client.ts';
 
 type TaskSpecDraft = NonNullable<Draft<Task>['spec']>;
@@ -61,6 +62,22 @@ export function dataTask({ name, purpose, node, script, env = {}, mounts, labels
       ],
     },
   };
+}
+
+/** The purpose of the data tasks that fill new volumes. */
+export const fillPurpose = 'populate';
+
+/** Returns the names of the PersistentVolumes that a task mounts without a claim. */
+export function volumesMountedBy({ spec }: Task): string[] {
+  return (spec.volumes ?? []).flatMap(({ persistentVolume }) => persistentVolume?.name ?? []);
+}
+
+/**
+ * Reports whether a data task delays the deletion of its volumes. A task that has filled a volume does so until it
+ * is deleted, because its controller first checks that the source was complete.
+ */
+export function needsItsVolumes({ metadata, status }: Task): boolean {
+  return !isTerminal(status.phase) || metadata.labels?.[dataTaskLabel] === fillPurpose;
 }
 
 /** Escapes text, so that the agent does not replace `$(NAME)` in it with another variable, such as a password. */

@@ -8,9 +8,11 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { PersistentVolume, PersistentVolumeClaim } from '../../api/kinds/resources.ts';
+import { dataSourceOf, isUnpopulated } from '../../api/kinds/storage/data-source.ts';
 import {
   bindCompletedAnnotation,
   claimProtection,
+  isBuiltInProvisioner,
   isDataMissing,
   isExternalProvisioner,
   localVolumeFinalizer,
@@ -50,7 +52,11 @@ export function decideClaim(
   if (metadata.deletionTimestamp !== undefined && metadata.finalizers?.includes(claimProtection))
     return isUsed ? [] : [{ do: 'release' }];
   const own =
-    spec.volumeName !== undefined && volume?.spec.claimRef?.uid === metadata.uid ? volume : undefined;
+    spec.volumeName !== undefined &&
+    volume?.spec.claimRef?.uid === metadata.uid &&
+    !(volume && isUnpopulated(volume))
+      ? volume
+      : undefined;
   const loss = own && lossOf(own, isNodeGone);
   const wanted = claimStatus(claim, { volume: own, isLost: loss !== undefined });
   if (!isDeepStrictEqual(wanted, claim.status)) {
@@ -62,9 +68,11 @@ export function decideClaim(
       ? [{ do: 'annotate', annotations: { [bindCompletedAnnotation]: 'yes' } }]
       : [];
   const free = spec.volumeName === undefined ? reserved : volume ? [volume] : [];
-  const [candidate] = free.filter((one) => isFreeFor(one, claim));
+  const [candidate] = free.filter((one) => isFreeFor(one, claim) && !isUnpopulated(one));
   if (candidate) return [{ do: 'bind', volume: candidate }];
   if (wanted.phase === 'Lost' || spec.volumeName !== undefined) return [];
+  // The populate controller provisions the volumes that Gantry fills from a data source.
+  if (dataSourceOf(claim) && isBuiltInProvisioner(provisioning.storageClass?.provisioner)) return [];
   return metadata.deletionTimestamp === undefined ? decideProvisioning(claim, provisioning) : [];
 }
 
@@ -145,16 +153,18 @@ export interface VolumeFacts {
   hasClaim: boolean;
   /** Whether the volume's node exists, so that its agent can delete the data. */
   hasNode: boolean;
+  /** Whether a data task works on the volume. Only known for a volume that is being deleted. */
+  hasDataTask?: boolean;
 }
 
 export function decideVolume(
   { metadata, spec, status }: PersistentVolume,
-  { hasClaim, hasNode }: VolumeFacts,
+  { hasClaim, hasNode, hasDataTask }: VolumeFacts,
 ): VolumeAction[] {
   const phase = spec.claimRef?.uid === undefined ? 'Available' : hasClaim ? 'Bound' : 'Released';
   const { deletionTimestamp, finalizers = [] } = metadata;
   if (deletionTimestamp !== undefined) {
-    if (phase !== 'Bound' && finalizers.includes(volumeProtection))
+    if (phase !== 'Bound' && !hasDataTask && finalizers.includes(volumeProtection))
       return [{ do: 'drop', finalizer: volumeProtection }];
     // If the volume's node no longer exists, remove the local volume finalizer here. Normally the node's
     // agent removes that finalizer after it has deleted the data.

@@ -3,6 +3,7 @@
  * that are in use, start provisioning, and reclaim volumes whose claims were deleted. Every release or deletion is confirmed with
  * a live read, not just the cache.
  */
+import { systemNamespace } from '../../api/kinds/names.ts';
 import {
   Node,
   PersistentVolume,
@@ -12,6 +13,7 @@ import {
 } from '../../api/kinds/resources.ts';
 import {
   claimProtection,
+  dataTaskLabel,
   isProvisioned,
   nodeOfVolume,
   selectedNodeOf,
@@ -20,11 +22,13 @@ import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { claimKeysOf } from '../../api/kinds/tasks/task-references.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import { dnsSubdomainError } from '../../api/meta/names.ts';
-import { type KubeObject, keyOf, timestamp } from '../../api/meta/object-meta.ts';
+import { keyOf, timestamp } from '../../api/meta/object-meta.ts';
 import { type Caches, controller, type Predicate, type ReconcileContext } from '../../client/controller.ts';
 import { messageOf } from '../../lib/errors.ts';
+import { found } from '../found.ts';
 import { withoutFinalizer } from '../garbage-collector/decide.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
+import { needsItsVolumes, volumesMountedBy } from './data-task.ts';
 import { type ClaimAction, decideClaim, decideVolume, type VolumeAction } from './decide.ts';
 import { deselect } from './provisioning.ts';
 
@@ -56,11 +60,22 @@ export const claimController = controller(PersistentVolumeClaim)
 export const volumeController = controller(PersistentVolume)
   .watches(PersistentVolumeClaim, ({ spec }) => (spec.volumeName === undefined ? [] : [spec.volumeName]))
   .watches(Node, (node, caches) => volumesOn(node, caches).map(keyOf), whenItComesOrGoes)
+  .watches(PersistentVolumeClaim, volumesReservedFor, ({ type }) => type === 'deleted')
+  .watches(Task, volumesMountedBy)
   .options({ name: 'volumes' })
   .reconcile(reconcileVolume);
 
 function claimKeyOf({ spec: { claimRef } }: PersistentVolume): string[] {
   return claimRef ? [`${claimRef.namespace}/${claimRef.name}`] : [];
+}
+
+/** Returns the volumes that were provisioned for a claim which does not name a volume yet. */
+function volumesReservedFor({ metadata, spec }: PersistentVolumeClaim, { cache }: Caches): string[] {
+  if (spec.volumeName !== undefined) return [];
+  return cache(PersistentVolume)
+    .list()
+    .filter((volume) => volume.spec.claimRef?.uid === metadata.uid)
+    .map(keyOf);
 }
 
 function volumesOn({ metadata }: Node, { cache }: Caches): PersistentVolume[] {
@@ -187,10 +202,16 @@ async function reconcileVolume(volume: PersistentVolume, context: Context): Prom
   const actions = decideVolume(volume, {
     hasClaim: await hasClaim(volume, context),
     hasNode: await hasNode(volume, context),
+    hasDataTask: volume.metadata.deletionTimestamp !== undefined && (await hasDataTask(volume, context)),
   });
   await ignoringChanges(async () => {
     for (const action of actions) await actOnVolume(action, volume, context);
   });
+}
+
+async function hasDataTask({ metadata }: PersistentVolume, { client }: Context): Promise<boolean> {
+  const { items } = await client.list(Task, { namespace: systemNamespace, labelSelector: dataTaskLabel });
+  return items.some((task) => needsItsVolumes(task) && volumesMountedBy(task).includes(metadata.name));
 }
 
 async function hasNode(volume: PersistentVolume, context: Context): Promise<boolean> {
@@ -241,14 +262,5 @@ async function actOnVolume(
       return;
     case 'drop':
       await client.update(PersistentVolume, withoutFinalizer(volume, action.finalizer));
-  }
-}
-
-async function found<T extends KubeObject>(get: () => Promise<T>): Promise<T | undefined> {
-  try {
-    return await get();
-  } catch (error) {
-    if (hasReason(error, 'NotFound')) return undefined;
-    throw error;
   }
 }

@@ -19,7 +19,14 @@ import {
   writeSettings,
 } from './cgroup-files.ts';
 import { GroupTree } from './cgroup-tree.ts';
-import type { Cgroups, DiskTraffic, GroupDetails, GroupLimits, GroupUsage } from './control-groups.ts';
+import type {
+  Cgroups,
+  DiskTraffic,
+  Freezer,
+  GroupDetails,
+  GroupLimits,
+  GroupUsage,
+} from './control-groups.ts';
 
 const controllers = ['cpu', 'cpuacct', 'memory', 'pids', 'freezer'];
 
@@ -128,6 +135,12 @@ export class CgroupsV1 extends GroupTree implements Cgroups {
    */
   directory(path: string): string {
     return join(this.root, 'pids', path);
+  }
+
+  freezer(path: string): Freezer {
+    const file = join(this.root, 'freezer', path, 'freezer.state');
+    const isFrozen = (): boolean => ['FROZEN', ''].includes(readIfExists(file).trim());
+    return { file, frozen: 'FROZEN', thawed: 'THAWED', isFrozen };
   }
 
   killAll(path: string): Promise<void> {

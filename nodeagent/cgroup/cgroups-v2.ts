@@ -17,7 +17,14 @@ import {
   writeSettings,
 } from './cgroup-files.ts';
 import { GroupTree } from './cgroup-tree.ts';
-import type { Cgroups, DiskTraffic, GroupDetails, GroupLimits, GroupUsage } from './control-groups.ts';
+import type {
+  Cgroups,
+  DiskTraffic,
+  Freezer,
+  GroupDetails,
+  GroupLimits,
+  GroupUsage,
+} from './control-groups.ts';
 
 const controllers = ['cpu', 'memory', 'pids'];
 
@@ -121,6 +128,14 @@ export class CgroupsV2 extends GroupTree implements Cgroups {
 
   directory(path: string): string {
     return join(this.root, path);
+  }
+
+  freezer(path: string): Freezer {
+    const events = join(this.root, path, 'cgroup.events');
+    // An empty cgroup counts as frozen. A kernel before Linux 5.2 has no freezer, and never reports `frozen 1`.
+    const isFrozen = (): boolean =>
+      !/^populated 1$/m.test(readIfExists(events)) || /^frozen 1$/m.test(readIfExists(events));
+    return { file: join(this.root, path, 'cgroup.freeze'), frozen: '1', thawed: '0', isFrozen };
   }
 
   /**

@@ -55,6 +55,16 @@ export interface DiskTraffic {
   writtenBytes: number;
 }
 
+/** The control file that pauses and resumes all processes of a cgroup and its descendants. */
+export interface Freezer {
+  file: string;
+  /** The values to write to the file. */
+  frozen: string;
+  thawed: string;
+  /** Reports whether every process has stopped. That is also true of a cgroup that no longer exists. */
+  isFrozen(): boolean;
+}
+
 export interface Cgroups {
   readonly version: 1 | 2;
   /**
@@ -86,6 +96,7 @@ export interface Cgroups {
   /** Returns the cgroup's resource usage, or zeros if the cgroup does not exist. */
   usage(path: string): GroupUsage;
   details(path: string): GroupDetails;
+  freezer(path: string): Freezer;
   /**
    * Kills every process in the cgroup and its descendants. Resolves when none remain, and throws if some
    * cannot be killed.

@@ -26,6 +26,7 @@ import { logHook } from './logs.ts';
 import { mountPointsHook } from './mount-points.ts';
 import { namesHook } from './names.ts';
 import { networkHook } from './network.ts';
+import { pointInTimeHook } from './point-in-time.ts';
 import { portsHook } from './ports.ts';
 import { processHook } from './process.ts';
 import { sharedDirectoriesHook } from './shared-directories.ts';
@@ -55,6 +56,7 @@ export const startHooks: readonly StartHook[] = [
   cpusHook,
   logHook,
   volumesHook,
+  pointInTimeHook,
   sharedDirectoriesHook,
   fetchHook,
   namesHook,

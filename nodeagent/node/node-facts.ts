@@ -17,6 +17,7 @@ import type { ApiAccess } from '../volumes/api-access.ts';
 import type { ClaimDirectories } from '../volumes/claim-directories.ts';
 import type { FetchCaches } from '../volumes/fetch-caches.ts';
 import type { AllowedPath } from '../volumes/host-path.ts';
+import type { Views } from '../volumes/point-in-time/views.ts';
 import type { TaskCertificates } from '../volumes/task-certificates.ts';
 import type { VolumeMounts } from '../volumes/volume-mounts.ts';
 
@@ -52,6 +53,8 @@ export interface NodeFacts {
   claims?: ClaimDirectories;
   /** Mounts network volumes and others that are not a path on this node alone. Unset if `claims` is. */
   mounts?: VolumeMounts;
+  /** Makes point-in-time views of volumes for data tasks. Unset if the node does not use cgroups. */
+  views?: Views | undefined;
   /** The host paths that tasks may mount. Defaults to none. */
   allowedHostPaths?: readonly AllowedPath[];
   /** Whether hostPath volumes may also use paths outside `allowedHostPaths`. */

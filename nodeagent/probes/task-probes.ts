@@ -16,6 +16,8 @@ export interface TaskProbesOptions {
   /** Returns the address and network namespace in which the task listens. */
   place: () => TaskAddress;
   variablesOf: ContainerVariables;
+  /** Reports whether the agent has paused the task since the given time, to copy one of its volumes. */
+  wasFrozenSince?: (monotonicMs: number) => boolean;
   onChange: () => void;
   onFailure: (container: ContainerRecord, kind: ProbeKind, message: string) => void;
   onWarning: (container: ContainerRecord, kind: ProbeKind, message: string) => void;
@@ -30,6 +32,9 @@ export interface ProbeCount {
   result: ProbeResult;
   count: number;
 }
+
+/** The outcome of a probe of a paused task. It counts neither as a success nor as a failure. */
+const skipped = { isSuccess: false, isUnknown: true, message: '' } as const;
 
 export class TaskProbes {
   readonly #options: TaskProbesOptions;
@@ -82,8 +87,17 @@ export class TaskProbes {
       container,
       health: life.health ?? firstHealth(container),
       startedAtMs: life.startedAtMs,
-      attempt: (probe: Probe, signal) =>
-        runHandler(probe, target, { timeoutMs: probe.timeoutSeconds * 1000, clock, signal }),
+      attempt: async (probe: Probe, signal) => {
+        const startMs = clock.monotonicMs();
+        const isPaused = (): boolean => this.#options.wasFrozenSince?.(startMs) ?? false;
+        if (isPaused()) return skipped;
+        const outcome = await runHandler(probe, target, {
+          timeoutMs: probe.timeoutSeconds * 1000,
+          clock,
+          signal,
+        });
+        return !outcome.isSuccess && isPaused() ? skipped : outcome;
+      },
       onChange,
       onResult: (kind, result) => this.#count({ container: container.name, kind, result }),
       onFailure: (kind, message) => onFailure(record, kind, message),

@@ -66,6 +66,7 @@ export class RunningContainers {
       variablesOf,
       clock,
       logger,
+      wasFrozenSince: (monotonicMs) => node.views?.pauses.wasFrozenSince(record, monotonicMs) ?? false,
       onChange: wake,
       onFailure: ({ name }, kind, message) =>
         onEvent('Warning', 'Unhealthy', `${kind} probe of container ${name} failed: ${message}`),

@@ -300,6 +300,7 @@ export class TaskRunner {
     // Continue the cleanup even if one of the task's processes cannot be killed. In that case, keep the task
     // registered for fencing, which kills tasks with runPolicy AtMostOnce when the node's lease expires.
     const tried = group.catch(() => {});
+    await tried.then(() => node.views?.remove(this.record));
     await allDone([
       group.then(() => node.fence?.unlist(uid)),
       tried.then(() => node.networks?.remove(uid)),

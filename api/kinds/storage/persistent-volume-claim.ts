@@ -26,6 +26,7 @@ import {
   withDefault,
 } from '../shapes.ts';
 import { holderOf } from './claim-hold.ts';
+import { dataSourceCauses } from './data-source.ts';
 import { claimProtection } from './volume-names.ts';
 
 const modes = ['ReadWriteOnce', 'ReadOnlyMany', 'ReadWriteMany', 'ReadWriteOncePod'] as const;
@@ -67,12 +68,12 @@ export const claimSpecShape = closedObject(
     volumeName: optional(text('The PersistentVolume that the claim is bound to.')),
     dataSource: optional(
       opaqueObject(
-        'The source to populate the volume from. The local provisioner does not support this, so the claim stays Pending.',
+        'The object in this namespace whose data fills the new volume, as apiGroup, kind and name: a PersistentVolumeClaim, a VolumeSnapshot or a VolumeBackup. The claim is Pending until the copy is complete.',
       ),
     ),
     dataSourceRef: optional(
       opaqueObject(
-        'A reference to an object to populate the volume from, as a more general form of dataSource. The local provisioner does not support this.',
+        'A reference to an object to populate the volume from, as a more general form of dataSource.',
       ),
     ),
     volumeAttributesClassName: optional(
@@ -169,7 +170,11 @@ export const persistentVolumeClaimKind = defineKind<PersistentVolumeClaim>({
   ],
   strategy: {
     applyDefaults: ({ metadata }) => keepFinalizer(metadata, claimProtection),
-    validate: (claim, old) => [...claimSpecCauses(claim.spec, 'spec'), ...fixedCauses(claim, old)],
+    validate: (claim, old) => [
+      ...claimSpecCauses(claim.spec, 'spec'),
+      ...(old ? [] : dataSourceCauses(claim.spec, 'spec')),
+      ...fixedCauses(claim, old),
+    ],
   },
 });
 

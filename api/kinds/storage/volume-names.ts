@@ -32,6 +32,11 @@ export function selectedNodeOf({ metadata }: { metadata: ObjectMeta }): string |
   return metadata.annotations?.[selectedNodeAnnotation] || undefined;
 }
 
+/** Reports whether Gantry itself implements the provisioner. */
+export function isBuiltInProvisioner(provisioner = ''): boolean {
+  return provisioner.startsWith('gantry.dev/');
+}
+
 /**
  * Reports whether a program outside Gantry implements the provisioner. Names under `kubernetes.io/` are built
  * into Kubernetes, or mean that there is no provisioner.
@@ -148,13 +153,7 @@ export function volumeWithClaim({ metadata, spec: { claimRef }, status }: Placed
  * A new local volume is an empty directory on a node. Returns why such a volume cannot satisfy the
  * PersistentVolumeClaim, or undefined if it can.
  */
-export function unsupportedClaimReason({
-  spec,
-}: {
-  spec: { dataSource?: unknown; dataSourceRef?: unknown; volumeMode: string };
-}): string | undefined {
-  if ((spec.dataSource ?? spec.dataSourceRef) !== undefined)
-    return 'cannot be provisioned: it requests a data source, which local volumes do not support';
+export function unsupportedClaimReason({ spec }: { spec: { volumeMode: string } }): string | undefined {
   return spec.volumeMode === 'Block'
     ? 'requests a block device, which local volumes do not support'
     : undefined;

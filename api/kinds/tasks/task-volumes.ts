@@ -159,6 +159,11 @@ export const volumeShape = closedObject({
       {
         name: text("The name of a PersistentVolume that the task's node can mount."),
         readOnly: optional(flag('If true, the volume is read-only in all containers.')),
+        pointInTime: optional(
+          flag(
+            'If true, the task gets a read-only view of the files as they were at one moment. The agent briefly pauses the tasks that write to the volume. A volume that is not on the disk of one node has no such view, and the task sees its current files.',
+          ),
+        ),
       },
       {
         description:

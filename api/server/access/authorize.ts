@@ -104,6 +104,8 @@ const eventRule: Rule = { verbs: ['get', ...write], group: '', resources: ['even
 const controllerRules: readonly Rule[] = [
   { verbs: [...read, 'update', 'patch', 'delete', 'deletecollection'], group: '*', resources: ['*'] },
   { verbs: ['create'], group: 'gantry.dev', resources: ['jobs', 'tasks', 'tasks/eviction'] },
+  // Data tasks are created on the node that holds their volume (controllers/volumes/data-task.ts).
+  { verbs: ['create'], group: 'gantry.dev', resources: ['tasks/binding'], namespace: systemNamespace },
   { verbs: ['create'], group: 'apps', resources: ['controllerrevisions', 'replicasets'] },
   { verbs: ['create'], group: 'batch', resources: ['jobs'] },
   // Controllers may submit jobs to any queue. When a controller creates a job from another object, such as a

@@ -10,6 +10,7 @@
  */
 import { names } from '../../kinds/names.ts';
 import { holdProblem } from '../../kinds/storage/claim-hold.ts';
+import { dataSourceOf, isUnpopulated, populationProblem } from '../../kinds/storage/data-source.ts';
 import { bytesOf, localVolume } from '../../kinds/storage/local-volume.ts';
 import type { PersistentVolume } from '../../kinds/storage/persistent-volume.ts';
 import type { PersistentVolumeClaim } from '../../kinds/storage/persistent-volume-claim.ts';
@@ -167,6 +168,8 @@ export class ClaimPlan {
       const hold = holdProblem(claim);
       if (hold !== undefined) return `persistentvolumeclaim ${JSON.stringify(name)} ${hold}`;
       const known = this.#newVolumes.get(key) ?? bound;
+      if (known ? isUnpopulated(known) : dataSourceOf(claim))
+        return `persistentvolumeclaim ${JSON.stringify(name)} ${populationProblem(claim)}`;
       const volume = known ?? this.#make(claim, { node, space });
       const problem =
         typeof volume === 'string'

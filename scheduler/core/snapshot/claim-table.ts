@@ -9,12 +9,20 @@
 import type { PersistentVolume, PersistentVolumeClaim, StorageClass } from '../../../api/kinds/resources.ts';
 import { holdProblem } from '../../../api/kinds/storage/claim-hold.ts';
 import {
+  dataSourceOf,
+  isUnpopulated,
+  populatedCondition,
+  populationProblem,
+  waitsForConsumerReason,
+} from '../../../api/kinds/storage/data-source.ts';
+import {
   accessModeOf,
   isSingleNode,
   reachOf,
   type VolumeReach,
 } from '../../../api/kinds/storage/volume-access.ts';
 import {
+  isBuiltInProvisioner,
   isExternalProvisioner,
   isProvisioned,
   localProvisioner,
@@ -23,6 +31,7 @@ import {
   unsupportedClaimReason,
 } from '../../../api/kinds/storage/volume-names.ts';
 import type { NodeSelectorTerm } from '../../../api/kinds/tasks/task-affinity.ts';
+import { conditionOf } from '../../../api/meta/conditions.ts';
 import { keyOf } from '../../../api/meta/object-meta.ts';
 import { resourceAmounts } from '../../../api/meta/quantity.ts';
 
@@ -95,6 +104,7 @@ export class ClaimTable {
       return { problem: 'is ReadWriteOncePod and already in use by another task' };
     const volume = this.volumeOf(key);
     const storageClass = this.#classOf(claim);
+    if (this.#waitsForData(claim, volume)) return { problem: populationProblem(claim) };
     const isExternal = isExternalProvisioner(storageClass?.provisioner);
     const selected = spec.volumeName === undefined ? selectedNodeOf(claim) : undefined;
     // The API server binds a task only once the claim names its volume, which the volume controller does next.
@@ -130,14 +140,22 @@ export class ClaimTable {
     return this.#claims.get(key);
   }
 
-  /** Reports whether the claim still needs a volume from an external provisioner. */
+  /** Reports whether the claim still needs a volume that the API server does not create when it binds a task. */
   isProvisionedExternally(key: string): boolean {
     const claim = this.#claims.get(key);
     return (
       !!claim &&
       claim.spec.volumeName === undefined &&
-      isExternalProvisioner(this.#classOf(claim)?.provisioner)
+      (isExternalProvisioner(this.#classOf(claim)?.provisioner) || dataSourceOf(claim) !== undefined)
     );
+  }
+
+  /** Reports whether the claim has yet to be filled from its data source, and needs no choice of a node for that. */
+  #waitsForData(claim: PersistentVolumeClaim, volume: PersistentVolume | undefined): boolean {
+    if (volume) return isUnpopulated(volume);
+    if (!dataSourceOf(claim) || !isBuiltInProvisioner(this.#classOf(claim)?.provisioner)) return false;
+    const { reason } = conditionOf(claim.status.conditions, populatedCondition) ?? {};
+    return reason !== waitsForConsumerReason || selectedNodeOf(claim) !== undefined;
   }
 
   #classOf({ spec }: PersistentVolumeClaim): StorageClass | undefined {

@@ -1,0 +1,76 @@
+/**
+ * The data source of a PersistentVolumeClaim, and the marks that keep tasks away from its volume until a data
+ * task has filled it. The API server, the scheduler and controllers/volumes/populate share these. Pure functions.
+ */
+import type { Cause } from '../../meta/api-error.ts';
+import { type Condition, conditionOf } from '../../meta/conditions.ts';
+import { dnsSubdomainError } from '../../meta/names.ts';
+import type { ObjectMeta } from '../../meta/object-meta.ts';
+
+/**
+ * The annotation on a PersistentVolume that does not hold its source's data yet. It is on the volume from its
+ * creation, where tenants cannot remove it. No claim is bound to such a volume, and no task mounts its claim.
+ */
+export const unpopulatedAnnotation = 'gantry.dev/unpopulated';
+/** Set to "true" on a claim with a data source to have it filled without waiting for its first task. */
+export const populateNowAnnotation = 'gantry.dev/populate-now';
+/** The condition on a claim that reports whether its volume holds the data of its source. */
+export const populatedCondition = 'Populated';
+/** The reason of that condition while the source is usable, and a scheduler has yet to choose the node. */
+export const waitsForConsumerReason = 'WaitForFirstConsumer';
+
+interface SourceFields {
+  dataSource?: Record<string, unknown>;
+  dataSourceRef?: Record<string, unknown>;
+}
+
+export interface SourceReference {
+  /** The API group, or '' for the core group. */
+  apiGroup: string;
+  kind: string;
+  name: string;
+  /** The namespace, or '' if the reference names none. */
+  namespace: string;
+}
+
+export function dataSourceOf({ spec }: { spec: SourceFields }): SourceReference | undefined {
+  const source = spec.dataSourceRef ?? spec.dataSource;
+  return source && referenceOf(source);
+}
+
+function referenceOf(source: Record<string, unknown>): SourceReference {
+  const text = (field: string): string => (typeof source[field] === 'string' ? source[field] : '');
+  return { apiGroup: text('apiGroup'), kind: text('kind'), name: text('name'), namespace: text('namespace') };
+}
+
+/** Validates the data source of a new claim. `path` is the field path of the claim's spec. */
+export function dataSourceCauses(spec: SourceFields, path: string): Cause[] {
+  const causes: Cause[] = [];
+  const targets = new Set<string>();
+  for (const field of ['dataSource', 'dataSourceRef'] as const) {
+    const source = spec[field];
+    if (!source) continue;
+    const { apiGroup, kind, name } = referenceOf(source);
+    targets.add(`${apiGroup}/${kind}/${name}`);
+    if (kind === '')
+      causes.push({
+        field: `${path}.${field}.kind`,
+        message: 'Required value',
+        reason: 'FieldValueRequired',
+      });
+    const problem = name === '' ? 'Required value' : dnsSubdomainError(name);
+    if (problem !== undefined) causes.push({ field: `${path}.${field}.name`, message: problem });
+  }
+  if (targets.size > 1) causes.push({ field: `${path}.dataSource`, message: 'must match dataSourceRef' });
+  return causes;
+}
+
+export function isUnpopulated({ metadata }: { metadata: ObjectMeta }): boolean {
+  return metadata.annotations?.[unpopulatedAnnotation] !== undefined;
+}
+
+/** Returns why tasks cannot use a claim whose volume is not filled yet, as a phrase that follows its name. */
+export function populationProblem({ status }: { status: { conditions?: Condition[] } }): string {
+  const { message } = conditionOf(status.conditions, populatedCondition) ?? {};
+  return `is waiting for the data of its source${message ? `: ${message}` : ''}`;
+}

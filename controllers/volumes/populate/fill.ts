@@ -1,0 +1,165 @@
+/**
+ * Fills a new PersistentVolume from a source by running a data task, and repeats the task until it succeeds.
+ * Claims with a data source and local snapshots both use this.
+ *
+ * Invariant: a data task starts only on a volume that is marked as unpopulated, and the mark is removed only
+ * after a data task has copied and synced everything.
+ */
+import { systemNamespace } from '../../../api/kinds/names.ts';
+import { PersistentVolume, Task } from '../../../api/kinds/resources.ts';
+import { isUnpopulated, unpopulatedAnnotation } from '../../../api/kinds/storage/data-source.ts';
+import { dataTaskLabel, volumeProtection } from '../../../api/kinds/storage/volume-names.ts';
+import { hasReason } from '../../../api/meta/api-error.ts';
+import { controller, type ReconcileContext } from '../../../client/controller.ts';
+import { messageOf } from '../../../lib/errors.ts';
+import { found } from '../../found.ts';
+import { ignoringChanges } from '../../ignoring-changes.ts';
+import { dataTask, fillPurpose, volumesMountedBy } from '../data-task.ts';
+import { chooseNode } from './node-choice.ts';
+import { isProblem, type SourceData, type SourceProblem, targetPath } from './source.ts';
+
+export interface FillState extends SourceProblem {
+  /** Whether the user may have to do something. */
+  isWarning?: boolean;
+  requeueAfterMs?: number;
+}
+
+/** How long a failed data task is kept, with its logs, before the next attempt. */
+const retryMs = 30_000;
+
+/** Creates a volume that no task can use until it is filled. Returns why its node has no room for it, if so. */
+export async function createUnpopulated(
+  volume: PersistentVolume,
+  { client }: ReconcileContext,
+): Promise<string | undefined> {
+  const annotations = { ...volume.metadata.annotations, [unpopulatedAnnotation]: 'true' };
+  try {
+    await client.create(PersistentVolume, { ...volume, metadata: { ...volume.metadata, annotations } });
+  } catch (error) {
+    if (hasReason(error, 'Conflict', 'NotFound')) return messageOf(error);
+    if (!hasReason(error, 'AlreadyExists')) throw error;
+  }
+  return undefined;
+}
+
+const taskNameOf = ({ metadata }: PersistentVolume): string => `populate-${metadata.uid}`;
+
+export function fillTaskOf(
+  volume: PersistentVolume,
+  { cache }: Pick<ReconcileContext, 'cache'>,
+): Task | undefined {
+  return cache(Task).get(`${systemNamespace}/${taskNameOf(volume)}`);
+}
+
+/** Returns the name of the volume that a task fills, or undefined for any other task. */
+export function filledVolumeOf({ metadata, spec }: Task): string | undefined {
+  if (metadata.namespace !== systemNamespace || metadata.labels?.[dataTaskLabel] !== fillPurpose)
+    return undefined;
+  const mount = spec.containers[0]?.volumeMounts?.find(({ mountPath }) => mountPath === targetPath);
+  return spec.volumes?.find(({ name }) => name === mount?.name)?.persistentVolume?.name;
+}
+
+/** Takes the next step in filling an unpopulated volume, and returns the state to show to the user. */
+export async function fillVolume(
+  volume: PersistentVolume,
+  source: SourceData | SourceProblem,
+  context: ReconcileContext,
+): Promise<FillState> {
+  const { client, clock } = context;
+  const task = fillTaskOf(volume, context);
+  if (!task) return isProblem(source) ? { ...source, isWarning: true } : startTask(volume, source, context);
+  const { spec, status } = task;
+  const { waiting, terminated } = status.containerStatuses?.[0]?.state ?? {};
+  if (status.phase === 'Succeeded') {
+    if (await areVolumesIntact(task, context)) {
+      const metadata = { uid: volume.metadata.uid, annotations: { [unpopulatedAnnotation]: null } };
+      await client.patch(
+        PersistentVolume,
+        { name: volume.metadata.name },
+        { type: 'merge', body: { metadata } },
+      );
+    } else await deleteTask(task, context);
+  } else if (status.phase === 'Failed') {
+    const cause = (terminated?.message || status.message || `exit code ${terminated?.exitCode}`)
+      .trim()
+      .slice(-600);
+    const message = `the copy on node ${spec.nodeName} failed and will be repeated: ${cause}`;
+    const failed = { reason: 'CopyFailed', message, isWarning: true };
+    const waitMs =
+      Date.parse(status.finishTime ?? task.metadata.creationTimestamp ?? '') + retryMs - clock.now();
+    if (waitMs > 0) return { ...failed, requeueAfterMs: waitMs };
+    await deleteTask(task, context);
+    return failed;
+  } else if (status.phase === 'Unknown') {
+    return { reason: 'CopyWaiting', message: `node ${spec.nodeName} is unreachable`, isWarning: true };
+  } else if (waiting?.message && waiting.reason !== 'ContainerCreating') {
+    const message = `the copy on node ${spec.nodeName} cannot start yet: ${waiting.message}`;
+    return { reason: 'CopyWaiting', message, isWarning: true };
+  }
+  return copying(spec.nodeName);
+}
+
+const copying = (node = ''): FillState => ({
+  reason: 'Copying',
+  message: `copying the data on node ${node}`,
+});
+
+async function startTask(
+  volume: PersistentVolume,
+  source: SourceData,
+  context: ReconcileContext,
+): Promise<FillState> {
+  const { client } = context;
+  const node = chooseNode({ only: source.node, volume }, context);
+  if (node === undefined) {
+    const where =
+      source.node === undefined ? 'no ready node can' : `the source is on node ${source.node}, which cannot`;
+    const message = `${where} mount the new volume ${volume.metadata.name}`;
+    return { reason: 'CopyWaiting', message, isWarning: true, requeueAfterMs: retryMs };
+  }
+  // The task empties the volume. A stale cache must not start it on a volume that is already in use.
+  const live = await client.get(PersistentVolume, { name: volume.metadata.name });
+  if (!isUnpopulated(live) || live.metadata.uid !== volume.metadata.uid) return copying(node);
+  const name = taskNameOf(volume);
+  if (await found(() => client.get(Task, { namespace: systemNamespace, name }))) return copying(node);
+  const work = await source.work({ name, node }, context);
+  const script = `find ${targetPath} -mindepth 1 -delete\n(\n${work.script}\n)\nsync -f ${targetPath}`;
+  const mounts = { ...work.mounts, [targetPath]: { persistentVolume: { name: volume.metadata.name } } };
+  await client.create(Task, dataTask({ ...work, name, node, purpose: fillPurpose, script, mounts }));
+  return copying(node);
+}
+
+/**
+ * Reports whether the task's volumes still have their data. The deletion of a source may have begun just before
+ * the task was created, in which case the task has copied only a part of it.
+ */
+async function areVolumesIntact(task: Task, { client }: ReconcileContext): Promise<boolean> {
+  for (const name of volumesMountedBy(task)) {
+    const volume = await found(() => client.get(PersistentVolume, { name }));
+    if (!volume?.metadata.finalizers?.includes(volumeProtection)) return false;
+  }
+  return true;
+}
+
+async function deleteTask({ metadata }: Task, { client }: ReconcileContext): Promise<void> {
+  const { name, uid = '', deletionTimestamp } = metadata;
+  if (deletionTimestamp !== undefined) return;
+  await ignoringChanges(() =>
+    client.delete(Task, { namespace: systemNamespace, name }, { preconditions: { uid } }),
+  );
+}
+
+/** Deletes a data task once its volume is filled, or is no longer wanted. */
+export const fillTaskController = controller(Task)
+  .when(({ object }) => filledVolumeOf(object) !== undefined)
+  .watches(PersistentVolume, (volume) => [`${systemNamespace}/${taskNameOf(volume)}`])
+  .options({ name: 'populate-tasks' })
+  .reconcile(async (task, context) => {
+    const name = filledVolumeOf(task);
+    if (name === undefined) return;
+    const volume =
+      context.cache(PersistentVolume).get(name) ??
+      (await found(() => context.client.get(PersistentVolume, { name })));
+    if (!volume || !isUnpopulated(volume) || volume.status.phase === 'Released')
+      await deleteTask(task, context);
+  });

@@ -1,0 +1,78 @@
+/**
+ * Makes the point-in-time copy of one volume: a reflink copy inside the volume's image if it has one with enough
+ * free space, and otherwise a full copy on the node's disk.
+ *
+ * Invariant: a view gets its final name only when it is complete.
+ */
+import { existsSync } from 'node:fs';
+import { mkdir, rename } from 'node:fs/promises';
+import { join, relative } from 'node:path';
+import { formatMebibytes } from '../../../api/meta/quantity.ts';
+import { diskUsage } from '../../stats/disk-usage.ts';
+import { removeFiles } from '../task-directory.ts';
+import { runConfined } from './confined-script.ts';
+import { type CopyMethod, reflinkCopy, twoPassCopy } from './copy-methods.ts';
+import { imageRootOf, spaceOf, viewsIn } from './view-places.ts';
+import { fitsInVolume, spareBytes } from './view-space.ts';
+
+export interface ViewOrder {
+  rootDirectory: string;
+  /** The directory that holds the volume's files. */
+  source: string;
+  uid: string;
+  /** The name of the view among those of its task. */
+  name: string;
+  /** Runs the last step of the copy while no task can write to the volume. */
+  paused: (work: (signal: AbortSignal) => Promise<void>) => Promise<void>;
+  signal: AbortSignal;
+}
+
+/** Returns the directory of the view's files. If an earlier agent process has made the view, returns that one. */
+export async function makeView(order: ViewOrder): Promise<string> {
+  const { rootDirectory, source, uid, name, signal } = order;
+  const viewAt = (place: string): string => join(viewsIn(place), uid, name);
+  const image = await imageRootOf(source);
+  const made = [rootDirectory, image].find((place) => place && existsSync(viewAt(place)));
+  if (made) return join(viewAt(made), 'data');
+  if (image && fitsInVolume(await spaceOf(image))) {
+    const view = viewAt(image);
+    const method = reflinkCopy('data', relative(image, join(partOf(view), 'data')));
+    // A volume with very many files takes too long to reflink in one pause. Two passes may still succeed.
+    const done = await copy(order, { view, method, work: image }).catch(() => signal.throwIfAborted());
+    if (done) return done;
+  }
+  const [needed = 0] = [...(await diskUsage([`${source}/`], signal)).values()].map(
+    ({ usedBytes }) => usedBytes,
+  );
+  const spare = spareBytes(await spaceOf(rootDirectory));
+  if (needed > spare)
+    throw new Error(
+      `it needs ${formatMebibytes(needed)} of the node's disk, which can spare only ${formatMebibytes(spare)}`,
+    );
+  const view = viewAt(rootDirectory);
+  return copy(order, { view, method: twoPassCopy, work: partOf(view) });
+}
+
+const partOf = (view: string): string => `${view}.part`;
+
+async function copy(
+  { source, paused, signal }: ViewOrder,
+  { view, method, work }: { view: string; method: CopyMethod; work: string },
+): Promise<string> {
+  const part = partOf(view);
+  const root = join(part, 'root');
+  await removeFiles(part);
+  try {
+    // The copy may hold a tenant's setuid programs and device files, which users of the node must not reach.
+    await mkdir(root, { recursive: true, mode: 0o700 });
+    await runConfined(method.live, { root, source, work, signal });
+    await paused((thawed) =>
+      runConfined(method.paused, { root, source, work, signal: AbortSignal.any([signal, thawed]) }),
+    );
+  } catch (error) {
+    await removeFiles(part);
+    throw error;
+  }
+  await rename(part, view);
+  return join(view, 'data');
+}

@@ -1,0 +1,44 @@
+/**
+ * The directories that hold point-in-time views on a node.
+ *
+ *   <root>/views/<task uid>/<view>/data                                  a full copy
+ *   <root>/persistent/<volume>.image/mount/views/<task uid>/<view>/data  a reflink copy inside a volume's image
+ */
+import { readdir, realpath, statfs } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { persistentDirectoryIn } from '../stored-volumes.ts';
+import type { Space } from './view-space.ts';
+
+const imageSuffix = '.image';
+
+export const viewsIn = (directory: string): string => join(directory, 'views');
+
+/** Returns the root of the image's file system if `source` is the data of a volume that has an image. */
+export async function imageRootOf(source: string): Promise<string | undefined> {
+  const real = await realpath(source);
+  return real.endsWith(`${imageSuffix}/mount/data`) ? dirname(real) : undefined;
+}
+
+export interface StoredViews {
+  /** The UID of the task that the views belong to. */
+  uid: string;
+  directory: string;
+  isInImage: boolean;
+}
+
+export async function storedViews(rootDirectory: string): Promise<StoredViews[]> {
+  const persistent = persistentDirectoryIn(rootDirectory);
+  const images = (await namesIn(persistent)).filter((name) => name.endsWith(imageSuffix));
+  const stored: StoredViews[] = [];
+  for (const place of [rootDirectory, ...images.map((name) => join(persistent, name, 'mount'))])
+    for (const uid of await namesIn(viewsIn(place)))
+      stored.push({ uid, directory: join(viewsIn(place), uid), isInImage: place !== rootDirectory });
+  return stored;
+}
+
+export async function spaceOf(path: string): Promise<Space> {
+  const { bsize, blocks, bavail } = await statfs(path);
+  return { sizeBytes: blocks * bsize, freeBytes: bavail * bsize };
+}
+
+const namesIn = (directory: string): Promise<string[]> => readdir(directory).catch(() => []);

@@ -1,0 +1,102 @@
+/**
+ * Stops all writes to one volume of this node for a moment. It freezes the tasks that may write to the volume, and
+ * keeps further containers of such tasks from starting. One volume is paused at a time, because a task may write
+ * to several.
+ */
+import type { PersistentVolume } from '../../../api/kinds/resources.ts';
+import { pathOfVolume } from '../../../api/kinds/storage/volume-names.ts';
+import { type Clock, sleep } from '../../../lib/clock.ts';
+import type { Freezer } from '../../cgroup/control-groups.ts';
+import { liveCid, type TaskRecord } from '../../task/task-record.ts';
+import { thaw, whileFrozen } from './freezer.ts';
+
+export interface WriterPausesOptions {
+  records: () => readonly TaskRecord[];
+  freezerOf: (record: TaskRecord) => Freezer;
+  clock: Clock;
+}
+
+export const maxPauseSeconds = 10;
+const startPollMs = 50;
+const startPolls = 100;
+
+export class WriterPauses {
+  readonly #options: WriterPausesOptions;
+  #queue: Promise<unknown> = Promise.resolve();
+  #paused: PersistentVolume | undefined;
+  /** When each task was last frozen, on the monotonic clock. The time is infinite while the task is frozen. */
+  readonly #frozenUntilMs = new WeakMap<TaskRecord, number>();
+
+  constructor(options: WriterPausesOptions) {
+    this.#options = options;
+  }
+
+  /** Reports whether the task's containers must not start now. */
+  holdsBack(record: TaskRecord): boolean {
+    return this.#paused !== undefined && writesTo(record, this.#paused);
+  }
+
+  wasFrozenSince(record: TaskRecord, monotonicMs: number): boolean {
+    return (this.#frozenUntilMs.get(record) ?? Number.NEGATIVE_INFINITY) >= monotonicMs;
+  }
+
+  /** Thaws the tasks that an earlier agent process left frozen, because it was killed with all its children. */
+  async thawAll(): Promise<void> {
+    const { records, freezerOf } = this.#options;
+    await this.#inTurn(() => thaw(records().map(freezerOf)));
+  }
+
+  /** Runs `work` while nothing writes to the volume. Throws if that could not be ensured until its end. */
+  run(volume: PersistentVolume, work: (thawed: AbortSignal) => Promise<void>): Promise<void> {
+    return this.#inTurn(async () => {
+      this.#paused = volume;
+      await this.#freeze(volume, work).finally(() => {
+        this.#paused = undefined;
+      });
+    });
+  }
+
+  async #freeze(volume: PersistentVolume, work: (thawed: AbortSignal) => Promise<void>): Promise<void> {
+    const { records, freezerOf, clock } = this.#options;
+    const writers = (): TaskRecord[] => records().filter((record) => writesTo(record, volume));
+    // A container runtime fails to create a container in a frozen cgroup.
+    for (let polls = 0; writers().some(isStarting); polls++) {
+      if (polls === startPolls) throw new Error('a task that writes to the volume is still starting');
+      await sleep(clock, startPollMs);
+    }
+    const starts = new Map(writers().map((record) => [record.uid, startsOf(record)]));
+    const running = writers().filter(({ containers }) => containers.some(liveCid));
+    for (const record of running) this.#frozenUntilMs.set(record, Number.POSITIVE_INFINITY);
+    await whileFrozen({ freezers: running.map(freezerOf), maxSeconds: maxPauseSeconds, clock }, work).finally(
+      () => {
+        for (const record of running) this.#frozenUntilMs.set(record, clock.monotonicMs());
+      },
+    );
+    // A start that had passed `holdsBack` just before the pause can still have gone ahead.
+    if (writers().some((record) => startsOf(record) > (starts.get(record.uid) ?? 0)))
+      throw new Error('a task that writes to the volume started during the copy');
+  }
+
+  #inTurn(work: () => Promise<void>): Promise<void> {
+    const done = this.#queue.then(work);
+    this.#queue = done.catch(() => {});
+    return done;
+  }
+}
+
+const isStarting = ({ containers }: TaskRecord): boolean =>
+  containers.some(({ life }) => life.state === 'starting');
+
+const startsOf = ({ containers }: TaskRecord): number =>
+  containers.reduce((sum, { starts }) => sum + starts, 0);
+
+function writesTo({ task: { metadata, spec } }: TaskRecord, volume: PersistentVolume): boolean {
+  const { claimRef } = volume.spec;
+  const path = pathOfVolume(volume);
+  return (spec.volumes ?? []).some(({ persistentVolumeClaim: claim, persistentVolume: direct }) => {
+    if (direct) return direct.name === volume.metadata.name && !direct.readOnly && !direct.pointInTime;
+    if (!claim || claim.readOnly) return false;
+    const isSamePath = path !== undefined && spec.claimPaths?.[claim.claimName] === path;
+    return isSamePath || (claimRef?.namespace === metadata.namespace && claimRef?.name === claim.claimName);
+  });
+}
