@@ -61,6 +61,7 @@ for set in "$@"; do
       need xz xz-utils
       need haproxy haproxy haproxy
       need rsync rsync
+      need mkfs.xfs xfsprogs
       ;;
     # containerd.service stays as the package sets it up: it takes no port, and Docker depends on it.
     cri) need containerd containerd ;;

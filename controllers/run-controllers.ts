@@ -60,6 +60,7 @@ import { verticalAutoscalerController } from './vertical-autoscaler/reconcile.ts
 import { fillTaskController } from './volumes/populate/fill.ts';
 import { populateController } from './volumes/populate/reconcile.ts';
 import { claimController, volumeController } from './volumes/reconcile.ts';
+import { claimSizeController } from './volumes/size/reconcile.ts';
 import { workflowController } from './workflow/reconcile.ts';
 
 const garbageCollectorName = 'garbage-collector';
@@ -102,6 +103,7 @@ const controllers = (
   certificateSigner(signing),
   taintEvictionController(),
   claimController,
+  claimSizeController,
   volumeController,
   populateController(),
   fillTaskController,

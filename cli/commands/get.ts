@@ -7,6 +7,7 @@ import { fetchObjects } from '../../operations/objects/object-source.ts';
 import { shownType } from '../../operations/objects/resource-names.ts';
 import { fetchTable, type Query, type Table } from '../../operations/objects/table-source.ts';
 import { parseTargets, type Target } from '../../operations/objects/target.ts';
+import { claimArguments, volumeTable } from '../../operations/volumes/volume-table.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
 import { exitCodes, reportFailure } from '../output/failure.ts';
 import { type GetOptions, viewOptions } from '../output/get-options.ts';
@@ -19,15 +20,17 @@ export const get: CommandFunction<GetOptions> = async (context, args, given) => 
   const format = parseOutputFormat(given.output);
   const session = await context.session();
   const options = await atRevision(given, session, context);
-  const targets = await parseTargets(args, session.discovery);
+  const claims = await claimArguments(args, session.discovery);
+  const targets = await parseTargets(claims ?? args, session.discovery);
   checkSelectors(targets, options);
   if (options.watch || options.watchOnly) {
     if (options.at !== undefined) throw new UsageError('--at cannot be combined with -w');
+    if (claims) throw new UsageError("volumes cannot be watched; use 'gantry get pvc -o wide -w'");
     const { watchObjects } = await import('./get-watch.ts');
     return watchObjects(context, session, { query: onlyQuery(targets, session, options), format, options });
   }
   return format.type === 'table'
-    ? getTables({ context, session, targets, options, wide: format.wide })
+    ? getTables({ context, session, targets, options, wide: format.wide, showsVolumes: claims !== undefined })
     : getObjects({ context, session, targets, options, format });
 };
 
@@ -83,13 +86,13 @@ function onlyQuery(targets: readonly Target[], session: Session, options: GetOpt
   return queries[0]!;
 }
 
-async function getTables(call: GetCall & { wide: boolean }): Promise<number> {
-  const { context, session, targets, options } = call;
+async function getTables(call: GetCall & { wide: boolean; showsVolumes: boolean }): Promise<number> {
+  const { context, session, targets, options, showsVolumes } = call;
   const failures: unknown[] = [];
   const tables: { target: Target; table: Table }[] = [];
   for (const target of targets) {
     const parts = await settled(queriesOf(target, session, tableOptions(options)), failures, (query) =>
-      fetchTable(session, { ...query, wholeObjects: options.sortBy !== undefined }),
+      fetchTable(session, { ...query, wholeObjects: showsVolumes || options.sortBy !== undefined }),
     );
     const [first] = parts;
     const rows = parts.flatMap((part) => part.rows);
@@ -97,7 +100,8 @@ async function getTables(call: GetCall & { wide: boolean }): Promise<number> {
   }
   for (const [index, { target, table }] of tables.entries()) {
     if (index > 0) context.io.out('\n');
-    printTable(call, table, targets.length > 1 ? `${shownType(target.resource)}/` : '');
+    const shown = showsVolumes ? volumeTable(table, context.clock.now()) : table;
+    printTable(call, shown, targets.length > 1 ? `${shownType(target.resource)}/` : '');
   }
   if (tables.length === 0 && failures.length === 0) await printNoResourcesFound(call);
   return reported(failures, call);

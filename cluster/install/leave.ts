@@ -24,7 +24,7 @@ import {
   storedVolumes,
   volumeLines,
 } from '../../nodeagent/volumes/stored-volumes.ts';
-import { removeFiles } from '../../nodeagent/volumes/task-directory.ts';
+import { removeFiles, removeTaskDirectory } from '../../nodeagent/volumes/task-directory.ts';
 import { outboundFile } from '../host/outbound-settings.ts';
 import { signal } from '../host/process-identity.ts';
 import { Steps } from '../steps.ts';
@@ -44,6 +44,8 @@ const pollMs = 200;
  * writing to their volumes. If there is no volume data to keep, containers are killed immediately instead.
  */
 const containerGraceMs = 5000;
+const readingImages =
+  "To read an image, run 'mount -o loop,ro IMAGE /mnt'; the files are then in /mnt/data.\n";
 const ownKubeconfig = /^(admin|controllers|scheduler|node)\.kubeconfig(\.\w+\.tmp)?$/;
 
 export interface LeaveFlags extends DirectoryFlags {
@@ -72,7 +74,7 @@ export async function leaveCluster(flags: LeaveFlags, context: MachineContext): 
   if (!machine) {
     output.out(`this machine is not part of a cluster: ${home.recordFile} does not exist\n`);
     if (volumes.length > 0 && flags.deleteVolumes) {
-      for (const directory of volumeDirectories(home)) await removeFiles(directory);
+      for (const directory of volumeDirectories(home)) await removeTaskDirectory(directory);
       for (const directory of [home.nodeRoot, home.data]) await rmdir(directory).catch(() => undefined);
       output.out(`The data of these volumes was deleted:\n${volumeLines(volumes)}`);
     }
@@ -125,7 +127,7 @@ export async function leaveCluster(flags: LeaveFlags, context: MachineContext): 
   });
   if (kept.length > 0)
     output.out(
-      `The data of these volumes was kept:\n${volumeLines(kept)}To use it again, join this machine to the same cluster with --node-name ${machine.name}.\nTo delete it, run this command again with --delete-volumes.\n`,
+      `The data of these volumes was kept:\n${volumeLines(kept)}To use it again, join this machine to the same cluster with --node-name ${machine.name}.\n${kept.some(({ image }) => image) ? readingImages : ''}To delete it, run this command again with --delete-volumes.\n`,
     );
   return 0;
 }

@@ -5,16 +5,27 @@
  *   $GANTRY_HOME/<name>.volumes/<time>/<volume>/       the data
  *   $GANTRY_HOME/<name>.volumes/<time>/<volume>.json   a manifest that binds it to a claim of the original name
  *
+ * The files of a volume with a hard size limit are copied out of its image, so that they need no mount.
+ *
  * Invariant: if `gantry down` is interrupted and run again, it moves the data to the same `<time>` directory.
  */
 
-import { mkdir, readdir, stat, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { mkdir, readdir, rename, rm, rmdir, stat, writeFile } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
 import { defaultNamespace } from '../../api/kinds/names.ts';
 import { affinityTo, localClassName } from '../../api/kinds/storage/volume-names.ts';
 import { compactTimestamp } from '../../api/meta/object-meta.ts';
-import { runCommand } from '../../nodeagent/command.ts';
+import { messageOf } from '../../lib/errors.ts';
+import { runCommand, tryCommand } from '../../nodeagent/command.ts';
 import { type StoredVolume, storedVolumes, volumeLines } from '../../nodeagent/volumes/stored-volumes.ts';
+import { removeFiles, unmountBelow } from '../../nodeagent/volumes/task-directory.ts';
+import {
+  dataOfImage,
+  imageDirectoryOf,
+  mountImage,
+  mountOfImage,
+  removeImage,
+} from '../../nodeagent/volumes/volume-image.ts';
 import { clusterNameFlag } from '../cluster-names.ts';
 import { type ClusterHome, type ClusterRecord, ownNodes } from './cluster-home.ts';
 
@@ -48,7 +59,8 @@ export async function keepVolumes(home: ClusterHome, record: ClusterRecord): Pro
   await mkdir(directory, { recursive: true, mode: 0o711 });
   const own = ownNodes(record).map(({ name }) => name);
   const kept: NodeVolume[] = [];
-  for (const volume of volumes) {
+  for (const { image, ...volume } of volumes) {
+    if (image !== undefined && (await isImageEmpty(volume.path))) continue;
     // If a volume's node was provisioned by a node pool, that node will not exist when the cluster is
     // recreated. Assign the volume to the first node that `gantry up` creates instead. This works because
     // every local node can access the volume's directory.
@@ -57,14 +69,53 @@ export async function keepVolumes(home: ClusterHome, record: ClusterRecord): Pro
     const manifest = manifestOf(moved);
     if (manifest) await writeFile(`${moved.path}.json`, `${JSON.stringify(manifest, null, 2)}\n`);
     // Use mv because, unlike rename(2), it works across file systems and preserves owners and modes.
-    await runCommand('mv', ['-T', volume.path, moved.path]);
+    if (image === undefined) await runCommand('mv', ['-T', volume.path, moved.path]);
+    else await copyOutOfImage(volume.path, moved.path);
     kept.push(moved);
+  }
+  if (kept.length === 0) {
+    for (const empty of [directory, dirname(directory)]) await rmdir(empty).catch(() => undefined);
+    return '';
   }
   const up = `gantry up${clusterNameFlag(home.name)} --agent-flag allow-host-path=${directory}:rw`;
   const again = kept.some(({ spec }) => spec?.claimRef)
     ? `To use the data again, run this before you apply your workloads:\n  ${up} -f ${directory}\n`
     : `To use the data again, run this command, then mount the data as a hostPath volume:\n  ${up}\n`;
   return `The data of these volumes was kept:\n${volumeLines(kept)}${again}To delete it:\n  rm -r ${directory}\n`;
+}
+
+/** Mounts an image while `read` runs. Any failure stops `gantry down` before it has deleted the image. */
+async function withImage<T>(path: string, read: (data: string) => Promise<T>): Promise<T> {
+  try {
+    await mountImage(path);
+    return await read(dataOfImage(path));
+  } catch (error) {
+    throw new Error(
+      `cannot keep the data of ${path}: ${messageOf(error)}; the volume is unchanged, so fix the cause and run 'gantry down' again, or pass --keep-data or --delete-volumes`,
+    );
+  } finally {
+    await unmountBelow(imageDirectoryOf(path));
+  }
+}
+
+function isImageEmpty(path: string): Promise<boolean> {
+  return withImage(path, async (data) => (await readdir(data)).length === 0);
+}
+
+/** The copy gets its name only when it is complete and on the disk. The image is deleted after that. */
+async function copyOutOfImage(path: string, target: string): Promise<void> {
+  const [unfinished, unhurried] = [`${target}.unfinished`, { timeoutMs: 0 }];
+  await withImage(path, async (data) => {
+    if (await stat(target).catch(() => undefined)) return;
+    await removeFiles(unfinished);
+    // Return the image's unused blocks to the disk, to make room for the copy.
+    await tryCommand('fstrim', [mountOfImage(path)], unhurried);
+    await runCommand('cp', ['--archive', '-T', data, unfinished], unhurried);
+    await runCommand('sync', ['--file-system', unfinished], unhurried);
+    await rename(unfinished, target);
+  });
+  await removeImage(path);
+  await rm(path, { force: true });
 }
 
 /**

@@ -1,6 +1,7 @@
 /** Evaluates the health of a job from its conditions and its tasks. Pure functions. */
 import { isFinished, progressSeconds } from '../../api/kinds/jobs/job-state.ts';
-import type { Job, Task } from '../../api/kinds/resources.ts';
+import type { Job, PersistentVolumeClaim, Task } from '../../api/kinds/resources.ts';
+import { almostFullCondition } from '../../api/kinds/storage/volume-size.ts';
 import { whyNotRunning } from '../../api/kinds/tasks/task-phase.ts';
 import { conditionOf, isConditionTrue } from '../../api/meta/conditions.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
@@ -8,13 +9,15 @@ import { type ActiveAlert, NextDeadline, type ObjectHealth } from './health.ts';
 
 export interface JobHealthInput {
   tasks: readonly Task[];
+  /** The PersistentVolumeClaims that the tasks mount. */
+  claims?: readonly PersistentVolumeClaim[];
   lateAfterSeconds?: number | undefined;
   nowMs: number;
 }
 
 export function evaluateJobHealth(
   job: Job,
-  { tasks, lateAfterSeconds, nowMs }: JobHealthInput,
+  { tasks, claims = [], lateAfterSeconds, nowMs }: JobHealthInput,
 ): ObjectHealth {
   const next = new NextDeadline(nowMs);
   const { spec, status } = job;
@@ -28,7 +31,22 @@ export function evaluateJobHealth(
         ...late(job, lateAfterSeconds, next),
       ];
   const isServing = spec.type === 'Batch' || isConditionTrue(status.conditions, 'Available');
-  return { activeAlerts, isHealthy: activeAlerts.length === 0 && isServing, changesAtMs: next.ms };
+  return {
+    // A volume that is almost full does not keep the job's other alerts from recovering.
+    activeAlerts: [...activeAlerts, ...(isFinished(job) ? [] : almostFull(claims))],
+    isHealthy: activeAlerts.length === 0 && isServing,
+    changesAtMs: next.ms,
+  };
+}
+
+function almostFull(claims: readonly PersistentVolumeClaim[]): ActiveAlert[] {
+  const [first, ...others] = claims
+    .flatMap(({ status }) => conditionOf(status.conditions, almostFullCondition) ?? [])
+    .filter(({ status }) => status === 'True');
+  if (!first) return [];
+  const { message = '', lastTransitionTime: since = '' } = first;
+  const more = others.length > 0 ? ` (and ${others.length} more)` : '';
+  return [{ on: 'AtRisk', reason: 'VolumeAlmostFull', message: `${message}${more}`, since }];
 }
 
 function failure({ status }: Job): ActiveAlert[] {

@@ -5,7 +5,17 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { NotifyRule } from '../../api/kinds/alerts/notify.ts';
-import { CronJob, Job, Probe, type Resource, Task } from '../../api/kinds/resources.ts';
+import {
+  CronJob,
+  Job,
+  PersistentVolumeClaim,
+  Probe,
+  type Resource,
+  Task,
+} from '../../api/kinds/resources.ts';
+import { almostFullCondition } from '../../api/kinds/storage/volume-size.ts';
+import { claimKeysOf } from '../../api/kinds/tasks/task-references.ts';
+import { isConditionTrue } from '../../api/meta/conditions.ts';
 import { controllerOf, keyOf } from '../../api/meta/object-meta.ts';
 import {
   type Caches,
@@ -25,12 +35,16 @@ import { evaluateProbeHealth } from './probe-health.ts';
 export const jobAlertController: ControllerDefinition = controller(Job)
   .when(usesNotifications)
   .watches(Task, (task, caches) => ownerWithNotifyRules(task, Job, caches))
+  .watches(PersistentVolumeClaim, jobsThatMount, changesFullness)
   .options({ name: 'job-alarm', gatherMs: 100 })
   .reconcile((job, context) => {
     const { cache, clock } = context;
     const tasks = cache(Task).ownedBy(job);
+    const claims = [...new Set(tasks.flatMap(claimKeysOf))].flatMap(
+      (key) => cache(PersistentVolumeClaim).get(key) ?? [],
+    );
     return recordNotifications(job, { context, resource: Job }, ({ lateAfterSeconds }) =>
-      evaluateJobHealth(job, { tasks, lateAfterSeconds, nowMs: clock.now() }),
+      evaluateJobHealth(job, { tasks, claims, lateAfterSeconds, nowMs: clock.now() }),
     );
   });
 
@@ -61,6 +75,20 @@ export const probeAlertController: ControllerDefinition = controller(Probe)
  */
 function usesNotifications({ object }: Parameters<Predicate<AlertingObject>>[0]): boolean {
   return object.spec.notify !== undefined || object.status.notifications !== undefined;
+}
+
+function changesFullness(change: Parameters<Predicate<PersistentVolumeClaim>>[0]): boolean {
+  const isFull = ({ status }: PersistentVolumeClaim): boolean =>
+    isConditionTrue(status.conditions, almostFullCondition);
+  return isFull(change.object) !== (change.type === 'updated' && isFull(change.old));
+}
+
+function jobsThatMount(claim: PersistentVolumeClaim, caches: Caches): string[] {
+  return caches
+    .cache(Task)
+    .list(claim.metadata.namespace)
+    .filter((task) => claimKeysOf(task).includes(keyOf(claim)))
+    .flatMap((task) => ownerWithNotifyRules(task, Job, caches));
 }
 
 function ownerWithNotifyRules<T extends AlertingObject>(

@@ -4,17 +4,21 @@
  * reuse them. Depending on `claimRetention`, a claim may be deleted with the job, or after a scale-down
  * removes its task.
  *
- * Invariant: only the garbage collector deletes claims. This module just sets their owner references.
+ * Invariant: only the garbage collector deletes claims. This module just sets their owner references
+ * and raises their sizes.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { claimNameOf } from '../../api/kinds/jobs/claim-names.ts';
 import { desiredTaskCount, firstIndex } from '../../api/kinds/jobs/job-state.ts';
 import { type Job, PersistentVolumeClaim, Task } from '../../api/kinds/resources.ts';
+import { storageBytes } from '../../api/kinds/storage/volume-size.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { type KubeObject, type OwnerReference, ownerReference } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import type { ReconcileContext } from '../../client/controller.ts';
-import { ignoringChanges } from '../ignoring-changes.ts';
+import { messageOf } from '../../lib/errors.ts';
+import { ignoringChanges, isApiRejection, isWritten } from '../ignoring-changes.ts';
+import type { Events } from '../workloads/owner-events.ts';
 import { type CreateTask, taskName } from './plan.ts';
 
 /**
@@ -72,6 +76,47 @@ export async function markClaimsForDeletion(job: Job, task: Task, client: Client
       if (!hasReason(error, 'NotFound')) throw error;
     }
   }
+}
+
+/**
+ * Raises the requests of the job's bound claims to the size in their templates. Returns false if a claim must be
+ * tried again, because it is not bound yet or its expansion was refused.
+ */
+export async function expandClaims(
+  job: Job,
+  { cache, client, events }: Pick<ReconcileContext, 'cache' | 'client'> & { events: Events },
+): Promise<boolean> {
+  const { namespace } = job.metadata;
+  const first = firstIndex(job);
+  let isDone = true;
+  for (const { metadata, spec } of job.spec.identity?.volumeClaimTemplates ?? []) {
+    const { requests } = spec.resources;
+    for (let index = first; index < first + desiredTaskCount(job); index++) {
+      const name = claimNameOf(metadata.name, taskName(job, index, 0));
+      const claim = cache(PersistentVolumeClaim).get(`${namespace}/${name}`);
+      if (
+        !claim ||
+        isBeingDeleted(claim) ||
+        storageBytes(claim.spec.resources.requests) >= storageBytes(requests)
+      )
+        continue;
+      const resources = {
+        ...claim.spec.resources,
+        requests: { ...claim.spec.resources.requests, ...requests },
+      };
+      const expand = () =>
+        client.update(PersistentVolumeClaim, { ...claim, spec: { ...claim.spec, resources } });
+      try {
+        if (claim.status.phase !== 'Bound' || !(await isWritten(expand))) isDone = false;
+      } catch (error) {
+        if (!isApiRejection(error)) throw error;
+        const message = `cannot expand claim ${name} to ${requests['storage']}: ${messageOf(error)}`;
+        events.record(job, { type: 'Warning', reason: 'VolumeResizeFailed', message });
+        isDone = false;
+      }
+    }
+  }
+  return isDone;
 }
 
 /**

@@ -23,7 +23,7 @@ import {
 import { withOwnerEvents, workloadOf } from '../workloads/owner-events.ts';
 import { act } from './act.ts';
 import { releasesQueueCapacity } from './admission.ts';
-import { syncClaimOwners } from './claims.ts';
+import { expandClaims, syncClaimOwners } from './claims.ts';
 import { decideJob } from './decide.ts';
 import {
   followersOf,
@@ -38,6 +38,8 @@ import { ReconcilePacer } from './reconcile-pacer.ts';
 import { withFailure } from './status.ts';
 
 const followAgainMs = 30_000;
+/** How soon the controller tries again to raise a claim to the size in its template. */
+const expandAgainMs = 30_000;
 
 export function jobController(): ControllerDefinition {
   const pacer = new ReconcilePacer();
@@ -102,7 +104,9 @@ export async function reconcileJob(
   const decided: Decided | undefined = isQuiet ? { job, decision: expected } : await actOnLive(job, context);
   if (!decided) return undefined;
   await syncClaimOwners(job, context);
-  const result = await conclude(decided, context, pacer);
+  const areExpanded = await expandClaims(job, { ...context, events: withOwnerEvents(context.events, job) });
+  const retry = areExpanded ? undefined : { requeueAfterMs: expandAgainMs };
+  const result = sooner(await conclude(decided, context, pacer), retry);
   if (decided.error) throw decided.error;
   const isNoOp = !isQuiet && decided.decision.actions.length === 0;
   pacer.note(key, { tasks: tasks.length, isQuiet, isNoOp, nowMs: clock.monotonicMs() });

@@ -22,6 +22,7 @@ import {
 } from '../../api/kinds/storage/volume-names.ts';
 import { decideProvisioning, type ProvisioningFacts } from './provisioning.ts';
 import type { ProvisioningAction } from './provisioning-actions.ts';
+import { usableCapacity } from './size/expansion.ts';
 
 export type ClaimAction =
   | { do: 'release' }
@@ -114,7 +115,7 @@ function claimStatus(
 ): PersistentVolumeClaim['status'] {
   const { capacity: _capacity, accessModes: _modes, ...rest } = status;
   if (volume) {
-    const { accessModes, capacity } = volume.spec;
+    const [{ accessModes }, capacity] = [volume.spec, usableCapacity({ status }, volume)];
     return { ...rest, phase: isLost ? 'Lost' : 'Bound', accessModes, capacity };
   }
   const hadOne = status.phase === 'Bound' || status.phase === 'Lost';

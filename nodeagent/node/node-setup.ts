@@ -193,7 +193,7 @@ async function factsOf(setup: Omit<NodeSetup, 'facts'>, context: AgentContext): 
     ...(driver === 'unconfined'
       ? {}
       : {
-          claims: new ClaimDirectories({ rootDirectory, node: name, client, clock }),
+          claims: new ClaimDirectories({ rootDirectory, node: name, client, clock, mountsImages: !!cgroups }),
           mounts: await VolumeMounts.open({ rootDirectory, client, clock, mounters: [pathMounter] }),
           podLogs: new PodLogs({ hostRoot, logDirectory, staysOnLogDisk, logger }),
         }),

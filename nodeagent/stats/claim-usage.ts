@@ -7,9 +7,11 @@
 import type { PersistentVolume } from '../../api/kinds/resources.ts';
 import { bytesOf } from '../../api/kinds/storage/local-volume.ts';
 import { isProvisioned } from '../../api/kinds/storage/volume-names.ts';
+import { annotatedBytes, fileSystemSizeAnnotation } from '../../api/kinds/storage/volume-size.ts';
 import { type Clock, sleep } from '../../lib/clock.ts';
 import { joinMetrics, metric } from '../../lib/prometheus-text.ts';
 import type { TaskRecord } from '../task/task-record.ts';
+import { hasImage } from '../volumes/volume-image.ts';
 import { type DiskUsage, diskUsage } from './disk-usage.ts';
 import { type FileSystemUsage, fileSystemUsage } from './machine-usage.ts';
 
@@ -69,17 +71,24 @@ export class ClaimUsage {
   }
 
   async #measure(claims: readonly MountedClaim[]): Promise<void> {
-    const capacities = new Map<string, number>();
+    const [capacities, images] = [new Map<string, number>(), new Map<string, number>()];
     for (const { path } of claims) {
       const volume = this.#options.volumeAt(path);
-      if (volume && isProvisioned(volume)) capacities.set(path, bytesOf(volume));
+      if (!volume || !isProvisioned(volume)) continue;
+      if (await hasImage(path))
+        images.set(path, annotatedBytes(volume, fileSystemSizeAnnotation) ?? bytesOf(volume));
+      else capacities.set(path, bytesOf(volume));
     }
     const directories = await diskUsage([...capacities.keys()], this.#stopped.signal);
     const stats: ClaimStats[] = [];
     for (const claim of claims) {
       const fileSystem = await fileSystemUsage(claim.path).catch(() => undefined);
       const [capacityBytes, used] = [capacities.get(claim.path), directories.get(claim.path)];
-      if (fileSystem && capacityBytes === undefined) stats.push({ ...claim, ...ofFileSystem(fileSystem) });
+      const imageBytes = images.get(claim.path);
+      if (fileSystem && imageBytes !== undefined)
+        stats.push({ ...claim, ...imageUsage(fileSystem, imageBytes) });
+      else if (fileSystem && capacityBytes === undefined)
+        stats.push({ ...claim, ...ofFileSystem(fileSystem) });
       else if (fileSystem && capacityBytes !== undefined && used)
         stats.push({ ...claim, ...ofDirectory(fileSystem, capacityBytes, used) });
     }
@@ -95,7 +104,13 @@ function ofFileSystem(fileSystem: FileSystemUsage): Amounts {
   return { ...fileSystem, usedBytes: capacityBytes - availableBytes, inodesUsed: inodes - inodesFree };
 }
 
-/** A provisioned volume is full at its own capacity, or earlier if the file system that it shares is full. */
+/** An image is larger than its volume's capacity by what its file system needs for itself. That is left out. */
+export function imageUsage(fileSystem: FileSystemUsage, capacityBytes: number): Amounts {
+  const availableBytes = Math.min(fileSystem.availableBytes, capacityBytes);
+  return ofFileSystem({ ...fileSystem, capacityBytes, availableBytes });
+}
+
+/** A directory is full at its own capacity, or earlier if the file system that it shares is full. */
 function ofDirectory(fileSystem: FileSystemUsage, capacityBytes: number, used: DiskUsage): Amounts {
   const { usedBytes, inodes: inodesUsed } = used;
   const availableBytes = Math.min(fileSystem.availableBytes, Math.max(0, capacityBytes - usedBytes));

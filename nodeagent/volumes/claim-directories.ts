@@ -1,38 +1,51 @@
 /**
  * Manages the directories of local PersistentVolumes, `<root>/persistent/<volume>`. A directory is created
- * when a task first mounts its volume.
+ * when a task first mounts its volume. Where the node allows it, the directory is in a file system of its own,
+ * which limits its size (volume-image.ts).
  *
  * Invariant: a directory is never created twice. A directory can disappear, for example if a disk is
  * unmounted or the machine is replaced. The tasks that use it then wait instead of starting with empty data.
  * The fact that the directory was created is recorded on the PersistentVolume object, not on the node.
  */
-import { chmod, mkdir, stat } from 'node:fs/promises';
+import { chmod, lstat, mkdir, rm, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { PersistentVolume } from '../../api/kinds/resources.ts';
+import { bytesOf } from '../../api/kinds/storage/local-volume.ts';
 import {
   dataMissingAnnotation,
   hasData,
   hasDataAnnotation,
+  isProvisioned,
   pathOfVolume,
 } from '../../api/kinds/storage/volume-names.ts';
+import { type SizeLimit, sizeLimitAnnotation } from '../../api/kinds/storage/volume-size.ts';
 import type { HostPathType } from '../../api/kinds/tasks/task-volumes.ts';
 import type { Client } from '../../client/client.ts';
 import type { Clock } from '../../lib/clock.ts';
+import { messageOf } from '../../lib/errors.ts';
+import { allDone } from '../task/all-done.ts';
 import { withApiTimeout } from './api-timeout.ts';
-import { forgetVolume, persistentDirectoryIn, recordVolume } from './stored-volumes.ts';
+import { forgetVolume, persistentDirectoryIn, recordVolume, volumeNamesIn } from './stored-volumes.ts';
 import { removeTaskDirectory } from './task-directory.ts';
+import { createImage, dataOfImage, growImage, hasImage, mountImage, removeImage } from './volume-image.ts';
 
 export interface ClaimDirectoriesOptions {
   rootDirectory: string;
   node: string;
   client: Pick<Client, 'list' | 'patch'>;
   clock: Clock;
+  /** Whether the agent may mount file systems, which new volumes need for a hard size limit. */
+  mountsImages?: boolean;
 }
 
 export class ClaimDirectories {
   /** The parent directory of all local PersistentVolumes on this node. */
   readonly directory: string;
   readonly #options: ClaimDirectoriesOptions;
+  /** The last operation on each volume's path. The next one waits for it. */
+  readonly #operations = new Map<string, Promise<unknown>>();
+  /** Why a new volume did not get the hard limit that it should have, by name. */
+  readonly #fallbackReasons = new Map<string, string>();
 
   constructor(options: ClaimDirectoriesOptions) {
     this.directory = persistentDirectoryIn(options.rootDirectory);
@@ -41,7 +54,8 @@ export class ClaimDirectories {
 
   /**
    * Returns the directory of a local volume, or undefined if `path` is not under this node's volume
-   * directory. On first use, creates the directory and makes it world-writable.
+   * directory. On first use, creates the directory and makes it world-writable. For a volume with an image,
+   * returns the directory that `path` links to.
    *
    * A missing directory can also mean that the volume's data was lost. To rule that out, this method first
    * reads the PersistentVolume from the API server. It throws if the volume has already held data, or if the
@@ -49,17 +63,65 @@ export class ClaimDirectories {
    */
   async open(path: string): Promise<string | undefined> {
     if (!this.#isOwn(path)) return undefined;
-    if (await isThere(path)) return path;
+    const existing = await this.#inTurn(path, () => findData(path));
+    if (existing !== undefined) return existing;
     const { node, clock } = this.#options;
     const volume = await this.#volumeAt(path);
-    if (volume && hasData(volume)) throw new Error(lossOf(volume, node));
-    const made = await mkdir(path, { recursive: true, mode: 0o711 });
-    // Set the directory's permissions only if it was just created, because tasks may change them later.
-    if (made !== undefined) await chmod(path, 0o777);
+    const directory = await this.#inTurn(path, async () => {
+      // Another task may have created the directory in the meantime.
+      const found = await findData(path);
+      if (found === undefined && volume && hasData(volume)) throw new Error(lossOf(volume, node));
+      return found ?? this.#create(path, volume);
+    });
     // Annotate the PersistentVolume to record that its directory exists. Ignore a failure, because the
     // background loop in LocalVolumes retries later.
     if (volume) await withApiTimeout(clock, this.note(volume)).catch(() => {});
+    return directory;
+  }
+
+  async #create(path: string, volume: PersistentVolume | undefined): Promise<string> {
+    // The link of a lost image remains if the user has let the volume start empty.
+    if ((await lstat(path).catch(() => undefined))?.isSymbolicLink()) await rm(path);
+    await mkdir(this.directory, { recursive: true, mode: 0o711 });
+    if (volume && isProvisioned(volume) && volume.metadata.annotations?.[sizeLimitAnnotation] !== 'soft') {
+      try {
+        if (!this.#options.mountsImages) throw new Error('the agent is not permitted to mount file systems');
+        await createImage(path, bytesOf(volume));
+        return dataOfImage(path);
+      } catch (error) {
+        if (await hasImage(path)) throw error;
+        this.#fallbackReasons.set(volume.metadata.name, messageOf(error));
+      }
+    }
+    await mkdir(path, { mode: 0o711 });
+    await chmod(path, 0o777);
     return path;
+  }
+
+  /** Returns why the volume was created without a hard size limit. Only the first call returns the reason. */
+  takeFallbackReason(name: string): string | undefined {
+    const reason = this.#fallbackReasons.get(name);
+    this.#fallbackReasons.delete(name);
+    return reason;
+  }
+
+  /** Returns how the volume's size is enforced, or undefined if its data is not on this node. */
+  async limitOf({ spec }: PersistentVolume): Promise<SizeLimit | undefined> {
+    const { path = '' } = spec.local ?? {};
+    if (!this.#isOwn(path) || !(await isThere(path))) return undefined;
+    return (await hasImage(path)) ? 'hard' : 'soft';
+  }
+
+  /** Grows the file system of a volume with a hard limit to the volume's capacity. */
+  grow(volume: PersistentVolume): Promise<void> {
+    const { path = '' } = volume.spec.local ?? {};
+    return this.#inTurn(path, () => growImage(path, bytesOf(volume)));
+  }
+
+  /** Mounts every image on the node, so that retained data without a PersistentVolume is reachable too. */
+  async mountImages(): Promise<void> {
+    const paths = (await volumeNamesIn(this.directory)).map((name) => join(this.directory, name));
+    await allDone(paths.map(async (path) => void (await this.#inTurn(path, () => findData(path)))));
   }
 
   /**
@@ -90,13 +152,17 @@ export class ClaimDirectories {
     return (await withApiTimeout(clock, found)).items;
   }
 
-  /** Annotates the PersistentVolume when its directory is created, goes missing or reappears. */
+  /**
+   * Annotates the PersistentVolume when its directory is created, goes missing or reappears. Throws if its
+   * image cannot be mounted.
+   */
   async note(volume: PersistentVolume): Promise<void> {
     const { metadata, spec } = volume;
     const { path = '' } = spec.local ?? {};
     if (!this.#isOwn(path)) return;
     const { rootDirectory, client } = this.#options;
-    const exists = await isThere(path);
+    const [found] = await Promise.allSettled([this.#inTurn(path, () => findData(path))]);
+    const exists = found.status === 'fulfilled' && found.value !== undefined;
     const isMissing = hasData(volume) && !exists;
     const annotations = {
       ...(exists && !hasData(volume) ? { [hasDataAnnotation]: 'true' } : {}),
@@ -111,17 +177,39 @@ export class ClaimDirectories {
     if (exists) await recordVolume(rootDirectory, volume).catch(() => {});
     if (Object.keys(annotations).length > 0)
       await client.patch(PersistentVolume, { name: metadata.name }, change);
+    if (found.status === 'rejected') throw found.reason;
   }
 
   /** Permanently deletes a volume's data. */
   async remove(name: string): Promise<void> {
-    await removeTaskDirectory(join(this.directory, name));
+    const path = join(this.directory, name);
+    await this.#inTurn(path, async () => {
+      await removeImage(path);
+      await removeTaskDirectory(path);
+    });
     await forgetVolume(this.#options.rootDirectory, name);
+  }
+
+  #inTurn<T>(path: string, operation: () => Promise<T>): Promise<T> {
+    const result = (this.#operations.get(path) ?? Promise.resolve()).then(operation, operation);
+    const forget = (): void => {
+      if (this.#operations.get(path) === result) this.#operations.delete(path);
+    };
+    this.#operations.set(path, result);
+    result.then(forget, forget);
+    return result;
   }
 
   #isOwn(path: string): boolean {
     return dirname(path) === this.directory;
   }
+}
+
+/** Returns the directory with a volume's data, or undefined if there is none. Mounts the volume's image. */
+async function findData(path: string): Promise<string | undefined> {
+  if (!(await hasImage(path))) return (await isThere(path)) ? path : undefined;
+  await mountImage(path);
+  return dataOfImage(path);
 }
 
 function lossOf({ metadata, spec }: PersistentVolume, node: string): string {

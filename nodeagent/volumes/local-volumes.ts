@@ -1,6 +1,7 @@
 /**
- * Manages this node's local PersistentVolumes. This module enforces their capacity, and removes the volumes
- * that are being deleted. PersistentVolumes are separate from a task's own volumes, so cleaning up a task
+ * Manages this node's local PersistentVolumes. This module mounts and expands them, reports their usage,
+ * enforces their capacity, and removes the volumes that are being deleted.
+ * PersistentVolumes are separate from a task's own volumes, so cleaning up a task
  * never touches them.
  *
  * Invariant: a volume's data is deleted only if the volume is being deleted and has reclaim policy Delete.
@@ -9,16 +10,20 @@
 import { join } from 'node:path';
 import { PersistentVolume } from '../../api/kinds/resources.ts';
 import { isProvisioned, localVolumeFinalizer } from '../../api/kinds/storage/volume-names.ts';
+import { usedBytesAnnotation } from '../../api/kinds/storage/volume-size.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import type { Client } from '../../client/client.ts';
 import type { EventRecorder } from '../../client/event-recorder.ts';
 import { Informer } from '../../client/informer.ts';
 import { systemClock } from '../../lib/clock.ts';
+import { messageOf } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
 import { ClaimUsage } from '../stats/claim-usage.ts';
+import type { DiskUsage } from '../stats/disk-usage.ts';
 import { allDone } from '../task/all-done.ts';
 import type { ClaimDirectories } from './claim-directories.ts';
+import { SizeReports } from './size-reports.ts';
 import { enforceCapacity, type MountedVolumes } from './volume-capacity.ts';
 
 export interface LocalVolumesOptions extends Pick<MountedVolumes, 'records' | 'evict'> {
@@ -39,6 +44,10 @@ export class LocalVolumes {
   readonly #volumes: Informer<PersistentVolume>;
   readonly #loop: Loop;
   readonly #capacity: Loop;
+  readonly #sizes: SizeReports;
+  /** The last measurement of the volumes that are plain directories, by path. */
+  #measured = new Map<string, DiskUsage>();
+  #hasMountedImages = false;
 
   constructor(options: LocalVolumesOptions) {
     const { client, node, logger } = options;
@@ -57,7 +66,15 @@ export class LocalVolumes {
         .list()
         .find(({ metadata }) => join(options.claims.directory, metadata.name) === path);
     this.usage = new ClaimUsage({ records: options.records, volumeAt, clock: systemClock });
-    const step = (signal: AbortSignal) => enforceCapacity({ ...options, volumeAt, signal });
+    this.#sizes = new SizeReports({ ...options, clock: systemClock });
+    const step = async (signal: AbortSignal): Promise<void> => {
+      const unmeasured = this.#volumes.cache
+        .list()
+        .filter(({ metadata }) => metadata.annotations?.[usedBytesAnnotation] === undefined)
+        .flatMap(({ spec }) => spec.local?.path ?? []);
+      this.#measured = await enforceCapacity({ ...options, volumeAt, unmeasured, signal });
+      if (this.#measured.size > 0) this.#loop.wake();
+    };
     this.#capacity = new Loop({ name: 'volume-capacity', step, intervalMs: measureMs, logger });
   }
 
@@ -74,6 +91,14 @@ export class LocalVolumes {
   }
 
   async #sync(): Promise<void> {
+    const { claims, logger } = this.#options;
+    if (!this.#hasMountedImages)
+      await claims
+        .mountImages()
+        .catch((error: unknown) =>
+          logger.warn({ error: messageOf(error) }, 'cannot mount the image of a volume'),
+        );
+    this.#hasMountedImages = true;
     const volumes = this.#volumes.cache.list();
     const deleted = volumes.filter(({ metadata }) => {
       const { deletionTimestamp, finalizers = [] } = metadata;
@@ -83,10 +108,13 @@ export class LocalVolumes {
     });
     await allDone([
       ...deleted.map((volume) => this.#remove(volume)),
-      ...volumes
-        .filter((volume) => !deleted.includes(volume))
-        .map((volume) => this.#options.claims.note(volume)),
+      ...volumes.filter((volume) => !deleted.includes(volume)).map((volume) => this.#report(volume)),
     ]);
+  }
+
+  async #report(volume: PersistentVolume): Promise<void> {
+    await this.#options.claims.note(volume);
+    await this.#sizes.sync(volume, this.#measured.get(volume.spec.local?.path ?? '')?.usedBytes);
   }
 
   async #remove(volume: PersistentVolume): Promise<void> {
@@ -95,6 +123,7 @@ export class LocalVolumes {
     try {
       if (isProvisioned(volume) && volume.spec.persistentVolumeReclaimPolicy === 'Delete')
         await claims.remove(name);
+      this.#sizes.forget(name);
     } catch (error) {
       const message = `failed to delete the volume's data: ${error instanceof Error ? error.message : error}`;
       events.record(volume, { type: 'Warning', reason: 'VolumeFailedDelete', message });

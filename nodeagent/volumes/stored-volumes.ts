@@ -4,15 +4,20 @@
  * the API server is unreachable.
  *
  *   <root>/persistent/<volume>/          the data
+ *   <root>/persistent/<volume>.image/    the image that holds the data, if it has one (volume-image.ts)
  *   <root>/volume-records/<volume>.json  the spec of its PersistentVolume
  */
-import { mkdir, opendir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { mkdir, opendir, readdir, readFile, readlink, rename, rm, writeFile } from 'node:fs/promises';
+import { basename, dirname, join } from 'node:path';
 import type { PersistentVolume } from '../../api/kinds/resources.ts';
+import { hasCode } from './system-errors.ts';
+import { dataOfImage, hasImage, imageFileOf, imageSuffix } from './volume-image.ts';
 
 export interface StoredVolume {
   name: string;
   path: string;
+  /** The file that holds the data. While it is not mounted, `path` leads nowhere. */
+  image?: string;
   /**
    * The PersistentVolume's spec, from the copy that the agent saved on the node's disk. Undefined if there is
    * no copy, for example because an earlier release created the volume.
@@ -53,38 +58,53 @@ export function forgetVolume(rootDirectory: string, name: string): Promise<void>
  */
 export async function storedVolumes(rootDirectory: string): Promise<StoredVolume[]> {
   const directory = persistentDirectoryIn(rootDirectory);
-  const names = await readdir(directory).catch((error: NodeJS.ErrnoException) => {
-    if (error.code === 'ENOENT') return [];
-    throw error;
-  });
   const volumes: StoredVolume[] = [];
-  for (const name of names.sort()) {
+  for (const name of await volumeNamesIn(directory)) {
     const path = join(directory, name);
-    if (name === 'lost+found' || (await isEmpty(path))) continue;
+    const image = (await hasImage(path)) ? imageFileOf(path) : undefined;
+    if (await isEmpty(path, { ifMissing: image === undefined })) continue;
     const spec = await readFile(recordFile(rootDirectory, name), 'utf8')
       .then((text) => JSON.parse(text) as PersistentVolume['spec'])
       .catch(() => undefined);
-    volumes.push({ name, path, spec });
+    volumes.push({ name, path, spec, ...(image === undefined ? {} : { image }) });
   }
   return volumes;
+}
+
+/** Returns the sorted names of the volumes in a node's directory of PersistentVolumes. */
+export async function volumeNamesIn(directory: string): Promise<string[]> {
+  const entries = await readdir(directory).catch((error: NodeJS.ErrnoException) => {
+    if (error.code === 'ENOENT') return [];
+    throw error;
+  });
+  const names = entries.map((name) =>
+    name.endsWith(imageSuffix) ? name.slice(0, -imageSuffix.length) : name,
+  );
+  return [...new Set(names)].filter((name) => name !== 'lost+found').sort();
 }
 
 /**
  * Reports whether a directory is empty. An unreadable directory counts as not empty, because it may hold
  * data.
  */
-async function isEmpty(path: string): Promise<boolean> {
+async function isEmpty(path: string, { ifMissing }: { ifMissing: boolean }): Promise<boolean> {
   try {
     for await (const _entry of await opendir(path)) return false;
     return true;
-  } catch {
-    return false;
+  } catch (error) {
+    return ifMissing && hasCode(error, 'ENOENT') && !(await isForeignLink(path));
   }
+}
+
+/** A link that a user has put in place of a volume may lead to a disk that is not mounted. */
+async function isForeignLink(path: string): Promise<boolean> {
+  const target = await readlink(path).catch(() => undefined);
+  return target !== undefined && target !== dataOfImage(basename(path));
 }
 
 /** Formats one indented line per volume, with its claim and the path of its data. */
 export function volumeLines(volumes: readonly StoredVolume[]): string {
-  const line = ({ name, path, spec }: StoredVolume): string =>
-    `  ${spec?.claimRef ? `claim ${spec.claimRef.namespace}/${spec.claimRef.name}` : `volume ${name}`}: ${path}\n`;
+  const line = ({ name, path, image, spec }: StoredVolume): string =>
+    `  ${spec?.claimRef ? `claim ${spec.claimRef.namespace}/${spec.claimRef.name}` : `volume ${name}`}: ${image ?? path}\n`;
   return volumes.map(line).join('');
 }

@@ -1,30 +1,45 @@
 /**
- * Enforces the capacity of local PersistentVolumes, which are plain directories without quotas. The agent
- * measures their usage once a minute. If a volume exceeds its capacity, the agent evicts the tasks that can
+ * Enforces the capacity of the local PersistentVolumes that are plain directories, and so have no hard limit. The
+ * agent measures their usage once a minute. If a volume exceeds its capacity, the agent evicts the tasks that can
  * write to it. An emptyDir that exceeds its `sizeLimit` is handled in the same way. The volume's data is
  * retained, and a restarted task has until the next measurement to free space.
  */
 import type { PersistentVolume } from '../../api/kinds/resources.ts';
 import { isProvisioned } from '../../api/kinds/storage/volume-names.ts';
 import { formatBytes, resourceAmounts } from '../../api/meta/quantity.ts';
-import { diskUsage } from '../stats/disk-usage.ts';
+import { type DiskUsage, diskUsage } from '../stats/disk-usage.ts';
 import { type Eviction, liveCid, type TaskRecord } from '../task/task-record.ts';
 import { writtenClaims } from './claim-users.ts';
+import { hasImage } from './volume-image.ts';
 
 export interface MountedVolumes {
   /** Returns the PersistentVolume whose directory has this path on the node. */
   volumeAt: (path: string) => PersistentVolume | undefined;
   records: () => readonly TaskRecord[];
   evict: (uid: string, eviction: Eviction) => void;
+  /** The paths of further volumes to measure, although no task writes to them. */
+  unmeasured?: readonly string[];
   signal: AbortSignal;
 }
 
-export async function enforceCapacity({ volumeAt, records, evict, signal }: MountedVolumes): Promise<void> {
+/** Returns the usage of the directories that it measured, by path. */
+export async function enforceCapacity({
+  volumeAt,
+  records,
+  evict,
+  unmeasured = [],
+  signal,
+}: MountedVolumes): Promise<Map<string, DiskUsage>> {
   const written = records().flatMap(writtenVolumes);
-  const usage = await diskUsage([...new Set(written.map(({ path }) => path))], signal);
+  const directories: string[] = [];
+  for (const path of new Set([...written.map(({ path }) => path), ...unmeasured])) {
+    const volume = volumeAt(path);
+    if (volume && isProvisioned(volume) && !(await hasImage(path))) directories.push(path);
+  }
+  const usage = await diskUsage(directories, signal);
   for (const { uid, claim, path } of written) {
     const volume = volumeAt(path);
-    if (!volume || !isProvisioned(volume)) continue;
+    if (!volume) continue;
     const { storage = '0' } = volume.spec.capacity;
     const [used, capacity] = [
       usage.get(path)?.usedBytes ?? 0,
@@ -34,6 +49,7 @@ export async function enforceCapacity({ volumeAt, records, evict, signal }: Moun
     const message = `Usage of the volume of claim "${claim}" exceeds its capacity "${storage}": ${formatBytes(used)}`;
     evict(uid, { reason: 'Evicted', message, isOwnFault: true });
   }
+  return usage;
 }
 
 /**

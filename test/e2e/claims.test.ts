@@ -169,7 +169,7 @@ describe('a claim', () => {
 
   it('is not deleted while a task uses it, and is then deleted with its data', async () => {
     const node = await nodeOf('two');
-    expect(volumesOn(node)).toHaveLength(1);
+    expect(volumesOn(node)).toEqual([expect.any(String), expect.stringMatching(/\.image$/)]);
     await kubectl('delete', 'pvc', 'data', '--wait=false');
     expect(await kubectl('get', 'pvc', 'data', '--no-headers')).toContain('Terminating');
     await kubectl('delete', 'pod', 'two', 'three', 'reader');

@@ -8,7 +8,8 @@ import type { Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
 import { dnsLabelError } from '../../meta/names.ts';
 import { closedObject, count, list, oneOf, optional, stringMap, text, withDefault } from '../shapes.ts';
-import { claimSpecCauses, claimSpecShape } from '../storage/persistent-volume-claim.ts';
+import { autoGrowCauses, claimSpecCauses, claimSpecShape } from '../storage/persistent-volume-claim.ts';
+import { withoutSizes } from '../storage/volume-size.ts';
 import { orphanedWorkloads } from './orphaned-pods.ts';
 
 const retention = (when: string) =>
@@ -105,11 +106,11 @@ export function identityCauses({ metadata, spec }: Identified, old?: Identified)
   // To change the claim templates of a StatefulSet, users delete it with --cascade=orphan and create it again.
   const isAdopted = old?.metadata !== undefined && orphanedWorkloads({ metadata: old.metadata }).length > 0;
   const fixed = (one: Identity | undefined): unknown =>
-    one && [one.name, isAdopted ? [] : (one.volumeClaimTemplates ?? [])];
+    one && [one.name, isAdopted ? [] : withoutSizes(one.volumeClaimTemplates)];
   if (old && !isDeepStrictEqual(fixed(identity), fixed(old.spec.identity)))
     add(
       'spec.identity',
-      'only firstIndex, order and claimRetention may be changed; create a new job to change other fields',
+      'only firstIndex, order and claimRetention may be changed, and the storage requests of volumeClaimTemplates; create a new job to change other fields',
     );
   if (!identity) return causes;
   const name = identity.name ?? metadata?.name;
@@ -124,7 +125,8 @@ export function identityCauses({ metadata, spec }: Identified, old?: Identified)
 }
 
 export function claimTemplateCauses(templates: Identity['volumeClaimTemplates'] = [], path: string): Cause[] {
-  return templates.flatMap(({ spec }, at) =>
-    claimSpecCauses(spec, `${path}.volumeClaimTemplates[${at}].spec`),
-  );
+  return templates.flatMap(({ metadata, spec }, at) => [
+    ...claimSpecCauses(spec, `${path}.volumeClaimTemplates[${at}].spec`),
+    ...autoGrowCauses(metadata, `${path}.volumeClaimTemplates[${at}].metadata`),
+  ]);
 }

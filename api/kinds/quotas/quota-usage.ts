@@ -9,6 +9,7 @@ import { type KindNames, names } from '../names.ts';
 import { gatewayNamespaceOf, gatewayProxies, proxyRequests } from '../services/gateway-proxies.ts';
 import type { Service } from '../services/service.ts';
 import type { PersistentVolumeClaim } from '../storage/persistent-volume-claim.ts';
+import { storageBytes } from '../storage/volume-size.ts';
 import type { Task } from '../tasks/task.ts';
 import { isTerminal } from '../tasks/task-phase.ts';
 import { qosClass } from '../tasks/task-qos.ts';
@@ -114,10 +115,13 @@ export function withLimitsAsRequests({ containers, initContainers = [] }: Parts)
   return { containers: swapped(containers), initContainers: swapped(initContainers) };
 }
 
-function claimUsage({ spec }: PersistentVolumeClaim): ResourceAmounts {
+function claimUsage({ spec, status }: PersistentVolumeClaim): ResourceAmounts {
   const own = {
     persistentvolumeclaims: 1,
-    'requests.storage': resourceAmounts(spec.resources?.requests)['storage'] ?? 0,
+    'requests.storage': Math.max(
+      storageBytes(spec.resources?.requests),
+      storageBytes(status?.allocatedResources),
+    ),
   };
   const { storageClassName } = spec;
   const ofClass = storageClassName ? renamed(own, `${storageClassName}.storageclass.storage.k8s.io/`) : {};

@@ -18,6 +18,7 @@ import {
   provisionedByAnnotation,
   volumeProtection,
 } from './volume-names.ts';
+import { sizeLimitAnnotation, sizeLimitParameter } from './volume-size.ts';
 
 /**
  * Returns the PersistentVolume to create for a PersistentVolumeClaim. The volume's name is derived from the
@@ -25,7 +26,7 @@ import {
  */
 export function localVolume(
   { metadata, spec }: PersistentVolumeClaim,
-  { reclaimPolicy }: Pick<StorageClass, 'reclaimPolicy'>,
+  { reclaimPolicy, parameters }: Pick<StorageClass, 'reclaimPolicy' | 'parameters'>,
   { node, directory }: { node: string; directory: string },
 ): PersistentVolume {
   const { namespace = '', uid = '' } = metadata;
@@ -39,7 +40,10 @@ export function localVolume(
     kind: names.PersistentVolume.kind,
     metadata: {
       name,
-      annotations: { [provisionedByAnnotation]: localProvisioner },
+      annotations: {
+        [provisionedByAnnotation]: localProvisioner,
+        ...(parameters?.[sizeLimitParameter] === 'soft' ? { [sizeLimitAnnotation]: 'soft' } : {}),
+      },
       finalizers: [volumeProtection, localVolumeFinalizer],
     },
     spec: {

@@ -28,6 +28,13 @@ import {
 import { holderOf } from './claim-hold.ts';
 import { dataSourceCauses } from './data-source.ts';
 import { claimProtection } from './volume-names.ts';
+import {
+  annotatedBytes,
+  autoGrowAnnotation,
+  sizeLimitAnnotation,
+  usageText,
+  withoutSize,
+} from './volume-size.ts';
 
 const modes = ['ReadWriteOnce', 'ReadOnlyMany', 'ReadWriteMany', 'ReadWriteOncePod'] as const;
 
@@ -53,7 +60,9 @@ export const claimSpecShape = closedObject(
     accessModes: accessModesShape,
     resources: closedObject(
       {
-        requests: quantities('The minimum size of the volume, under the key storage.'),
+        requests: quantities(
+          'The minimum size of the volume, under the key storage. Raise it on a bound claim to expand the volume.',
+        ),
         limits: optional(quantities('The maximum size of the volume. Stored but not used by Gantry.')),
       },
       { description: 'The volume size that the claim requests.' },
@@ -167,6 +176,21 @@ export const persistentVolumeClaimKind = defineKind<PersistentVolumeClaim>({
       description: 'Whether the volume is a filesystem or a block device.',
       cell: ({ spec }) => spec.volumeMode,
     },
+    {
+      name: 'Used',
+      type: 'string',
+      priority: 1,
+      description: 'The space in use, and its share of the capacity.',
+      cell: (claim) => usageText(claim) ?? '',
+    },
+    {
+      name: 'Limit',
+      type: 'string',
+      priority: 1,
+      description:
+        'How the size of a local volume is enforced: hard (writes fail) or soft (tasks are evicted).',
+      cell: ({ metadata }) => metadata.annotations?.[sizeLimitAnnotation] ?? '',
+    },
   ],
   strategy: {
     applyDefaults: ({ metadata }) => keepFinalizer(metadata, claimProtection),
@@ -174,6 +198,7 @@ export const persistentVolumeClaimKind = defineKind<PersistentVolumeClaim>({
       ...claimSpecCauses(claim.spec, 'spec'),
       ...(old ? [] : dataSourceCauses(claim.spec, 'spec')),
       ...fixedCauses(claim, old),
+      ...autoGrowCauses(claim.metadata, 'metadata'),
     ],
   },
 });
@@ -194,12 +219,26 @@ export function storageCauses(storage: string | undefined, field: string): Cause
   return parseQuantity(storage).nano > 0n ? [] : [{ field, message: 'must be greater than 0' }];
 }
 
-/** Rejects changes to a claim's spec, except for setting volumeName if it was unset or the claim is held. */
+/** Validates the annotation for automatic growth. `path` is the field path of the metadata. */
+export function autoGrowCauses(metadata: { annotations?: Record<string, string> }, path: string): Cause[] {
+  const text = metadata.annotations?.[autoGrowAnnotation];
+  if (text === undefined || annotatedBytes({ metadata }, autoGrowAnnotation)) return [];
+  const message = `Invalid value: ${JSON.stringify(text)}: must be a size greater than 0, such as 100Gi`;
+  return [{ field: `${path}.annotations[${autoGrowAnnotation}]`, message }];
+}
+
+/**
+ * Rejects changes to a claim's spec, except for setting volumeName if it was unset or the claim is held, and for
+ * the size of a bound claim. Admission decides whether that size may change (admission/claim-size.ts).
+ */
 function fixedCauses({ spec }: PersistentVolumeClaim, old: PersistentVolumeClaim | undefined): Cause[] {
   if (!old) return [];
   const fixedName = holderOf(old) === undefined ? old.spec.volumeName : undefined;
   const before = { ...old.spec, volumeName: fixedName ?? spec.volumeName };
-  if (isDeepStrictEqual(JSON.parse(JSON.stringify(spec)), JSON.parse(JSON.stringify(before)))) return [];
-  const message = 'Forbidden: spec is immutable after creation except volumeName for unbound claims';
+  const fixed = (one: PersistentVolumeClaim['spec']): unknown =>
+    JSON.parse(JSON.stringify(old.status.phase === 'Bound' ? withoutSize(one) : one));
+  if (isDeepStrictEqual(fixed(spec), fixed(before as PersistentVolumeClaim['spec']))) return [];
+  const message =
+    'Forbidden: spec is immutable after creation except resources.requests for bound claims and volumeName for unbound claims';
   return [{ field: 'spec', message, reason: 'FieldValueForbidden' }];
 }

@@ -2,6 +2,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
+import { unsupported } from '../causes.ts';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
 import {
@@ -17,6 +18,7 @@ import {
 } from '../shapes.ts';
 import { reclaimPolicyShape } from './persistent-volume.ts';
 import { defaultClassAnnotation, localProvisioner } from './volume-names.ts';
+import { sizeLimitParameter, sizeLimits } from './volume-size.ts';
 
 const storageClassShape = objectShape(
   names.StorageClass,
@@ -25,7 +27,11 @@ const storageClassShape = objectShape(
       `The volume provisioner. ${localProvisioner} creates a directory on the node of the first task that uses the claim. Any other name needs an external provisioner that runs in the cluster.`,
       { minLength: 1 },
     ),
-    parameters: optional(stringMap('Provisioner-specific parameters.')),
+    parameters: optional(
+      stringMap(
+        `Provisioner-specific parameters. For ${localProvisioner}, ${sizeLimitParameter} is hard (the default: each volume gets its own file system) or soft (a plain directory).`,
+      ),
+    ),
     reclaimPolicy: withDefault(reclaimPolicyShape, 'Delete'),
     volumeBindingMode: withDefault(
       oneOf(
@@ -46,7 +52,9 @@ const storageClassShape = objectShape(
         'The topologies in which volumes may be provisioned by an external provisioner.',
       ),
     ),
-    allowVolumeExpansion: optional(flag('Stored but ignored: Gantry does not expand volumes.')),
+    allowVolumeExpansion: optional(
+      flag('Whether users may raise the storage request of a bound claim of this class.'),
+    ),
   },
   'A StorageClass defines how and when volumes are provisioned for claims.',
 );
@@ -87,7 +95,11 @@ export const storageClassKind = defineKind<StorageClass>({
     ageColumn,
   ],
   strategy: {
-    validate: (storageClass, old) => [...bindingCauses(storageClass), ...fixedCauses(storageClass, old)],
+    validate: (storageClass, old) => [
+      ...bindingCauses(storageClass),
+      ...(old ? [] : parameterCauses(storageClass)),
+      ...fixedCauses(storageClass, old),
+    ],
     warnings: (storageClass) =>
       (['mountOptions', 'allowedTopologies'] as const).flatMap((field) =>
         storageClass.provisioner === localProvisioner && storageClass[field]?.length
@@ -109,6 +121,13 @@ function bindingCauses({ provisioner, volumeBindingMode }: StorageClass): Cause[
   if (provisioner !== localProvisioner || volumeBindingMode === 'WaitForFirstConsumer') return [];
   const message = `must be WaitForFirstConsumer with provisioner ${localProvisioner}`;
   return [{ field: 'volumeBindingMode', message }];
+}
+
+function parameterCauses({ provisioner, parameters = {} }: StorageClass): Cause[] {
+  const limit = parameters[sizeLimitParameter] ?? 'hard';
+  return provisioner !== localProvisioner || sizeLimits.some((known) => known === limit)
+    ? []
+    : [unsupported(`parameters[${sizeLimitParameter}]`, limit, sizeLimits)];
 }
 
 function fixedCauses(storageClass: StorageClass, old: StorageClass | undefined): Cause[] {

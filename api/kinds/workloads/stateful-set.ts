@@ -27,6 +27,7 @@ import {
   withDefault,
 } from '../shapes.ts';
 import { claimSpecShape, claimStatusShape } from '../storage/persistent-volume-claim.ts';
+import { withoutSizes } from '../storage/volume-size.ts';
 import { runPolicies } from '../tasks/run-policy.ts';
 import { availabilityFields, conditionsOfWorkload, podColumnsOf, updateTypeShape } from './columns.ts';
 import {
@@ -231,8 +232,9 @@ const changeable = [
 
 function changeCauses({ spec }: StatefulSet, { spec: old }: StatefulSet): Cause[] {
   const before = Object.fromEntries(changeable.map((field) => [field, spec[field]]));
-  if (isDeepStrictEqual(JSON.parse(JSON.stringify(spec)), JSON.parse(JSON.stringify({ ...old, ...before }))))
-    return [];
+  const fixed = (one: StatefulSet['spec']): unknown =>
+    JSON.parse(JSON.stringify({ ...one, volumeClaimTemplates: withoutSizes(one.volumeClaimTemplates) }));
+  if (isDeepStrictEqual(fixed(spec), fixed({ ...old, ...before }))) return [];
   const quoted = changeable.map((field) => `'${field}'`);
   const named = `${quoted.slice(0, -1).join(', ')} and ${quoted.at(-1)}`;
   const message = `Forbidden: updates to statefulset spec for fields other than ${named} are forbidden`;

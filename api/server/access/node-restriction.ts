@@ -13,6 +13,7 @@ import { nodeLeaseNamespace } from '../../kinds/names.ts';
 import { cpuPolicyLabel, regionLabel, renamedLabels, zoneLabel } from '../../kinds/nodes/node-labels.ts';
 import type { PersistentVolume } from '../../kinds/storage/persistent-volume.ts';
 import { dataMissingAnnotation, hasDataAnnotation, nodeOfVolume } from '../../kinds/storage/volume-names.ts';
+import { reportedSizeAnnotations } from '../../kinds/storage/volume-size.ts';
 import { serviceSigner } from '../../kinds/tasks/service-identity.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { isAdmin, nodeNameOf, type User } from '../user.ts';
@@ -148,15 +149,17 @@ function volumeDenialReason(
   const [next, previous] = [object, old].map(withoutDataAnnotations);
   if (verb !== 'patch' || (subresource === undefined && onlyFinalizersDiffer(next, previous)))
     return undefined;
-  return `a node may only change the finalizers and the annotations ${hasDataAnnotation} and ${dataMissingAnnotation} of its PersistentVolumes`;
+  return `a node may only change the finalizers and the annotations ${reportedAnnotations.join(', ')} of its PersistentVolumes`;
 }
 
+const reportedAnnotations = [hasDataAnnotation, dataMissingAnnotation, ...reportedSizeAnnotations];
+
 function withoutDataAnnotations(volume?: AnyObject): AnyObject | undefined {
-  const {
-    [hasDataAnnotation]: _note,
-    [dataMissingAnnotation]: _missing,
-    ...annotations
-  } = volume?.metadata.annotations ?? {};
+  const annotations = Object.fromEntries(
+    Object.entries(volume?.metadata.annotations ?? {}).filter(
+      ([name]) => !reportedAnnotations.includes(name),
+    ),
+  );
   return volume && { ...volume, metadata: { ...volume.metadata, annotations } };
 }
 

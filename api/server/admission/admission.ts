@@ -24,6 +24,7 @@ import { invalidError } from '../schema/field-errors.ts';
 import { componentNames } from '../user.ts';
 import { admitBootstrapToken } from './bootstrap-token.ts';
 import { admitClaimHold } from './claim-hold.ts';
+import { admitClaimSize } from './claim-size.ts';
 import { admitCredentialRecord, guardCredentialRecord } from './credential-records.ts';
 import { admitClaim, admitIngress } from './default-class.ts';
 import { warnOfDataLoss } from './definition-changes.ts';
@@ -70,6 +71,7 @@ export function admit(call: Call, object: AnyObject, old?: AnyObject): void {
     admitImages(call, object, old);
     admitPodTemplate(call, object, old);
     warnOfResourceNames(call, object, old);
+    if (old) admitClaimSize(call, object, old);
   }
   admitPriority(call, object, old);
   if (kindId(served.kind) === kindId(names.Namespace)) preserveNamespaceFinalizer(call, object, old);

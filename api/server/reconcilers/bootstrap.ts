@@ -49,7 +49,9 @@ export async function createInitialObjects(backend: Backend): Promise<void> {
     metadata: { name: localClassName, annotations: { [defaultClassAnnotation]: 'true' } },
     provisioner: localProvisioner,
     volumeBindingMode: 'WaitForFirstConsumer',
+    allowVolumeExpansion: true,
   });
+  await allowLocalExpansion(backend);
   await ensureObject(backend, names.IngressClass, {
     metadata: { name: builtInIngressClass, annotations: { [defaultIngressClassAnnotation]: 'true' } },
     spec: { controller: ingressController },
@@ -71,6 +73,23 @@ export async function createInitialObjects(backend: Backend): Promise<void> {
   await ensureObject(backend, names.ClusterRoleBinding, defaultRoleBinding);
   await ensureObject(backend, names.Role, clusterInfoRole);
   await ensureObject(backend, names.RoleBinding, clusterInfoBinding);
+}
+
+/** Allows expansion in a class `local` that an earlier release created, unless an administrator has forbidden it. */
+async function allowLocalExpansion({ kinds, objects }: Backend): Promise<void> {
+  const { group, version, plural } = names.StorageClass;
+  const served = kinds.byPlural(group, version, plural);
+  const allowed = (current: AnyObject): AnyObject =>
+    current['provisioner'] === localProvisioner ? { allowVolumeExpansion: true, ...current } : current;
+  if (served)
+    await objects.change(
+      served.kind,
+      localClassName,
+      (current) => ({ type: 'put', object: allowed(current.parse()) }),
+      {
+        dryRun: false,
+      },
+    );
 }
 
 /**

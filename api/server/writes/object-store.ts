@@ -23,7 +23,7 @@ import type { User } from '../user.ts';
 import type { WatchCache } from '../watch/watch-cache.ts';
 import { AllocatedWrites, compareObject, maxAttempts, type Placement } from './allocated-writes.ts';
 import { type Allocation, allocationWrite, readAllocation } from './allocation.ts';
-import { allocationEdit } from './allocation-edit.ts';
+import { allocationEdit, volumeResizeEdit } from './allocation-edit.ts';
 import { type AllocationRecords, JointAllocationRecords } from './allocation-records.ts';
 import { claimChange, rejectTakenClaims } from './claims.ts';
 import type { Guard } from './disruption-guard.ts';
@@ -339,7 +339,8 @@ export class ObjectStore {
       ? await this.#put(kind, key, value)
       : { type: 'delete', key: storeKey(kind, key) };
     if (value && object && !kind.view) describeValue(value, object, current.kinds);
-    const edit = allocationEdit(kind, current, object);
+    const edit =
+      allocationEdit(kind, current, object) ?? volumeResizeEdit(kind, { current, next: object }, this.#cache);
     const claims = claimChange(kind, current, object);
     const past = await this.#historyOperations(kind, { current, old, next: object }, author);
     const transaction = fitTransaction({

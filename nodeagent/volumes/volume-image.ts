@@ -1,0 +1,142 @@
+/**
+ * Manages the image of a local volume with a hard size limit: a preallocated file that holds an XFS file system
+ * and is mounted through a loop device (docs/design/0065).
+ *
+ *   <root>/persistent/<volume>                    the volume's path: a symbolic link to <volume>.image/mount/data
+ *   <root>/persistent/<volume>.image/disk.xfs     the image
+ *   <root>/persistent/<volume>.image/mount/       the root of its file system, which no task sees
+ *   <root>/persistent/<volume>.image/mount/data/  the files that tasks see
+ *
+ * Other directories next to `data/` can hold reflink copies of it. They count towards the volume's size.
+ * `mountOfImage` returns the root, and `hasImage` tells an image from a plain directory.
+ *
+ * Invariants:
+ * - `disk.xfs` gets its name only when it is complete, and is never formatted again.
+ * - While the image is not mounted, the link leads nowhere. No program, including an earlier release of the
+ *   agent, can therefore mistake the volume for an empty one.
+ * - A loop device exists only while its image is mounted: `mount -o loop` lets the kernel release it.
+ *
+ * Every function takes the volume's path. The caller runs one function at a time for each volume.
+ */
+import { lstat, mkdir, open, rename, stat, statfs, symlink, writeFile } from 'node:fs/promises';
+import { basename, dirname, join } from 'node:path';
+import { formatMebibytes } from '../../api/meta/quantity.ts';
+import { runCommand, tryCommand } from '../command.ts';
+import { fileSystemBytes, newImageLayout, reservedBytes, xfsBlockBytes } from './image-layout.ts';
+import { hasCode } from './system-errors.ts';
+import { isMounted, removeTaskDirectory } from './task-directory.ts';
+
+export const imageSuffix = '.image';
+
+export const imageDirectoryOf = (path: string): string => `${path}${imageSuffix}`;
+export const imageFileOf = (path: string): string => join(imageDirectoryOf(path), 'disk.xfs');
+export const mountOfImage = (path: string): string => join(imageDirectoryOf(path), 'mount');
+export const dataOfImage = (path: string): string => join(mountOfImage(path), 'data');
+
+/** The share of the node's disk that an image leaves free. It keeps the node clear of disk pressure. */
+const freeShare = 0.1;
+const tmpfsMagic = 0x01021994;
+/** Describes the contents of a new file system to mkfs.xfs: a world-writable directory `data`. */
+const prototype = '/dev/null\n0 0\nd--711 0 0\ndata d--777 0 0\n$\n$\n';
+
+/** Reports whether the volume's data is in an image. A directory that someone has put at the path wins. */
+export async function hasImage(path: string): Promise<boolean> {
+  const [entry, image] = await Promise.all([entryAt(path), entryAt(imageFileOf(path))]);
+  return image !== undefined && !entry?.isDirectory();
+}
+
+/** Creates and mounts the image of a volume that has none. If that fails, it leaves nothing behind. */
+export async function createImage(path: string, capacityBytes: number): Promise<void> {
+  const directory = imageDirectoryOf(path);
+  const [unfinished, contents] = [join(directory, 'unfinished'), join(directory, 'prototype')];
+  const { imageBytes, mkfsOptions } = newImageLayout(capacityBytes);
+  await removeTaskDirectory(directory);
+  try {
+    await mkdir(mountOfImage(path), { recursive: true, mode: 0o711 });
+    if ((await statfs(directory)).type === tmpfsMagic) throw new Error('the volume directory is in memory');
+    await writeFile(unfinished, '', { mode: 0o600 });
+    await allocate(unfinished, imageBytes);
+    await writeFile(contents, prototype);
+    // Without -K, mkfs.xfs would discard the blocks that were just allocated.
+    await runCommand('mkfs.xfs', ['-q', '-K', '-p', contents, ...mkfsOptions, unfinished]);
+    await flush(unfinished);
+    await mountFile(unfinished, mountOfImage(path));
+  } catch (error) {
+    await removeTaskDirectory(directory);
+    throw error;
+  }
+  await rename(unfinished, imageFileOf(path));
+  await flush(directory);
+  await mountImage(path);
+}
+
+/** Mounts the image and links the volume's path to its data, unless that is already so. */
+export async function mountImage(path: string): Promise<void> {
+  if (!(await entryAt(dataOfImage(path))) && !(await isMounted(mountOfImage(path)))) {
+    await mkdir(mountOfImage(path), { recursive: true, mode: 0o711 });
+    await mountFile(imageFileOf(path), mountOfImage(path));
+  }
+  if (await entryAt(path)) return;
+  await symlink(dataOfImage(basename(path)), path);
+  await flush(dirname(path));
+}
+
+/** Grows a mounted image until it holds `capacityBytes` of files. It never shrinks one, and is safe to repeat. */
+export async function growImage(path: string, capacityBytes: number): Promise<void> {
+  const [file, mount] = [imageFileOf(path), mountOfImage(path)];
+  const logBlocks = /^log .*blocks=(\d+)/m.exec(await runCommand('xfs_growfs', ['-n', mount]))?.[1];
+  if (logBlocks === undefined) throw new Error(`xfs_growfs did not report the size of the log of ${mount}`);
+  const logBytes = Number(logBlocks) * xfsBlockBytes;
+  await allocate(file, logBytes + fileSystemBytes(capacityBytes, logBytes));
+  // The file must be durable at its new size before the file system refers to the new blocks.
+  await flush(file);
+  await runCommand('losetup', ['--set-capacity', await deviceOf(mount)]);
+  await runCommand('xfs_growfs', ['-d', mount]);
+  // XFS adjusts its reserve only at the next mount, which would then seem to use up space.
+  const reserve = Math.floor(reservedBytes((await stat(file)).size) / xfsBlockBytes);
+  await tryCommand('xfs_io', ['-x', '-c', `resblks ${reserve}`, mount]);
+}
+
+/** Unmounts the image and permanently deletes it. */
+export function removeImage(path: string): Promise<void> {
+  return removeTaskDirectory(imageDirectoryOf(path));
+}
+
+/** Allocates the file's blocks now, so that a full disk of the node cannot make the volume's writes fail. */
+async function allocate(file: string, bytes: number): Promise<void> {
+  const [{ size, blocks: allocated }, { bsize, blocks, bavail }] = await Promise.all([
+    stat(file),
+    statfs(file),
+  ]);
+  const [needed, spare] = [bytes - allocated * 512, Math.max(0, (bavail - blocks * freeShare) * bsize)];
+  if (needed > spare)
+    throw new Error(
+      `it needs ${formatMebibytes(needed)} of the node's disk, which can spare only ${formatMebibytes(spare)}`,
+    );
+  await runCommand('fallocate', ['--length', String(Math.max(size, bytes)), file]);
+}
+
+async function mountFile(file: string, mount: string): Promise<void> {
+  // If a container still holds the file system, mount reuses its loop device, so there are never two. Replaying
+  // the log after a power loss can take long.
+  await runCommand('mount', ['-t', 'xfs', '-o', 'loop', file, mount], { timeoutMs: 0 });
+  // Direct I/O keeps the data from being cached twice. The volume also works on a disk that does not support it.
+  await tryCommand('losetup', ['--direct-io=on', await deviceOf(mount)]);
+}
+
+async function deviceOf(mount: string): Promise<string> {
+  return (await runCommand('findmnt', ['--noheadings', '--first-only', '-o', 'SOURCE', '-M', mount])).trim();
+}
+
+async function flush(path: string): Promise<void> {
+  const handle = await open(path, 'r');
+  await handle.sync().finally(() => handle.close());
+}
+
+/** Returns undefined only if the path does not exist. Any other error must not look like a missing image. */
+function entryAt(path: string): Promise<{ isDirectory: () => boolean } | undefined> {
+  return lstat(path).catch((error: unknown) => {
+    if (!hasCode(error, 'ENOENT')) throw error;
+    return undefined;
+  });
+}

@@ -1,0 +1,82 @@
+/**
+ * Builds the table of `gantry get volumes`: the size, usage, place, health and last backup of each
+ * PersistentVolumeClaim. It uses only the claims, because tenants cannot read PersistentVolumes.
+ */
+import { names } from '../../api/kinds/names.ts';
+import type { PersistentVolumeClaim } from '../../api/kinds/resources.ts';
+import {
+  almostFullCondition,
+  sizeLimitAnnotation,
+  usageText,
+  volumeNodeAnnotation,
+} from '../../api/kinds/storage/volume-size.ts';
+import { isConditionTrue } from '../../api/meta/conditions.ts';
+import { humanDuration } from '../../lib/duration.ts';
+import type { Discovery } from '../objects/discovery.ts';
+import type { Table } from '../objects/table-source.ts';
+
+/**
+ * If the arguments of `gantry get` name the type `volumes`, returns the same arguments for claims. A custom
+ * resource of that name takes precedence.
+ */
+export async function claimArguments(
+  args: readonly string[],
+  discovery: Discovery,
+): Promise<string[] | undefined> {
+  const type = /^volumes?(?=\/|$)/;
+  if (!type.test(args[0] ?? '')) return undefined;
+  if ((await discovery.all()).some(({ plural }) => plural === 'volumes')) return undefined;
+  return args.map((arg, at) =>
+    at === 0 || arg.includes('/') ? arg.replace(type, names.PersistentVolumeClaim.plural) : arg,
+  );
+}
+
+/** The conditions that make a volume less than healthy, with the word for each, worst first. */
+const problems = {
+  Degraded: 'Degraded',
+  ControllerResizeError: 'ResizeFailed',
+  NodeResizeError: 'ResizeFailed',
+  [almostFullCondition]: 'AlmostFull',
+  Resizing: 'Resizing',
+  FileSystemResizePending: 'Resizing',
+};
+
+function healthOf({ metadata, status }: PersistentVolumeClaim): string {
+  if (metadata.deletionTimestamp !== undefined) return 'Terminating';
+  if (status.phase !== 'Bound') return status.phase;
+  const found = Object.entries(problems).filter(([type]) => isConditionTrue(status.conditions, type));
+  return [...new Set(found.map(([, word]) => word))].join(',') || 'Healthy';
+}
+
+function lastBackupOf({ metadata }: PersistentVolumeClaim, nowMs: number): string | undefined {
+  const timeMs = Date.parse(metadata.annotations?.['gantry.dev/last-backup'] ?? '');
+  return Number.isNaN(timeMs) ? undefined : `${humanDuration(Math.max(0, nowMs - timeMs))} ago`;
+}
+
+const columns: Record<string, (claim: PersistentVolumeClaim, nowMs: number) => string | undefined> = {
+  Name: ({ metadata }) => metadata.name,
+  Class: ({ spec }) => spec.storageClassName,
+  Size: ({ spec, status }) => (status.capacity ?? spec.resources.requests)['storage'],
+  Used: usageText,
+  Limit: ({ metadata }) => metadata.annotations?.[sizeLimitAnnotation],
+  Nodes: ({ metadata: { annotations = {} } }) =>
+    annotations['gantry.dev/replicas'] ?? annotations[volumeNodeAnnotation],
+  Health: healthOf,
+  'Last Backup': lastBackupOf,
+};
+
+/** Converts a table of claims, whose rows contain the whole objects. */
+export function volumeTable(claims: Table, nowMs: number): Table {
+  return {
+    ...claims,
+    columns: Object.keys(columns).map((name) => ({
+      name,
+      type: 'string',
+      ...(name === 'Name' ? { format: 'name' } : {}),
+    })),
+    rows: claims.rows.map(({ object }) => ({
+      object,
+      cells: Object.values(columns).map((cell) => cell(object as PersistentVolumeClaim, nowMs) || '<none>'),
+    })),
+  };
+}

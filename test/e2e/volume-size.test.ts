@@ -1,0 +1,244 @@
+/** Tests the hard size limit of local volumes: first on real images without a cluster, then as a user sees it. */
+import { execFileSync } from 'node:child_process';
+import {
+  existsSync,
+  lstatSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statfsSync,
+  statSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { PersistentVolume, type PersistentVolumeClaim } from '../../api/kinds/resources.ts';
+import {
+  isDataMissing,
+  localProvisioner,
+  provisionedByAnnotation,
+} from '../../api/kinds/storage/volume-names.ts';
+import { wholeUnits } from '../../api/meta/quantity.ts';
+import type { Client } from '../../client/client.ts';
+import { systemClock } from '../../lib/clock.ts';
+import { runCommand } from '../../nodeagent/command.ts';
+import { ClaimDirectories } from '../../nodeagent/volumes/claim-directories.ts';
+import { storedVolumes } from '../../nodeagent/volumes/stored-volumes.ts';
+import { mountsBelow, removeTaskDirectory, unmountBelow } from '../../nodeagent/volumes/task-directory.ts';
+import {
+  growImage,
+  imageDirectoryOf,
+  imageFileOf,
+  mountOfImage,
+} from '../../nodeagent/volumes/volume-image.ts';
+import { FakeCluster } from '../client/fake-cluster.ts';
+import { eventually } from '../kit/eventually.ts';
+import { LocalCluster } from './local-cluster.ts';
+
+const mebibyte = 2 ** 20;
+
+async function loopDevicesIn(directory: string): Promise<string[]> {
+  const files = await runCommand('losetup', ['--list', '--noheadings', '--output', 'BACK-FILE']);
+  return files.split('\n').filter((file) => file.includes(directory));
+}
+
+describe('the image of a volume', () => {
+  let rootDirectory: string;
+  let path: string;
+  let client: Client;
+  const volume = () => client.get(PersistentVolume, { name: 'pvc-1' });
+  /** Each call stands for a new agent process. */
+  const agent = () =>
+    new ClaimDirectories({ rootDirectory, node: 'n1', client, clock: systemClock, mountsImages: true });
+  const reboot = () => unmountBelow(rootDirectory);
+  const available = (): number => statfsSync(path).bavail * statfsSync(path).bsize;
+
+  async function define(storage: string): Promise<void> {
+    const metadata = { name: 'pvc-1', annotations: { [provisionedByAnnotation]: localProvisioner } };
+    const spec = { nodeName: 'n1', local: { path }, capacity: { storage } };
+    await client.create(PersistentVolume, { metadata, spec } as never);
+  }
+
+  async function written(storage = '8Mi'): Promise<void> {
+    await define(storage);
+    await agent().open(path);
+    writeFileSync(join(path, 'rows'), 'precious');
+  }
+
+  function expectRoomFor(storage: string): void {
+    expect(available()).toBeGreaterThanOrEqual(wholeUnits(storage));
+    expect(available()).toBeLessThan(wholeUnits(storage) * 1.005 + 3 * mebibyte);
+  }
+
+  beforeEach(() => {
+    rootDirectory = mkdtempSync(join(tmpdir(), 'gantry-images-'));
+    path = join(rootDirectory, 'persistent/pvc-1');
+    client = new FakeCluster(systemClock).client;
+  });
+  afterEach(async () => {
+    await removeTaskDirectory(rootDirectory);
+    await eventually('no loop device is left', async () => (await loopDevicesIn(rootDirectory)).length === 0);
+  });
+
+  it.each(['8Mi', '100Mi', '218Mi', '220Mi', '500M', '1Gi'])(
+    'of %s holds that much, and grows',
+    async (size) => {
+      await define(size);
+      await Promise.all([agent()].flatMap((one) => [one.open(path), one.open(path)]));
+      expect([readdirSync(path), statSync(path).mode & 0o777]).toEqual([[], 0o777]);
+      expectRoomFor(size);
+      await growImage(path, wholeUnits('1500Mi'));
+      expectRoomFor('1500Mi');
+      await reboot();
+      await agent().open(path);
+      expectRoomFor('1500Mi');
+    },
+  );
+
+  it('looks missing rather than empty while it is not mounted, and is mounted without the API server', async () => {
+    await written();
+    await reboot();
+    expect(existsSync(path)).toBe(false);
+    expect(await storedVolumes(rootDirectory)).toMatchObject([{ name: 'pvc-1', image: imageFileOf(path) }]);
+    client = { ...client, list: () => Promise.reject(new Error('unreachable')) };
+    await agent().open(path);
+    expect(readFileSync(join(path, 'rows'), 'utf8')).toBe('precious');
+  });
+
+  it('is never formatted again, even if it cannot be mounted', async () => {
+    await written();
+    await reboot();
+    writeFileSync(imageFileOf(path), 'damaged');
+    await expect(agent().open(path)).rejects.toThrow('mount');
+    await expect(agent().note(await volume())).rejects.toThrow('mount');
+    expect(isDataMissing(await volume())).toBe(true);
+    expect(readFileSync(imageFileOf(path), 'utf8')).toBe('damaged');
+  });
+
+  it('is completed after the agent was killed while creating, linking or growing it', async () => {
+    mkdirSync(mountOfImage(path), { recursive: true });
+    writeFileSync(join(imageDirectoryOf(path), 'unfinished'), 'half formatted');
+    expect(await storedVolumes(rootDirectory)).toEqual([]);
+    await written();
+    rmSync(path);
+    await agent().open(path);
+    truncateSync(imageFileOf(path), 320 * mebibyte);
+    await growImage(path, 100 * mebibyte);
+    await growImage(path, 50 * mebibyte);
+    expectRoomFor('100Mi');
+    expect(readFileSync(join(path, 'rows'), 'utf8')).toBe('precious');
+  });
+
+  it('keeps every synced file through a power loss', async () => {
+    await written();
+    execFileSync('sync', [join(path, 'rows'), path]);
+    // Stop the file system without writing anything that is still in memory.
+    await runCommand('xfs_io', ['-x', '-c', 'shutdown', mountOfImage(path)]);
+    await reboot();
+    await agent().mountImages();
+    expect(readFileSync(join(path, 'rows'), 'utf8')).toBe('precious');
+  });
+
+  it("gives way to a directory, and does not grow, if the node's disk has no room", async () => {
+    await written();
+    await expect(growImage(path, 2 ** 50)).rejects.toThrow("of the node's disk, which can spare only");
+    await agent().remove('pvc-1');
+    await client.delete(PersistentVolume, { name: 'pvc-1' });
+    expect([readdirSync(join(rootDirectory, 'persistent')), await mountsBelow(rootDirectory)]).toEqual([
+      [],
+      [],
+    ]);
+    await define('1Pi');
+    const claims = agent();
+    await claims.open(path);
+    expect([lstatSync(path).isDirectory(), existsSync(imageDirectoryOf(path))]).toEqual([true, false]);
+    expect(claims.takeFallbackReason('pvc-1')).toContain('can spare only');
+  });
+});
+
+describe('a claim in a cluster', () => {
+  const cluster = new LocalCluster('volume-size');
+  beforeAll(() => cluster.up('--nodes', '1'));
+  afterAll(() => cluster.remove());
+
+  const inTask = (script: string) => cluster.gantry(['exec', 'db', '--', 'sh', '-c', script]);
+  const volumesShow = (row: RegExp) =>
+    eventually(`get volumes shows ${row}`, async () =>
+      row.test((await cluster.succeed('get', 'volumes')).stdout),
+    );
+
+  it('fails writes when it is full, and takes more after an expansion, without a restart', async () => {
+    const claim = (name: string, storageClassName: string) => ({
+      apiVersion: 'v1',
+      kind: 'PersistentVolumeClaim',
+      metadata: { name },
+      spec: {
+        storageClassName,
+        accessModes: ['ReadWriteOnce'],
+        resources: { requests: { storage: '20Mi' } },
+      },
+    });
+    const names = ['data', 'plain', 'unused'];
+    const items = [
+      {
+        apiVersion: 'storage.k8s.io/v1',
+        kind: 'StorageClass',
+        metadata: { name: 'soft' },
+        provisioner: localProvisioner,
+        volumeBindingMode: 'WaitForFirstConsumer',
+        parameters: { sizeLimit: 'soft' },
+      },
+      ...names.map((name) => claim(name, name === 'plain' ? 'soft' : 'local')),
+      {
+        apiVersion: 'v1',
+        kind: 'Pod',
+        metadata: { name: 'db' },
+        spec: {
+          containers: [
+            {
+              name: 'main',
+              command: ['sh', '-c', 'trap exit TERM; sleep 100000 & wait'],
+              volumeMounts: names.map((name) => ({ name, mountPath: `/${name}` })),
+            },
+          ],
+          volumes: names.map((name) => ({ name, persistentVolumeClaim: { claimName: name } })),
+        },
+      },
+    ];
+    await cluster.gantry(['apply', '-f', '-'], {
+      input: JSON.stringify({ apiVersion: 'v1', kind: 'List', items }),
+    });
+    await cluster.succeed('wait', 'pod/db', '--for=condition=Ready', '--timeout=90s');
+    const fill = 'dd if=/dev/zero of=/data/rows bs=1M count=30';
+    expect((await inTask(fill)).stderr).toContain('No space left on device');
+    await volumesShow(/^data +local +20Mi +\d+Mi \(\d+%\) +hard +n1 +AlmostFull/m);
+    await volumesShow(/^plain +soft +20Mi .* soft +n1 +Healthy/m);
+    await cluster.succeed(
+      'patch',
+      'pvc',
+      'data',
+      '-p',
+      '{"spec":{"resources":{"requests":{"storage":"100Mi"}}}}',
+    );
+    await volumesShow(/^data +local +100Mi .* Healthy/m);
+    expect((await inTask(fill)).exitCode).toBe(0);
+    const { status } = await cluster.json<PersistentVolumeClaim>('get', 'pvc', 'data');
+    expect(status.conditions).toBeUndefined();
+  });
+
+  it('is kept as plain files by gantry down, which leaves no mount or loop device', async () => {
+    const { stdout } = await cluster.succeed('down', '--name', cluster.name);
+    const [, kept = ''] = /claim default\/data: (.*)/.exec(stdout) ?? [];
+    expect(statSync(join(kept, 'rows')).size).toBe(30 * mebibyte);
+    expect(stdout).not.toContain('unused');
+    expect(cluster.traces()).toEqual([]);
+    await eventually(
+      'no loop device is left',
+      async () => (await loopDevicesIn(cluster.directory)).length === 0,
+    );
+  });
+});
