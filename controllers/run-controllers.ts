@@ -57,10 +57,13 @@ import { statefulSetController } from './stateful-set/reconcile.ts';
 import { taintEvictionController } from './taint-eviction/reconcile.ts';
 import { tokenCleaner } from './token-cleaner/reconcile.ts';
 import { verticalAutoscalerController } from './vertical-autoscaler/reconcile.ts';
+import { claimAccessController } from './volumes/claim-access.ts';
 import { fillTaskController } from './volumes/populate/fill.ts';
 import { populateController } from './volumes/populate/reconcile.ts';
 import { claimController, volumeController } from './volumes/reconcile.ts';
 import { claimSizeController } from './volumes/size/reconcile.ts';
+import { localSnapshotController } from './volumes/snapshots/local-driver.ts';
+import { snapshotController, snapshotSourceController } from './volumes/snapshots/reconcile.ts';
 import { workflowController } from './workflow/reconcile.ts';
 
 const garbageCollectorName = 'garbage-collector';
@@ -107,6 +110,10 @@ const controllers = (
   volumeController,
   populateController(),
   fillTaskController,
+  claimAccessController,
+  snapshotController,
+  snapshotSourceController,
+  localSnapshotController,
   autoscalerController(),
   jobSizeController(),
   scaleFromZeroController,

@@ -17,6 +17,7 @@ const storage = {
   shortNames: [],
   categories: [],
 } as const;
+const snapshots = { ...storage, group: 'snapshot.storage.k8s.io' } as const;
 const devices = { ...storage, group: 'resource.k8s.io', namespaced: true } as const;
 const flowControl = { ...storage, group: 'flowcontrol.apiserver.k8s.io' } as const;
 const gateways = {
@@ -98,6 +99,28 @@ export const infrastructureNames = {
     plural: 'volumeattributesclasses',
     singular: 'volumeattributesclass',
     shortNames: ['vac'],
+  },
+  VolumeSnapshot: {
+    ...snapshots,
+    kind: 'VolumeSnapshot',
+    plural: 'volumesnapshots',
+    singular: 'volumesnapshot',
+    shortNames: ['vs'],
+    namespaced: true,
+  },
+  VolumeSnapshotContent: {
+    ...snapshots,
+    kind: 'VolumeSnapshotContent',
+    plural: 'volumesnapshotcontents',
+    singular: 'volumesnapshotcontent',
+    shortNames: ['vsc', 'vscs'],
+  },
+  VolumeSnapshotClass: {
+    ...snapshots,
+    kind: 'VolumeSnapshotClass',
+    plural: 'volumesnapshotclasses',
+    singular: 'volumesnapshotclass',
+    shortNames: ['vsclass', 'vsclasses'],
   },
   ResourceClaim: { ...devices, kind: 'ResourceClaim', plural: 'resourceclaims', singular: 'resourceclaim' },
   ResourceClaimTemplate: {

@@ -47,6 +47,9 @@ import { queueKind } from './scheduling/queue.ts';
 import { endpointSliceKind } from './services/endpoint-slice.ts';
 import { endpointsKind } from './services/endpoints.ts';
 import { serviceKind } from './services/service.ts';
+import { volumeSnapshotKind } from './snapshots/volume-snapshot.ts';
+import { volumeSnapshotClassKind } from './snapshots/volume-snapshot-class.ts';
+import { volumeSnapshotContentKind } from './snapshots/volume-snapshot-content.ts';
 import { configMapKind } from './storage/config-map.ts';
 import { persistentVolumeKind } from './storage/persistent-volume.ts';
 import { persistentVolumeClaimKind } from './storage/persistent-volume-claim.ts';
@@ -113,6 +116,9 @@ export const builtinKinds: readonly AnyKind[] = [
   anyKind(persistentVolumeClaimKind),
   anyKind(persistentVolumeKind),
   anyKind(storageClassKind),
+  anyKind(volumeSnapshotKind),
+  anyKind(volumeSnapshotContentKind),
+  anyKind(volumeSnapshotClassKind),
   anyKind(resourceQuotaKind),
   anyKind(limitRangeKind),
   anyKind(autoscalerKind),

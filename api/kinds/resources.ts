@@ -109,6 +109,18 @@ export const PersistentVolume = resource<import('./storage/persistent-volume.ts'
 export type PersistentVolume = import('./storage/persistent-volume.ts').PersistentVolume;
 export const StorageClass = resource<import('./storage/storage-class.ts').StorageClass>(names.StorageClass);
 export type StorageClass = import('./storage/storage-class.ts').StorageClass;
+export const VolumeSnapshot = resource<import('./snapshots/volume-snapshot.ts').VolumeSnapshot>(
+  names.VolumeSnapshot,
+);
+export type VolumeSnapshot = import('./snapshots/volume-snapshot.ts').VolumeSnapshot;
+export const VolumeSnapshotContent = resource<
+  import('./snapshots/volume-snapshot-content.ts').VolumeSnapshotContent
+>(names.VolumeSnapshotContent);
+export type VolumeSnapshotContent = import('./snapshots/volume-snapshot-content.ts').VolumeSnapshotContent;
+export const VolumeSnapshotClass = resource<
+  import('./snapshots/volume-snapshot-class.ts').VolumeSnapshotClass
+>(names.VolumeSnapshotClass);
+export type VolumeSnapshotClass = import('./snapshots/volume-snapshot-class.ts').VolumeSnapshotClass;
 export const Lease = resource<import('./control-plane/lease.ts').Lease>(names.Lease);
 export type Lease = import('./control-plane/lease.ts').Lease;
 export const PriorityClass = resource<import('./scheduling/priority-class.ts').PriorityClass>(
@@ -243,6 +255,9 @@ export const builtinResources: readonly Resource<KubeObject>[] = [
   PersistentVolumeClaim,
   PersistentVolume,
   StorageClass,
+  VolumeSnapshot,
+  VolumeSnapshotContent,
+  VolumeSnapshotClass,
   NetworkPolicy,
   Ingress,
   IngressClass,

@@ -1,6 +1,6 @@
 /**
  * `gantry cp`: copies files and directories to or from a task by streaming an archive through `tar` in its
- * container.
+ * container. For a claim, it uses a short-lived task that mounts the claim.
  */
 
 import { lstat } from 'node:fs/promises';
@@ -35,14 +35,46 @@ export const copy: CommandFunction<CopyOptions> = async (context, args, { contai
   const places = args.map(parseCopyLocation);
   const [from, to] = places;
   if (!from || !to || places.length > 2 || (from.task === undefined) === (to.task === undefined))
-    throw new UsageError('specify a source and a destination; exactly one of them must be TASK:PATH');
+    throw new UsageError(
+      'specify a source and a destination; exactly one of them must be TASK:PATH or pvc/NAME:PATH',
+    );
   const { task: word = '', path: remote } = from.task === undefined ? to : from;
   const session = await context.session();
-  const target = { task: await taskNamed(word, session), container };
   const local = resolve((from.task === undefined ? from : to).path);
-  const call = { context, session, target, local, remote };
-  return from.task === undefined ? upload(call) : download(call);
+  const isWrite = from.task === undefined;
+  const transfer = (target: Copy['target'], path: string): Promise<number> =>
+    (isWrite ? upload : download)({ context, session, target, local, remote: path });
+  if (isWrite) await statOf(local);
+  const [, claim] = /^(?:pvc|persistentvolumeclaims?)\/(.*)$/.exec(word) ?? [];
+  if (claim === undefined) return transfer({ task: await taskNamed(word, session), container }, remote);
+  if (container !== undefined) throw new UsageError('--container applies only to tasks, not to claims');
+  return throughClaim({ context, session }, { claim, path: remote, isWrite }, transfer);
 };
+
+/** The time that the command has after Ctrl-C to delete the task that mounts the claim. */
+const cleanUpMs = 5000;
+
+async function throughClaim(
+  { context, session }: Pick<Copy, 'context' | 'session'>,
+  place: { claim: string; path: string; isWrite: boolean },
+  transfer: (target: Copy['target'], path: string) => Promise<number>,
+): Promise<number> {
+  const { withClaimAccess } = await import('../../operations/volumes/claim-access.ts');
+  const { client, namespace } = session;
+  const { clock, signal } = context;
+  context.setExitTimeout(cleanUpMs);
+  const outputOf = async (target: Copy['target'], command: string[]): Promise<string> => {
+    const stream = await openExec(session, target, request(command, false));
+    let output = '';
+    await readOutput(stream, async (_from, bytes) => {
+      output += bytes;
+    }).finally(() => stream.close());
+    return output;
+  };
+  const whileWaiting = <T>(describe: () => string, work: () => Promise<T>): Promise<T> =>
+    withProgress(context, describe, work);
+  return withClaimAccess({ ...place, client, namespace, clock, signal, outputOf, whileWaiting }, transfer);
+}
 
 /**
  * Parses a `cp` argument: a local path, or TASK:PATH such as `web-0-0:/etc/hosts`. A local path that contains
@@ -62,7 +94,6 @@ function request(command: string[], stdin: boolean): ExecRequest {
 
 async function upload({ context, session, target, local, remote }: Copy): Promise<number> {
   const { packTar } = await import('../../lib/archive/pack.ts');
-  await statOf(local);
   const isDirectory = await run(
     context,
     await openExec(session, target, request(['test', '-d', remote], false)),

@@ -64,9 +64,10 @@ export const taskRows: readonly CommandRow[] = [
   {
     name: 'cp',
     arguments: '<from> <to>',
-    summary: 'copy files and directories to or from a task; requires tar in the container',
+    summary: 'copy files and directories to or from a claim (pvc/NAME:PATH), or a task that has tar',
     flags: [{ flags: '-c, --container <name>', description: 'container to copy to or from' }],
-    examples: '  gantry cp web-0-0:/etc/hosts .\n  gantry cp site web-0-0:/www',
+    examples:
+      '  gantry cp web-0-0:/etc/hosts .\n  gantry cp site web-0-0:/www\n  gantry cp pvc/results:/out .',
     load: async () => (await import('./cp.ts')).copy,
   },
   {

@@ -8,12 +8,15 @@ import {
   Node,
   PersistentVolume,
   PersistentVolumeClaim,
+  type Resource,
   StorageClass,
   Task,
+  VolumeSnapshotContent,
 } from '../../api/kinds/resources.ts';
 import {
   claimProtection,
   dataTaskLabel,
+  holdsSnapshot,
   isProvisioned,
   nodeOfVolume,
   selectedNodeOf,
@@ -22,7 +25,7 @@ import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { claimKeysOf } from '../../api/kinds/tasks/task-references.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import { dnsSubdomainError } from '../../api/meta/names.ts';
-import { keyOf, timestamp } from '../../api/meta/object-meta.ts';
+import { type KubeObject, keyOf, splitKey, timestamp } from '../../api/meta/object-meta.ts';
 import { type Caches, controller, type Predicate, type ReconcileContext } from '../../client/controller.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { found } from '../found.ts';
@@ -61,6 +64,7 @@ export const volumeController = controller(PersistentVolume)
   .watches(PersistentVolumeClaim, ({ spec }) => (spec.volumeName === undefined ? [] : [spec.volumeName]))
   .watches(Node, (node, caches) => volumesOn(node, caches).map(keyOf), whenItComesOrGoes)
   .watches(PersistentVolumeClaim, volumesReservedFor, ({ type }) => type === 'deleted')
+  .watches(VolumeSnapshotContent, volumesReservedFor, ({ type }) => type === 'deleted')
   .watches(Task, volumesMountedBy)
   .options({ name: 'volumes' })
   .reconcile(reconcileVolume);
@@ -69,9 +73,8 @@ function claimKeyOf({ spec: { claimRef } }: PersistentVolume): string[] {
   return claimRef ? [`${claimRef.namespace}/${claimRef.name}`] : [];
 }
 
-/** Returns the volumes that were provisioned for a claim which does not name a volume yet. */
-function volumesReservedFor({ metadata, spec }: PersistentVolumeClaim, { cache }: Caches): string[] {
-  if (spec.volumeName !== undefined) return [];
+/** Returns the volumes that were provisioned for a snapshot or a claim, which need not name them. */
+function volumesReservedFor({ metadata }: KubeObject, { cache }: Caches): string[] {
   return cache(PersistentVolume)
     .list()
     .filter((volume) => volume.spec.claimRef?.uid === metadata.uid)
@@ -229,15 +232,15 @@ async function nodeNamed(name: string | undefined, { cache, client }: Context): 
  * Returns whether the volume's claim exists. Falls back to a live read, so that a stale cache cannot cause
  * the volume to be reclaimed.
  */
-async function hasClaim(
-  { spec: { claimRef } }: PersistentVolume,
-  { cache, client }: Context,
-): Promise<boolean> {
-  const { namespace, name, uid } = claimRef ?? {};
+async function hasClaim(volume: PersistentVolume, { cache, client }: Context): Promise<boolean> {
+  const { namespace, name, uid } = volume.spec.claimRef ?? {};
   if (uid === undefined || name === undefined) return false;
-  const cached = cache(PersistentVolumeClaim).get(`${namespace}/${name}`);
+  const [holder, key]: [Resource<KubeObject>, string] = holdsSnapshot(volume)
+    ? [VolumeSnapshotContent, name]
+    : [PersistentVolumeClaim, `${namespace}/${name}`];
+  const cached = cache(holder).get(key);
   if (cached?.metadata.uid === uid) return true;
-  const live = await found(() => client.get(PersistentVolumeClaim, { namespace, name }));
+  const live = await found(() => client.get(holder, splitKey(key)));
   return live?.metadata.uid === uid;
 }
 

@@ -10,6 +10,7 @@
 import { mkdir, opendir, readdir, readFile, readlink, rename, rm, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import type { PersistentVolume } from '../../api/kinds/resources.ts';
+import { holdsSnapshot } from '../../api/kinds/storage/volume-names.ts';
 import { hasCode } from './system-errors.ts';
 import { dataOfImage, hasImage, imageFileOf, imageSuffix } from './volume-image.ts';
 
@@ -34,14 +35,17 @@ const recordFile = (rootDirectory: string, name: string): string =>
 /**
  * Saves a copy of a PersistentVolume's spec on the node's disk. The copy lets `gantry down` and `gantry
  * leave` show which PersistentVolumeClaim uses the volume, even if the API server is unreachable. For a
- * Released volume, the copy omits `claimRef`, because that PersistentVolumeClaim no longer exists.
+ * Released volume, the copy omits `claimRef`, because that PersistentVolumeClaim no longer exists. A
+ * snapshot's volume never had one.
  */
 export async function recordVolume(
   rootDirectory: string,
   { metadata, spec, status }: PersistentVolume,
 ): Promise<void> {
   const file = recordFile(rootDirectory, metadata.name);
-  const text = JSON.stringify(status?.phase === 'Released' ? { ...spec, claimRef: undefined } : spec);
+  const text = JSON.stringify(
+    status?.phase === 'Released' || holdsSnapshot({ spec }) ? { ...spec, claimRef: undefined } : spec,
+  );
   if ((await readFile(file, 'utf8').catch(() => undefined)) === text) return;
   await mkdir(dirname(file), { recursive: true, mode: 0o700 });
   await writeFile(`${file}.tmp`, text);

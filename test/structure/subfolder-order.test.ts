@@ -33,7 +33,7 @@ const orders: Record<string, readonly string[]> = {
     'resources',
     'disruptions mesos networking reservations workloads',
     'certificates gateways jobs quotas',
-    'autoscaling services stored-only',
+    'autoscaling services snapshots stored-only',
     'pods protobuf scheduling storage',
     'admission probes tasks',
     'access alerts control-plane custom history nodes',

@@ -8,6 +8,7 @@ import { addAmounts, formatAmount, type ResourceAmounts, resourceAmounts } from 
 import { type KindNames, names } from '../names.ts';
 import { gatewayNamespaceOf, gatewayProxies, proxyRequests } from '../services/gateway-proxies.ts';
 import type { Service } from '../services/service.ts';
+import type { VolumeSnapshot } from '../snapshots/volume-snapshot.ts';
 import type { PersistentVolumeClaim } from '../storage/persistent-volume-claim.ts';
 import { storageBytes } from '../storage/volume-size.ts';
 import type { Task } from '../tasks/task.ts';
@@ -55,6 +56,8 @@ export function usageOf(kind: Kind, object: AnyObject): ResourceAmounts {
   }
   if (is(kind, names.PersistentVolumeClaim))
     return { ...counted, ...claimUsage(object as PersistentVolumeClaim) };
+  if (is(kind, names.VolumeSnapshot))
+    return { ...counted, ...resourceAmounts((object as VolumeSnapshot).status?.quotaUsage) };
   if (is(kind, names.Service)) return { ...counted, ...serviceUsage(object as Service) };
   return counted;
 }

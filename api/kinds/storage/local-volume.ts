@@ -25,7 +25,7 @@ import { sizeLimitAnnotation, sizeLimitParameter } from './volume-size.ts';
  * claim's uid, so retries produce the same volume. The caller sets the volume's uid and creationTimestamp.
  */
 export function localVolume(
-  { metadata, spec }: PersistentVolumeClaim,
+  { metadata, spec }: Pick<PersistentVolumeClaim, 'metadata' | 'spec'>,
   { reclaimPolicy, parameters }: Pick<StorageClass, 'reclaimPolicy' | 'parameters'>,
   { node, directory }: { node: string; directory: string },
 ): PersistentVolume {

@@ -182,7 +182,7 @@ export const persistentVolumeKind = defineKind<PersistentVolume>({
 });
 
 function claimCell({ spec: { claimRef } }: PersistentVolume): string {
-  return claimRef ? `${claimRef.namespace}/${claimRef.name}` : '';
+  return claimRef ? `${claimRef.namespace ?? claimRef.kind}/${claimRef.name}` : '';
 }
 
 function validateVolume(volume: PersistentVolume): Cause[] {

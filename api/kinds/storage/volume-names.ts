@@ -28,6 +28,9 @@ export const bindCompletedAnnotation = 'pv.kubernetes.io/bind-completed';
 /** The label of the tasks that copy, back up or restore volumes. Its value is the task's purpose. */
 export const dataTaskLabel = 'gantry.dev/data-task';
 
+/** The label of the task that `gantry cp` starts to reach a claim. A controller deletes such a task once it ends. */
+export const claimAccessLabel = 'gantry.dev/claim-access';
+
 export function selectedNodeOf({ metadata }: { metadata: ObjectMeta }): string | undefined {
   return metadata.annotations?.[selectedNodeAnnotation] || undefined;
 }
@@ -128,7 +131,10 @@ export function isDataMissing(volume: { metadata: ObjectMeta }): boolean {
 
 interface PlacedVolume {
   metadata: ObjectMeta;
-  spec: { nodeAffinity?: VolumeAffinity; claimRef?: { namespace?: string; name?: string; uid?: string } };
+  spec: {
+    nodeAffinity?: VolumeAffinity;
+    claimRef?: { kind?: string; namespace?: string; name?: string; uid?: string };
+  };
   status?: { phase?: string };
 }
 
@@ -142,10 +148,17 @@ export function nodeWithDataOf(volume: PlacedVolume): string | undefined {
   return spec.claimRef?.uid !== undefined || hasData(volume) ? nodeOfVolume(volume) : undefined;
 }
 
+/** Reports whether the volume holds a local snapshot. Its claimRef then names a VolumeSnapshotContent. */
+export function holdsSnapshot({ spec }: Pick<PlacedVolume, 'spec'>): boolean {
+  return spec.claimRef?.kind === 'VolumeSnapshotContent';
+}
+
 /** Formats a volume and its claim for messages, such as `pvc-1 (claim default/data)`. */
 export function volumeWithClaim({ metadata, spec: { claimRef }, status }: PlacedVolume): string {
   if (!claimRef) return metadata.name;
-  const claim = `claim ${claimRef.namespace}/${claimRef.name}`;
+  const claim = holdsSnapshot({ spec: { claimRef } })
+    ? `VolumeSnapshotContent ${claimRef.name}`
+    : `claim ${claimRef.namespace}/${claimRef.name}`;
   return `${metadata.name} (${status?.phase === 'Released' ? `retained from ${claim}` : claim})`;
 }
 

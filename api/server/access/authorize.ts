@@ -108,6 +108,7 @@ const controllerRules: readonly Rule[] = [
   { verbs: ['create'], group: 'gantry.dev', resources: ['tasks/binding'], namespace: systemNamespace },
   { verbs: ['create'], group: 'apps', resources: ['controllerrevisions', 'replicasets'] },
   { verbs: ['create'], group: 'batch', resources: ['jobs'] },
+  { verbs: ['create'], group: names.VolumeSnapshot.group, resources: ['volumesnapshotcontents'] },
   // Controllers may submit jobs to any queue. When a controller creates a job from another object, such as a
   // CronJob, admission has already checked that the object's author may use the queue.
   { verbs: ['use'], group: 'gantry.dev', resources: ['queues'] },

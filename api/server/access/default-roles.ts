@@ -47,6 +47,11 @@ const batchKinds = ['cronjobs', 'jobs'];
 const viewRules: readonly PolicyRule[] = [
   {
     verbs: read,
+    apiGroups: [names.VolumeSnapshot.group],
+    resources: ['volumesnapshots', 'volumesnapshots/status', 'volumesnapshotclasses'],
+  },
+  {
+    verbs: read,
     apiGroups: [''],
     resources: [
       'configmaps',
@@ -171,6 +176,7 @@ const editRules: readonly PolicyRule[] = [
     ],
   },
   { verbs: write, apiGroups: ['apps'], resources: workloads.flatMap((kind) => [kind, `${kind}/scale`]) },
+  { verbs: write, apiGroups: [names.VolumeSnapshot.group], resources: ['volumesnapshots'] },
   { verbs: write, apiGroups: ['batch'], resources: batchKinds },
   { verbs: write, apiGroups: ['policy'], resources: ['poddisruptionbudgets'] },
   { verbs: write, apiGroups: ['autoscaling'], resources: ['horizontalpodautoscalers'] },

@@ -99,7 +99,8 @@ export function admit(call: Call, object: AnyObject, old?: AnyObject): void {
   if (path.subresource === 'resize') admitResizeLimits(call, object);
   if (path.subresource === undefined && kindId(served.kind) === kindId(names.Service))
     admitService(call, object, old);
-  if (old && path.subresource !== 'status')
+  // The size of a local snapshot is known only when the controller writes it to the status.
+  if (old && (path.subresource !== 'status' || kindId(served.kind) === kindId(names.VolumeSnapshot)))
     call.backend.quotas.checkGrowth({ kind: served.kind, object }, old);
 }
 

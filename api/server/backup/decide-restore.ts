@@ -56,6 +56,8 @@ const infrastructureKinds = new Set([
   nodes,
   claims,
   kindId(names.PersistentVolume),
+  kindId(names.VolumeSnapshot),
+  kindId(names.VolumeSnapshotContent),
   kindId(names.ServiceCIDR),
 ]);
 

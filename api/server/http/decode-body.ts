@@ -41,7 +41,7 @@ export function decodeJson(body: Buffer): unknown {
   if (typeof value !== 'object' || value === null) throw malformed('it must be a JSON object');
   // Detect duplicate keys by comparing two field counts. `scan` counted every field in the raw text, but
   // JSON.parse keeps only one field per key. The counts therefore differ if a key is repeated.
-  if (new Inspection(text).members(value) !== members)
+  if (new Inspection(text, value).members(value) !== members)
     throw malformed(`it has a duplicate field ${duplicateKey(text)}`);
   return value;
 }
@@ -112,8 +112,10 @@ const surrogateEscape = /\\u[dD][89a-fA-F]/;
 class Inspection {
   readonly #path: (string | number)[] = [];
   readonly #mayHaveSurrogates: boolean;
+  readonly #root: object;
 
-  constructor(text: string) {
+  constructor(text: string, root: object) {
+    this.#root = root;
     this.#mayHaveSurrogates = surrogateEscape.test(text);
   }
 
@@ -145,10 +147,25 @@ class Inspection {
   }
 
   #checkNumber(value: number): void {
-    if (!Number.isFinite(value) || (Number.isInteger(value) && !Number.isSafeInteger(value)))
+    if (
+      !Number.isFinite(value) ||
+      (Number.isInteger(value) && !Number.isSafeInteger(value) && !this.#isCreationTime())
+    )
       throw malformed(
         `${this.#place()} is a number beyond 2^53, which cannot be stored without losing precision`,
       );
+  }
+
+  /**
+   * Reports whether the current value is `status.creationTime`, in an object or in a JSON patch. That field of a
+   * VolumeSnapshotContent counts nanoseconds, and is stored rounded by less than a microsecond.
+   */
+  #isCreationTime(): boolean {
+    const [index, member, ...rest] = this.#path;
+    if (!Array.isArray(this.#root)) return this.#place() === 'status.creationTime';
+    return (
+      member === 'value' && [this.#root[Number(index)]?.path, ...rest].join('/') === '/status/creationTime'
+    );
   }
 
   #checkText(text: string): void {

@@ -1,6 +1,6 @@
 /**
  * Creates the objects that every cluster starts with: the system namespaces, a PriorityClass for each
- * priority band, the default StorageClass, IngressClass and GatewayClass, and the default RBAC roles.
+ * priority band, the default classes of storage, snapshots, Ingresses and Gateways, and the default RBAC roles.
  */
 
 import { rangeText } from '../../../lib/ip-address.ts';
@@ -21,6 +21,7 @@ import {
 } from '../../kinds/networking/ingress-names.ts';
 import { defaultServiceCidrName } from '../../kinds/networking/service-addresses.ts';
 import { bands, systemClasses } from '../../kinds/scheduling/priority-bands.ts';
+import { defaultSnapshotClassAnnotation } from '../../kinds/snapshots/snapshot-names.ts';
 import {
   defaultClassAnnotation,
   localClassName,
@@ -52,6 +53,11 @@ export async function createInitialObjects(backend: Backend): Promise<void> {
     allowVolumeExpansion: true,
   });
   await allowLocalExpansion(backend);
+  await ensureObject(backend, names.VolumeSnapshotClass, {
+    metadata: { name: localClassName, annotations: { [defaultSnapshotClassAnnotation]: 'true' } },
+    driver: localProvisioner,
+    deletionPolicy: 'Delete',
+  });
   await ensureObject(backend, names.IngressClass, {
     metadata: { name: builtInIngressClass, annotations: { [defaultIngressClassAnnotation]: 'true' } },
     spec: { controller: ingressController },

@@ -19,7 +19,9 @@ type Kind = ServedKind['kind'];
  * The kinds whose quota usage depends on what is in each object, such as a Task's CPU requests or a
  * PersistentVolumeClaim's size. For all other kinds, a quota only counts the objects.
  */
-const withAmounts = [names.Task, names.PersistentVolumeClaim, names.Service].map(kindId);
+const withAmounts = [names.Task, names.PersistentVolumeClaim, names.Service, names.VolumeSnapshot].map(
+  kindId,
+);
 const hasAmounts = (kind: Kind): boolean => withAmounts.includes(kindId(kind));
 
 interface Counted {

@@ -154,9 +154,11 @@ async function provision(
   };
   const actions = decideProvisioning(placed, { storageClass, selectedNode: cache(Node).get(node) });
   const volume = actions.find((action) => action.do === 'provision')?.volume;
-  const refusal = actions.find((action) => action.do === 'tell')?.message;
+  const told = actions.find((action) => action.do === 'tell');
+  // Some provisioners create the unpopulated volume themselves, and only report that here.
+  if (!volume && told?.type === 'Normal') return { reason: 'Provisioning', message: told.message };
   if (!volume)
-    return fail(refusal ?? `provisioner ${storageClass.provisioner} does not support data sources`);
+    return fail(told?.message ?? `provisioner ${storageClass.provisioner} does not support data sources`);
   const problem = await createUnpopulated(volume, context);
   if (problem !== undefined) return fail(problem);
   return undefined;

@@ -7,16 +7,15 @@
 import { readdir, realpath, statfs } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { persistentDirectoryIn } from '../stored-volumes.ts';
+import { dataOfImage, imageSuffix, mountOfImage } from '../volume-image.ts';
 import type { Space } from './view-space.ts';
-
-const imageSuffix = '.image';
 
 export const viewsIn = (directory: string): string => join(directory, 'views');
 
 /** Returns the root of the image's file system if `source` is the data of a volume that has an image. */
 export async function imageRootOf(source: string): Promise<string | undefined> {
   const real = await realpath(source);
-  return real.endsWith(`${imageSuffix}/mount/data`) ? dirname(real) : undefined;
+  return real.endsWith(dataOfImage('')) ? dirname(real) : undefined;
 }
 
 export interface StoredViews {
@@ -30,7 +29,10 @@ export async function storedViews(rootDirectory: string): Promise<StoredViews[]>
   const persistent = persistentDirectoryIn(rootDirectory);
   const images = (await namesIn(persistent)).filter((name) => name.endsWith(imageSuffix));
   const stored: StoredViews[] = [];
-  for (const place of [rootDirectory, ...images.map((name) => join(persistent, name, 'mount'))])
+  for (const place of [
+    rootDirectory,
+    ...images.map((name) => mountOfImage(join(persistent, name.slice(0, -imageSuffix.length)))),
+  ])
     for (const uid of await namesIn(viewsIn(place)))
       stored.push({ uid, directory: join(viewsIn(place), uid), isInImage: place !== rootDirectory });
   return stored;

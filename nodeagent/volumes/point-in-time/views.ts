@@ -5,6 +5,7 @@
  *
  * Invariant: a view exists only as long as its task. Views that a crash left behind are found on the disk.
  */
+import { dirname } from 'node:path';
 import { PersistentVolume } from '../../../api/kinds/resources.ts';
 import { nodeOfVolume } from '../../../api/kinds/storage/volume-names.ts';
 import type { Client } from '../../../client/client.ts';
@@ -16,7 +17,7 @@ import { withApiTimeout } from '../api-timeout.ts';
 import { removeFiles } from '../task-directory.ts';
 import { makeView } from './make-view.ts';
 import { spaceOf, storedViews } from './view-places.ts';
-import { isNearlyFull } from './view-space.ts';
+import { isNearlyFull, spareBytes } from './view-space.ts';
 import { WriterPauses, type WriterPausesOptions } from './writer-pauses.ts';
 
 export interface ViewsOptions extends WriterPausesOptions {
@@ -112,6 +113,7 @@ export class Views {
 
   #begin(request: ViewRequest): Making {
     const abort = new AbortController();
+    this.#loop.wake();
     const making: Making = {
       abort,
       done: this.#make(request, abort.signal)
@@ -144,16 +146,20 @@ export class Views {
     };
   }
 
-  /** Deletes stray views, and ends each task whose view is about to fill the volume that it is in. */
+  /** Deletes stray views, and ends each task whose view is about to fill its volume or the node's disk. */
   async #sweep(): Promise<number | undefined> {
     const { rootDirectory, records, evict } = this.#options;
-    let isWatching = false;
+    const isMaking = (uid: string): boolean =>
+      [...(this.#tasks.get(uid)?.values() ?? [])].some(({ outcome }) => !outcome);
+    let isWatching = [...this.#tasks.keys()].some(isMaking);
     for (const { uid, directory, isInImage } of await storedViews(rootDirectory)) {
       if (!records().some((record) => record.uid === uid && !record.cleaned)) await removeFiles(directory);
-      else if (isInImage) {
+      else if (isInImage || isMaking(uid)) {
         isWatching = true;
-        const message = 'the point-in-time view of this task was given up, because its volume is nearly full';
-        if (isNearlyFull(await spaceOf(directory))) evict(uid, { reason: 'Evicted', message });
+        const space = await spaceOf(dirname(directory));
+        const message = `the point-in-time view was given up, because ${isInImage ? 'the volume' : "the node's disk"} is nearly full`;
+        if (isInImage ? isNearlyFull(space) : spareBytes(space) === 0)
+          evict(uid, { reason: 'Evicted', message });
       }
     }
     return isWatching ? spaceCheckMs : undefined;

@@ -73,6 +73,9 @@ const required: Readonly<Record<string, object>> = {
   'v1 PersistentVolumeClaim': {
     spec: { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Gi' } } },
   },
+  'snapshot.storage.k8s.io/v1 VolumeSnapshot': {
+    spec: { source: { persistentVolumeClaimName: objectName } },
+  },
   'apps/v1 Deployment': workload,
   'apps/v1 ReplicaSet': workload,
   'apps/v1 StatefulSet': workload,

@@ -1,0 +1,20 @@
+/** Names, annotations and finalizers of the VolumeSnapshot API, which are those of Kubernetes' snapshot controller. */
+
+const prefix = 'snapshot.storage.kubernetes.io';
+
+/** Set to "true" on the VolumeSnapshotClass that applies to its driver's volumes if a snapshot names no class. */
+export const defaultSnapshotClassAnnotation = `${prefix}/is-default-class`;
+/** Set on a VolumeSnapshotContent once its VolumeSnapshot is being deleted. A driver deletes nothing before. */
+export const beingDeletedAnnotation = `${prefix}/volumesnapshot-being-deleted`;
+/** The annotations on a VolumeSnapshotContent that name the Secret with the CSI driver's credentials. */
+export const secretNameAnnotation = `${prefix}/deletion-secret-name`;
+export const secretNamespaceAnnotation = `${prefix}/deletion-secret-namespace`;
+
+/** Keeps a VolumeSnapshot until its VolumeSnapshotContent has been deleted or retained. */
+export const snapshotBoundFinalizer = `${prefix}/volumesnapshot-bound-protection`;
+/** Keeps a VolumeSnapshot while a claim is being filled from it. */
+export const snapshotSourceFinalizer = `${prefix}/volumesnapshot-as-source-protection`;
+/** Keeps a VolumeSnapshotContent until its driver has applied the deletion policy. */
+export const contentFinalizer = `${prefix}/volumesnapshotcontent-bound-protection`;
+/** Keeps a PersistentVolumeClaim while a snapshot of it is being taken. */
+export const claimSourceFinalizer = `${prefix}/pvc-as-source-protection`;

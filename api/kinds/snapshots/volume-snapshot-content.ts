@@ -1,0 +1,119 @@
+/** VolumeSnapshotContent (snapshot.storage.k8s.io/v1): the data of a VolumeSnapshot, as its driver knows it. */
+import { type Static, Type } from 'typebox';
+import type { Cause } from '../../meta/api-error.ts';
+import { formatBytes } from '../../meta/quantity.ts';
+import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
+import { names } from '../names.ts';
+import { choice, closedObject, objectReferenceShape, objectShape, optional, text } from '../shapes.ts';
+import { deletionPolicyShape, formerlyCustom, snapshotErrorShape, sourceCauses } from './snapshot-shapes.ts';
+
+const description =
+  'A VolumeSnapshotContent represents the data of a VolumeSnapshot, as a PersistentVolume does for a claim.';
+
+const int64 = (about: string) => Type.Integer({ format: 'int64', minimum: 0, description: about });
+
+const contentShape = objectShape(
+  names.VolumeSnapshotContent,
+  {
+    spec: closedObject(
+      {
+        volumeSnapshotRef: {
+          ...objectReferenceShape,
+          description: 'The VolumeSnapshot that this content belongs to.',
+        } as typeof objectReferenceShape,
+        deletionPolicy: deletionPolicyShape,
+        driver: text('The CSI driver that holds the data, or gantry.dev/local.', { minLength: 1 }),
+        volumeSnapshotClassName: optional(text('The VolumeSnapshotClass that the snapshot was taken with.')),
+        source: closedObject(
+          {
+            volumeHandle: optional(text("The driver's ID of the volume to take a snapshot of.")),
+            snapshotHandle: optional(text("The driver's ID of a snapshot that exists already.")),
+          },
+          { description: 'Where the data comes from. Set exactly one field.' },
+        ),
+        sourceVolumeMode: optional(text('The volumeMode of the volume: Filesystem or Block.')),
+      },
+      { description: 'The snapshot in the storage system.' },
+    ),
+    status: optional(
+      closedObject(
+        {
+          snapshotHandle: optional(
+            text(
+              "The driver's ID of the snapshot. For a local snapshot, the PersistentVolume that holds it.",
+            ),
+          ),
+          creationTime: optional(int64('When the snapshot was taken, in nanoseconds since 1970.')),
+          restoreSize: optional(int64('The size of the snapshot, in bytes.')),
+          readyToUse: optional(choice('Whether claims can be filled from the snapshot.')),
+          error: optional(snapshotErrorShape),
+          volumeGroupSnapshotHandle: optional(
+            text("The driver's ID of the group snapshot. Gantry stores this field but does not use it."),
+          ),
+        },
+        { description: 'The state that the driver reports.' },
+      ),
+    ),
+  },
+  description,
+);
+
+export type VolumeSnapshotContent = Static<typeof contentShape>;
+
+export const volumeSnapshotContentKind = defineKind<VolumeSnapshotContent>({
+  ...names.VolumeSnapshotContent,
+  ...formerlyCustom,
+  description,
+  schema: contentShape,
+  statusSubresource: true,
+  columns: [
+    nameColumn,
+    {
+      name: 'ReadyToUse',
+      type: 'string',
+      description: 'Whether claims can be filled from it.',
+      cell: ({ status }) => `${status?.readyToUse ?? false}`,
+    },
+    {
+      name: 'RestoreSize',
+      type: 'string',
+      description: 'The size of the snapshot.',
+      cell: ({ status }) => (status?.restoreSize === undefined ? '' : formatBytes(status.restoreSize)),
+    },
+    {
+      name: 'DeletionPolicy',
+      type: 'string',
+      description: 'Whether it is deleted with its VolumeSnapshot.',
+      cell: ({ spec }) => spec.deletionPolicy,
+    },
+    {
+      name: 'Driver',
+      type: 'string',
+      description: 'The driver that holds the data.',
+      cell: ({ spec }) => spec.driver,
+    },
+    {
+      name: 'VolumeSnapshot',
+      type: 'string',
+      description: 'The VolumeSnapshot that it belongs to.',
+      cell: ({ spec: { volumeSnapshotRef: ref } }) => `${ref.namespace}/${ref.name}`,
+    },
+    ageColumn,
+  ],
+  strategy: {
+    validate: ({ spec }, old) => [
+      ...sourceCauses(spec.source, old?.spec.source, 'volumeHandle and snapshotHandle'),
+      ...(old ? [] : referenceCauses(spec)),
+    ],
+  },
+});
+
+function referenceCauses({ volumeSnapshotRef }: VolumeSnapshotContent['spec']): Cause[] {
+  return (['namespace', 'name'] as const)
+    .filter((field) => !volumeSnapshotRef[field])
+    .map((field) => ({
+      field: `spec.volumeSnapshotRef.${field}`,
+      message: 'Required value',
+      reason: 'FieldValueRequired',
+    }));
+}
