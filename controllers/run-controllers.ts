@@ -57,6 +57,7 @@ import { statefulSetController } from './stateful-set/reconcile.ts';
 import { taintEvictionController } from './taint-eviction/reconcile.ts';
 import { tokenCleaner } from './token-cleaner/reconcile.ts';
 import { verticalAutoscalerController } from './vertical-autoscaler/reconcile.ts';
+import { attachController, detachController } from './volume-attachment/reconcile.ts';
 import { claimAccessController } from './volumes/claim-access.ts';
 import { fillTaskController } from './volumes/populate/fill.ts';
 import { populateController } from './volumes/populate/reconcile.ts';
@@ -114,6 +115,8 @@ const controllers = (
   snapshotController,
   snapshotSourceController,
   localSnapshotController,
+  attachController,
+  detachController,
   autoscalerController(),
   jobSizeController(),
   scaleFromZeroController,

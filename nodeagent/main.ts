@@ -126,6 +126,7 @@ async function startComponents({
   if (setup.imageProblem === undefined) await images.start();
   setup.network.onChange(() => registration.wake());
   setup.devices?.onChange(() => registration.wake());
+  setup.csi?.drivers.onChange(() => registration.wake());
   // If this node was deleted and is now rejoining, it gets a new task CIDR. Wait for the CIDR, so that no
   // task starts with an address from the old CIDR.
   await setup.network.whenSettled();
@@ -147,10 +148,10 @@ async function createComponents(base: Omit<AgentContext, 'records'>) {
   const evict: NodeAgent['evict'] = (...eviction) => agent.evict(...eviction);
   const onChange = () => registration.wake();
   const context: AgentContext = { ...base, records };
-  const setup = await setUpNode(context);
+  const events = new EventRecorder({ client, component: nodeComponent, host: node, logger }).start();
+  const setup = await setUpNode({ ...context, events });
   const { runtime, cgroups, capacity, facts, cpus } = setup;
 
-  const events = new EventRecorder({ client, component: nodeComponent, host: node, logger }).start();
   const peers = new ImagePeers({ client, config, node, logger });
   const images = await NodeImages.open(flags, { records, peers, onChange, clock: systemClock, logger });
   const freeImageSpace = () => images.collector.freeSpace();
@@ -213,11 +214,21 @@ async function createComponents(base: Omit<AgentContext, 'records'>) {
   const logCopies = logDestinations(context, archive).map(
     (destination) => keptLogs && new LogCopier({ ...copying, destination, keptLogs }).loop(),
   );
+  const claimStats = async () => [
+    ...((await volumes?.usage.stats()) ?? []),
+    ...(setup.csi?.claims.stats() ?? []),
+  ];
   const probeCounts = () => agent.probeCounts();
   const server = createServer(context, {
     runtime,
     images,
-    stats: new StatsServer({ flags, usage: resources.usage, cgroups, claims: volumes?.usage, probeCounts }),
+    stats: new StatsServer({
+      flags,
+      usage: resources.usage,
+      cgroups,
+      claims: { stats: claimStats },
+      probeCounts,
+    }),
     executors,
     keptLogs,
     archive,
@@ -228,6 +239,7 @@ async function createComponents(base: Omit<AgentContext, 'records'>) {
     views,
     cpus,
     setup.devices,
+    setup.csi,
     logFiles,
     keptLogs?.loop(),
     ...logCopies,
@@ -332,6 +344,7 @@ async function createRegistration(
         ],
         images: await listImages(imageDirectory),
         volumeTypes: facts.mounts?.types ?? [],
+        volumeLimits: setup.csi?.drivers.volumeLimits() ?? [],
         devices: { capacity, allocatable: allocatable(healthy, flags.reserves, []) },
         ...(flags.sharedGpus.length > 0 ? { sharedGpus: shared } : {}),
         ...(resources.overcommit ? { reclaimable: resources.overcommit.reclaimable } : {}),

@@ -210,14 +210,20 @@ export const ReferenceGrant = resource<import('./gateways/reference-grant.ts').R
 );
 export type ReferenceGrant = import('./gateways/reference-grant.ts').ReferenceGrant;
 
+export const CSINode = resource<import('./stored-only/storage.ts').CsiNode>(names.CSINode);
+export type CSINode = import('./stored-only/storage.ts').CsiNode;
+export const CSIDriver = resource<import('./stored-only/storage.ts').CsiDriver>(names.CSIDriver);
+export type CSIDriver = import('./stored-only/storage.ts').CsiDriver;
+export const VolumeAttachment = resource<import('./stored-only/storage.ts').VolumeAttachment>(
+  names.VolumeAttachment,
+);
+export type VolumeAttachment = import('./stored-only/storage.ts').VolumeAttachment;
+
 /** Kinds that Gantry stores mainly for third-party controllers to act on. */
 const foreignResources = [
   names.ServiceCIDR,
   names.IPAddress,
   names.RuntimeClass,
-  names.CSINode,
-  names.CSIDriver,
-  names.VolumeAttachment,
   names.CSIStorageCapacity,
   names.VolumeAttributesClass,
   names.ResourceClaim,
@@ -268,6 +274,9 @@ export const builtinResources: readonly Resource<KubeObject>[] = [
   ReferenceGrant,
   Gateway,
   GatewayClass,
+  CSINode,
+  CSIDriver,
+  VolumeAttachment,
   ...foreignResources,
   CertificateSigningRequest,
   ResourceQuota,

@@ -7,6 +7,7 @@ import { mkdir } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { type ResourceList, resourceAmounts } from '../../api/meta/quantity.ts';
 import type { ClusterConfig } from '../../client/access/cluster-config.ts';
+import type { EventRecorder } from '../../client/event-recorder.ts';
 import type { HttpClient } from '../../client/http-client.ts';
 import { systemClock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
@@ -30,6 +31,7 @@ import type { DriverName, Runtime } from '../runtime/runtime.ts';
 import type { TaskRecord } from '../task/task-record.ts';
 import { ApiAccess } from '../volumes/api-access.ts';
 import { ClaimDirectories } from '../volumes/claim-directories.ts';
+import { NodeCsi } from '../volumes/csi/node-csi.ts';
 import { FetchCaches } from '../volumes/fetch-caches.ts';
 import { createKubeletDirectories } from '../volumes/host-root.ts';
 import { pathMounter } from '../volumes/path-mounter.ts';
@@ -61,6 +63,8 @@ export interface NodeSetup extends Preflight {
   /** The node's capacity without its devices, which can change while the agent runs. */
   capacity: ResourceList;
   devices?: NodeDevices;
+  /** Unset if tasks run as plain processes. */
+  csi?: NodeCsi;
   /** The node's network, already started. */
   network: NodeNetwork;
   cpus?: CpuPool;
@@ -78,7 +82,9 @@ export interface NodeSetup extends Preflight {
   facts: NodeFacts;
 }
 
-export async function setUpNode(context: AgentContext): Promise<NodeSetup> {
+type SetupContext = AgentContext & { events: Pick<EventRecorder, 'record'> };
+
+export async function setUpNode(context: SetupContext): Promise<NodeSetup> {
   const { flags, client, logger, records } = context;
   const { name, rootDirectory, runDirectory, logDirectory, imageDirectory } = flags;
   for (const directory of [rootDirectory, runDirectory, logDirectory, imageDirectory])
@@ -115,17 +121,27 @@ export async function setUpNode(context: AgentContext): Promise<NodeSetup> {
   if (taskCidr !== undefined || flags.serviceProxy !== 'none') await claimNetwork(runDirectory);
   await network.start();
   const cpus = cgroups && (await openCpuPool({ flags, cgroups, logger, records }));
+  const { hostRoot } = flags;
+  const csi = new NodeCsi({
+    ...context,
+    node: name,
+    hostRoot,
+    clock: systemClock,
+    mounts: () => facts.mounts!,
+  });
   const setup = {
     ...checked,
     runtime,
     capacity,
     ...(devices ? { devices } : {}),
+    ...(isConfined ? { csi } : {}),
     network,
     ...(cpus ? { cpus } : {}),
     hasTaskNetworks: taskCidr !== undefined,
     ...(taskCidr === undefined || taskCidr === automatic ? {} : { taskRange: taskCidr }),
   };
-  return { ...setup, facts: await factsOf(setup, context) };
+  const facts: NodeFacts = await factsOf(setup, context);
+  return { ...setup, facts };
 }
 
 function openDevices({ flags, records, logger }: AgentContext): Promise<NodeDevices> {
@@ -194,7 +210,12 @@ async function factsOf(setup: Omit<NodeSetup, 'facts'>, context: AgentContext): 
       ? {}
       : {
           claims: new ClaimDirectories({ rootDirectory, node: name, client, clock, mountsImages: !!cgroups }),
-          mounts: await VolumeMounts.open({ rootDirectory, client, clock, mounters: [pathMounter] }),
+          mounts: await VolumeMounts.open({
+            rootDirectory,
+            client,
+            clock,
+            mounters: [pathMounter, ...(setup.csi ? [setup.csi.mounter] : [])],
+          }),
           podLogs: new PodLogs({ hostRoot, logDirectory, staysOnLogDisk, logger }),
         }),
     ...(imageProblem === undefined ? {} : { imageProblem }),

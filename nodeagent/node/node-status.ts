@@ -57,6 +57,7 @@ export interface NodeState {
   images: Image[];
   /** The volume types that the node's mounters support. */
   volumeTypes?: string[];
+  volumeLimits?: { type: string; count: number }[];
   /** The amounts of the node's devices. The amounts in the node's identity override them. */
   devices?: { capacity: ResourceList; allocatable: ResourceList };
   /** The name and model of each GPU that several tasks can share. Unset without `--shared-gpus`. */
@@ -134,6 +135,7 @@ export function nodeStatus(
     nodeInfo: identity.nodeInfo,
     ...(identity.volumeDirectory === undefined ? {} : { volumeDirectory: identity.volumeDirectory }),
     ...(state.volumeTypes?.length || known.volumeTypes ? { volumeTypes: state.volumeTypes ?? [] } : {}),
+    ...(state.volumeLimits?.length || known.volumeLimits ? { volumeLimits: state.volumeLimits ?? [] } : {}),
     ...(state.sharedGpus ? { devices: state.sharedGpus } : {}),
     images: state.images.map(({ names, sizeBytes }) => ({ names, sizeBytes })),
   };

@@ -21,7 +21,9 @@ import {
 
 export const podLogsPath = '/var/log/pods';
 export const containerLogsPath = '/var/log/containers';
+export const kubeletPath = '/var/lib/kubelet';
 export const devicePluginsPath = '/var/lib/kubelet/device-plugins';
+export const pluginRegistryPath = '/var/lib/kubelet/plugins_registry';
 
 /** The directories that a kubelet creates, and that charts mount with the type `Directory`. */
 const kubeletDirectories = [
@@ -29,12 +31,12 @@ const kubeletDirectories = [
   containerLogsPath,
   devicePluginsPath,
   '/var/lib/kubelet/plugins',
-  '/var/lib/kubelet/plugins_registry',
+  pluginRegistryPath,
   '/var/lib/kubelet/pods',
 ];
 
 /** The directories that are always in the host root. */
-const nodeDirectories = ['/var/log', '/var/lib/kubelet'];
+const nodeDirectories = ['/var/log', kubeletPath];
 /** Where add-ons keep their state. A path here that the machine lacks is in the host root. */
 const systemDirectories = ['/etc', '/lib', '/opt', '/run', '/usr', '/var'];
 

@@ -16,6 +16,8 @@ export interface VolumeUse {
   name: string;
   /** The PersistentVolume as it was when the task first mounted it. */
   volume: PersistentVolume;
+  /** Set if the task's spec describes the volume. `volume` is then not an object of the cluster. */
+  isInline?: true;
   accessMode: AccessMode;
   /** Whether the task may only read. Its containers get read-only mounts whatever the mounter does. */
   readOnly: boolean;
@@ -35,6 +37,8 @@ export interface Mounted {
 export interface Mounter {
   /** The volume types that the mounter can mount now, as `volumeTypeOf` names them. */
   types(): readonly string[];
+  /** Claims a use whose type no mounter lists now, such as a mounted volume whose CSI driver is restarting. */
+  isResponsibleFor?(use: VolumeUse): boolean;
   /**
    * Called before every start of a container, also after a restart of the agent or the machine. If the volume
    * is mounted already, it must succeed without the API server. The task's author sees the error's message.

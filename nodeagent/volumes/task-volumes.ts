@@ -21,7 +21,7 @@ import type { TaskRecord } from '../task/task-record.ts';
 import { apiAccessVolume, hasApiAccess } from './api-access.ts';
 import { type ConfigData, type ConfigKind, type ConfigSource, formatConfigRef } from './config-source.ts';
 import type { HostPathRequest } from './host-path.ts';
-import { openNodePath } from './host-root.ts';
+import { kubeletPath, openNodePath } from './host-root.ts';
 import { checkPropagation, propagationOf, recursionOf, shareDirectory } from './mount-modes.ts';
 import { currentVersion, type ProjectedFile, writeProjected } from './projected-files.ts';
 import { bindHandle, handlePath, openBelow } from './safe-path.ts';
@@ -173,7 +173,12 @@ export class TaskVolumes {
     const source = await readlink(handlePath(handle)).finally(() => handle.close());
     // The agent changes the propagation only of its own directories, whose mounts it removes with the node.
     const isOwn = this.#node.ownDirectories?.some((directory) => isAtOrBelow(dirname(source), directory));
-    if (propagation && isOwn) await shareDirectory(source);
+    if (propagation && isOwn) {
+      // CSI drivers mount different parts of this directory, and a parent cannot be shared after its child.
+      const kubelet = join(this.#node.hostRoot ?? '/', kubeletPath);
+      if (isAtOrBelow(source, kubelet)) await shareDirectory(kubelet);
+      await shareDirectory(source);
+    }
     return { source, origin: source };
   }
 

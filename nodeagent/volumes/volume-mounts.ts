@@ -120,6 +120,11 @@ export class VolumeMounts {
       });
   }
 
+  /** Runs `call` between the mounter's calls for the same volume, unless the use has ended by then. */
+  whileInUse(use: VolumeUse, call: () => Promise<void>): Promise<void> {
+    return this.#inTurn(use, undefined, async () => (this.#uses.has(use) ? call() : undefined));
+  }
+
   async #unmount(use: VolumeUse, signal: AbortSignal): Promise<void> {
     if (!this.#uses.has(use)) return;
     const isLast = !this.uses.some((other) => other !== use && other.mountPoint === use.mountPoint);
@@ -137,6 +142,12 @@ export class VolumeMounts {
     const volume = await withApiTimeout(clock, client.get(PersistentVolume, { name }));
     if (nodeThatMounts(volume) !== undefined) return undefined;
     const accessMode = bound?.accessMode ?? accessModeOf(volume);
+    // A task can list a claim twice. Both of its volumes then share one mount, which must suit either.
+    const aliases = claim
+      ? (spec.volumes ?? [])
+          .map((each) => each.persistentVolumeClaim)
+          .filter((each) => each?.claimName === claim.claimName)
+      : [direct];
     const { uid = '', namespace = '' } = metadata;
     const { serviceAccountName, securityContext: { fsGroup } = {} } = spec;
     return {
@@ -150,14 +161,17 @@ export class VolumeMounts {
       name: source.name,
       volume,
       accessMode,
-      readOnly: (claim ?? direct)?.readOnly === true || bound?.accessMode === 'ReadOnlyMany',
+      readOnly: aliases.every((each) => each?.readOnly) || bound?.accessMode === 'ReadOnlyMany',
       mountPoint: mountPointOf(rootDirectory, name),
     };
   }
 
-  #mounterOf({ volume }: VolumeUse): Mounter {
-    const type = volumeTypeOf(volume);
-    const mounter = this.#options.mounters.find((each) => each.types().includes(type));
+  #mounterOf(use: VolumeUse): Mounter {
+    const { mounters } = this.#options;
+    const type = volumeTypeOf(use.volume);
+    const mounter =
+      mounters.find((each) => each.types().includes(type)) ??
+      mounters.find((each) => each.isResponsibleFor?.(use));
     if (mounter) return mounter;
     throw new Error(
       `this node does not support the volume type ${type}; it supports ${this.types.join(', ')}`,

@@ -155,8 +155,14 @@ export class PoolScaler {
       resource,
       Math.min(amount, facts.allocatable[resource] ?? 0),
     ]);
-    const { provisionsVolumes, volumeTypes = [] } = facts;
-    return { ...machine, allocatable: Object.fromEntries(real), provisionsVolumes, volumeTypes };
+    const { provisionsVolumes, volumeTypes = [], volumeLimits = [] } = facts;
+    return {
+      ...machine,
+      allocatable: Object.fromEntries(real),
+      provisionsVolumes,
+      volumeTypes,
+      volumeLimits,
+    };
   }
 
   #decide(

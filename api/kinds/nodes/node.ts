@@ -121,13 +121,26 @@ const nodeStatusShape = closedObject(
         'The types of volumes that the node can mount, besides the basic types that every node supports.',
       ),
     ),
+    volumeLimits: optional(
+      list(
+        closedObject({
+          type: text('One of volumeTypes.'),
+          count: Type.Integer({ minimum: 0, description: 'The largest number of volumes of this type.' }),
+        }),
+        "How many volumes the node can use at once, for the types that have a limit. These are the limits in the node's CSINode.",
+      ),
+    ),
     config: optional(opaqueObject('Accepted for Kubernetes compatibility; not used.')),
     features: optional(opaqueObject("The features that the node's container runtime supports.")),
     runtimeHandlers: optional(
       list(opaqueObject('A runtime.'), 'The container runtime handlers that are available on the node.'),
     ),
-    volumesAttached: optional(list(opaqueObject('A volume.'), 'The volumes attached to the node.')),
-    volumesInUse: optional(list(Type.String(), 'The volumes mounted by tasks on the node.')),
+    volumesAttached: optional(
+      list(opaqueObject('A volume.'), 'The CSI volumes that are attached to the node.'),
+    ),
+    volumesInUse: optional(
+      list(Type.String(), 'The CSI volumes that the node may have mounted. They are not detached.'),
+    ),
     images: optional(
       list(
         closedObject({ names: Type.Array(Type.String()), sizeBytes: optional(Type.Integer()) }),

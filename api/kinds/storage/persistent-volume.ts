@@ -27,6 +27,7 @@ import {
 import { nodeSelectorTermsShape } from '../tasks/task-affinity.ts';
 import { hostPathTypes } from '../tasks/task-volumes.ts';
 import { unsupportedVolumeTypes } from '../tasks/unsupported-volumes.ts';
+import { csiSourceCauses } from './csi-validation.ts';
 import { accessModesShape, shortModes, storageCauses, volumeModeShape } from './persistent-volume-claim.ts';
 import { nodeOfVolume, pathOfVolume, volumeProtection } from './volume-names.ts';
 
@@ -168,6 +169,7 @@ export const persistentVolumeKind = defineKind<PersistentVolume>({
     applyDefaults: ({ metadata }) => keepFinalizer(metadata, volumeProtection),
     validate: (volume, old) => [
       ...validateVolume(volume),
+      ...csiSourceCauses(volume, old),
       ...(old ? fixedCauses(volume, old) : hostPathCauses(volume)),
     ],
     warnings: (volume) => [

@@ -6,8 +6,16 @@ import type { KubeObject } from '../../meta/object-meta.ts';
 import { names } from '../names.ts';
 import { messageKind } from './message-kind.ts';
 
-interface CsiNode extends KubeObject {
-  spec: { drivers: object[] };
+export interface CsiNodeDriver {
+  name: string;
+  nodeID: string;
+  topologyKeys?: string[];
+  /** How many of the driver's volumes the node can use at once. Unset if there is no limit. */
+  allocatable?: { count?: number };
+}
+
+export interface CsiNode extends KubeObject {
+  spec: { drivers: CsiNodeDriver[] };
 }
 
 export const csiNodeKind = messageKind<CsiNode>(names.CSINode, {
@@ -17,16 +25,28 @@ export const csiNodeKind = messageKind<CsiNode>(names.CSINode, {
   ],
 });
 
-interface CsiDriver extends KubeObject {
+export interface CsiDriver extends KubeObject {
   spec: {
     attachRequired: boolean;
     podInfoOnMount: boolean;
     storageCapacity: boolean;
     requiresRepublish: boolean;
+    seLinuxMount: boolean;
+    fsGroupPolicy: 'File' | 'None' | 'ReadWriteOnceWithFSType';
+    nodeAllocatableUpdatePeriodSeconds?: number;
     tokenRequests?: { audience: string }[];
     volumeLifecycleModes?: string[];
   };
 }
+
+/** The fields of a CSIDriver that Gantry does not implement, and what happens instead. */
+const unsupportedDriverFields = {
+  tokenRequests: 'the driver gets no service account tokens',
+  requiresRepublish: 'nodes publish each volume only once',
+  storageCapacity: 'the scheduler does not read CSIStorageCapacity objects',
+  seLinuxMount: 'nodes pass no SELinux context in the mount options',
+  nodeAllocatableUpdatePeriodSeconds: 'nodes read the volume limit only when the driver registers',
+};
 
 export const csiDriverKind = messageKind<CsiDriver>(names.CSIDriver, {
   description: 'A CSIDriver describes the requirements and capabilities of a CSI driver.',
@@ -61,11 +81,23 @@ export const csiDriverKind = messageKind<CsiDriver>(names.CSIDriver, {
   applyDefaults: ({ spec }) => {
     if (!spec.volumeLifecycleModes?.length) spec.volumeLifecycleModes = ['Persistent'];
   },
+  warnings: ({ spec }) =>
+    Object.entries(unsupportedDriverFields).flatMap(([field, result]) => {
+      const value = spec[field as keyof typeof unsupportedDriverFields];
+      const isSet = Array.isArray(value) ? value.length > 0 : Boolean(value);
+      return isSet ? [`spec.${field}: is not supported; ${result}`] : [];
+    }),
 });
 
-interface VolumeAttachment extends KubeObject {
+export interface VolumeAttachment extends KubeObject {
   spec: { attacher: string; nodeName: string; source: { persistentVolumeName?: string } };
-  status: { attached?: boolean };
+  status?: {
+    attached?: boolean;
+    /** What the driver's node plugin needs to find the attached volume. CSI calls it the publish context. */
+    attachmentMetadata?: Record<string, string>;
+    attachError?: { message?: string };
+    detachError?: { message?: string };
+  };
 }
 
 export const volumeAttachmentKind = messageKind<VolumeAttachment>(names.VolumeAttachment, {
@@ -74,8 +106,9 @@ export const volumeAttachmentKind = messageKind<VolumeAttachment>(names.VolumeAt
     ['Attacher', 'The driver that attaches the volume.', ({ spec }) => spec.attacher],
     ['PV', 'The PersistentVolume to attach.', ({ spec }) => spec.source.persistentVolumeName],
     ['Node', 'The node to attach the volume to.', ({ spec }) => spec.nodeName],
-    ['Attached', 'Whether the volume is attached.', ({ status }) => status.attached],
+    ['Attached', 'Whether the volume is attached.', ({ status }) => status?.attached],
   ],
+  selectableFields: { 'spec.source.persistentVolumeName': ({ spec }) => spec.source.persistentVolumeName },
 });
 
 export const csiStorageCapacityKind = messageKind(names.CSIStorageCapacity, {

@@ -128,6 +128,7 @@ const controllerRules: readonly Rule[] = [
   // Service there.
   { verbs: ['create'], group: '', resources: ['services'], namespace: systemNamespace },
   { verbs: ['create'], group: 'coordination.k8s.io', resources: ['leases'] },
+  { verbs: ['create'], group: 'storage.k8s.io', resources: ['volumeattachments'] },
   eventRule,
 ];
 
@@ -231,6 +232,12 @@ function nodeRules(name: string): readonly Rule[] {
     // The node agent patches a PersistentVolume on its node to report that the volume's data has been
     // deleted.
     { verbs: [...read, 'patch'], group: '', resources: ['persistentvolumes'] },
+    // The node lists its CSI drivers in its CSINode, and reads what it needs to mount their volumes.
+    { verbs: ['get', ...write], group: 'storage.k8s.io', resources: ['csinodes'], name },
+    { verbs: ['get'], group: 'storage.k8s.io', resources: ['csidrivers', 'volumeattachments'] },
+    // The node reports in a claim's status that it has grown the file system of the claim's CSI volume.
+    { verbs: ['get'], group: '', resources: ['persistentvolumeclaims'] },
+    { verbs: ['update'], group: '', resources: ['persistentvolumeclaims/status'] },
     { verbs: [...read, ...write], group: '', resources: ['nodes'], name },
     { verbs: ['get', 'update', 'patch'], group: '', resources: ['nodes/status'], name },
     { verbs: ['get'], group: '', resources: ['nodes/imagepeers'], name },

@@ -1,7 +1,7 @@
 /**
  * The default ClusterRoles of every cluster, as in Kubernetes. The roles view, edit, admin and cluster-admin
  * are for users. The role system:auth-delegator is for programs that delegate authentication and
- * authorization to the API server.
+ * authorization to the API server, and system:persistent-volume-provisioner is for external provisioners.
  */
 
 import { clusterInfo, publicNamespace } from '../../kinds/access/cluster-info.ts';
@@ -200,6 +200,13 @@ const delegated: readonly PolicyRule[] = [
   { verbs: ['create'], apiGroups: ['authorization.k8s.io'], resources: ['subjectaccessreviews'] },
 ];
 
+const provisionerRules: readonly PolicyRule[] = [
+  { verbs: [...read, 'create', 'delete'], apiGroups: [''], resources: ['persistentvolumes'] },
+  { verbs: [...read, 'update'], apiGroups: [''], resources: ['persistentvolumeclaims'] },
+  { verbs: read, apiGroups: ['storage.k8s.io'], resources: ['storageclasses'] },
+  { verbs: ['watch', 'create', 'update', 'patch'], apiGroups: ['', 'events.k8s.io'], resources: ['events'] },
+];
+
 /**
  * Builds an aggregated default ClusterRole, which inherits the rules of every ClusterRole labeled
  * `aggregate-to-<name>`. `lesser` names less privileged default roles. The new role also inherits the rules
@@ -221,6 +228,7 @@ export const defaultRoles = [
   aggregatedRole('admin', adminRules, ['view', 'edit']),
   { metadata: { name: 'cluster-admin' }, rules: everything },
   { metadata: { name: 'system:auth-delegator' }, rules: delegated },
+  { metadata: { name: 'system:persistent-volume-provisioner' }, rules: provisionerRules },
 ];
 
 export const defaultRoleBinding = {

@@ -1,7 +1,7 @@
 /**
  * Determines which namespaces, ConfigMaps, Secrets and PersistentVolumes a node may read. A node may read an
  * object if a task on that node references the object and has not terminated. A task also references the
- * Secrets that its CSI volumes name for node operations.
+ * claims of its CSI volumes, and the Secrets that those volumes name for node operations.
  *
  * A task can be pinned to an older revision of a ConfigMap or Secret. The node may read an older revision
  * only if one of its unterminated tasks is pinned to that revision.
@@ -10,10 +10,12 @@
 import { publicNamespace } from '../../kinds/access/cluster-info.ts';
 import { names, systemNamespace } from '../../kinds/names.ts';
 import type { PersistentVolume } from '../../kinds/storage/persistent-volume.ts';
+import type { PersistentVolumeClaim } from '../../kinds/storage/persistent-volume-claim.ts';
 import { parseConfigPins } from '../../kinds/tasks/config-pins.ts';
 import type { Task } from '../../kinds/tasks/task.ts';
 import { isTerminal, type TaskPhase } from '../../kinds/tasks/task-phase.ts';
 import { taskReferences } from '../../kinds/tasks/task-references.ts';
+import type { KubeObject } from '../../meta/object-meta.ts';
 import type { CachedObject } from '../objects/cached-object.ts';
 import type { KindTable } from '../objects/kind-table.ts';
 import type { WatchCache } from '../watch/watch-cache.ts';
@@ -26,6 +28,10 @@ interface Reference {
    * The revision to read, if the node requests an earlier version of the object instead of the current one.
    */
   asOf?: number | undefined;
+}
+
+export function referenceTo({ plural }: { plural: string }, { metadata }: KubeObject): Reference {
+  return { plural, namespace: metadata.namespace, name: metadata.name };
 }
 
 /**
@@ -42,6 +48,15 @@ export function isReferencedFrom(
   if (namespace === publicNamespace && plural === 'configmaps') return true;
   if (plural === 'persistentvolumes')
     return isMountedOn(cache, node, cache.kind(names.PersistentVolume).get(name));
+  if (plural === 'persistentvolumeclaims') {
+    const claim = cache
+      .kind(names.PersistentVolumeClaim)
+      .get(`${namespace}/${name}`)
+      ?.parse<PersistentVolumeClaim>();
+    const volume = cache.kind(names.PersistentVolume).get(claim?.spec.volumeName ?? '');
+    const { csi, claimRef } = volume?.parse<PersistentVolume>().spec ?? {};
+    return csi !== undefined && claimRef?.uid === claim?.metadata.uid && isMountedOn(cache, node, volume);
+  }
   const isNamespace = plural === 'namespaces';
   if (isNamespace && name === systemNamespace) return true;
   const taskNamespace = isNamespace ? name : namespace;

@@ -13,7 +13,7 @@ import { nodeLeaseNamespace } from '../../kinds/names.ts';
 import { cpuPolicyLabel, regionLabel, renamedLabels, zoneLabel } from '../../kinds/nodes/node-labels.ts';
 import type { PersistentVolume } from '../../kinds/storage/persistent-volume.ts';
 import { dataMissingAnnotation, hasDataAnnotation, nodeOfVolume } from '../../kinds/storage/volume-names.ts';
-import { reportedSizeAnnotations } from '../../kinds/storage/volume-size.ts';
+import { reportedSizeAnnotations, usedBytesAnnotation } from '../../kinds/storage/volume-size.ts';
 import { serviceSigner } from '../../kinds/tasks/service-identity.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { isAdmin, nodeNameOf, type User } from '../user.ts';
@@ -50,6 +50,9 @@ const ownLabels = new Set([
 /** Label prefixes that are used for trust or isolation decisions. A node agent may never set them. */
 const restrictedPrefixes = ['node-restriction.kubernetes.io/', 'node-role.kubernetes.io/'];
 
+/** Matches the keys that CSI drivers conventionally use, such as `topology.ebs.csi.aws.com/zone`. */
+const isCsiTopologyKey = (key: string): boolean => /^topology\.[^/]+\//.test(key);
+
 const eventVerbs: readonly Verb[] = ['get', 'create', 'update', 'patch'];
 
 /**
@@ -67,7 +70,19 @@ export function nodeDenialReason(user: User, kind: AnyKind, change: Change): str
         ? undefined
         : 'a node may not read or modify jobs; it may only create the subresource jobs/demand, which asks for a job to be scaled up when traffic arrives';
     case '/persistentvolumes':
-      return volumeDenialReason(node, change);
+      return isUsageReport(node, change) ? undefined : volumeDenialReason(node, change);
+    case '/persistentvolumeclaims':
+      return claimDenialReason(node, change);
+    case 'storage.k8s.io/csidrivers':
+      return change.verb === 'get' ? undefined : 'a node has read-only access to csidrivers';
+    case 'storage.k8s.io/csinodes':
+      return (change.object ?? change.old)?.metadata.name === node
+        ? undefined
+        : 'a node may only access its own CSINode';
+    case 'storage.k8s.io/volumeattachments':
+      return change.verb === 'get' && change.old && boundTo(change.old) === node
+        ? undefined
+        : 'a node may only read its own VolumeAttachments';
     case '/nodes':
       return nodeObjectDenialReason(node, change);
     case 'coordination.k8s.io/leases':
@@ -137,6 +152,38 @@ function csrDenialReason(node: string, { verb, object, old }: Change): string | 
   return 'a node may only request certificates for itself and its tasks, and read its own requests';
 }
 
+/** Reports whether a node only writes the usage of a CSI volume that one of its tasks mounts. */
+function isUsageReport(node: string, { verb, subresource, object, old, isReferenced }: Change): boolean {
+  const withoutUsage = (volume?: AnyObject): unknown[] => {
+    const { [usedBytesAnnotation]: _usage, ...annotations } = volume?.metadata.annotations ?? {};
+    const { labels, finalizers, ownerReferences } = volume?.metadata ?? {};
+    return [annotations, labels, finalizers, ownerReferences, volume?.spec];
+  };
+  const isCsiPatch = verb === 'patch' && subresource === undefined && old?.spec?.['csi'] !== undefined;
+  return isCsiPatch && isDeepStrictEqual(withoutUsage(object), withoutUsage(old)) && !!isReferenced?.(node);
+}
+
+function claimDenialReason(
+  node: string,
+  { verb, subresource, object, old, isReferenced }: Change,
+): string | undefined {
+  if (!isReferenced?.(node)) return 'a node may only access the claims of the CSI volumes that its tasks use';
+  const withoutExpansion = (claim?: AnyObject): unknown => {
+    const {
+      capacity: _capacity,
+      conditions: _conditions,
+      allocatedResourceStatuses: _progress,
+      ...rest
+    } = claim?.status ?? {};
+    return rest;
+  };
+  const isExpansion =
+    subresource === 'status' && isDeepStrictEqual(withoutExpansion(object), withoutExpansion(old));
+  return verb === 'get' || isExpansion
+    ? undefined
+    : "a node may only report an expansion in a claim's status";
+}
+
 function volumeDenialReason(
   node: string,
   { verb, object, old, subresource, isReferenced }: Change,
@@ -196,7 +243,7 @@ function nodeObjectDenialReason(
 /**
  * Returns the reason to deny a node agent's change to its Node's labels, or undefined if the change is
  * allowed. When the agent creates the Node, it may set any label (`--labels`) that has no restricted prefix.
- * Afterwards it may change only the labels listed in `ownLabels`.
+ * Afterwards it may change only the labels listed in `ownLabels`, and add the topology labels of CSI drivers.
  */
 function labelDenialReason(object: AnyObject, old?: AnyObject): string | undefined {
   const [next, previous] = [object.metadata.labels ?? {}, old?.metadata.labels ?? {}];
@@ -206,7 +253,7 @@ function labelDenialReason(object: AnyObject, old?: AnyObject): string | undefin
   const refused = changed.find(
     (key) =>
       restrictedPrefixes.some((prefix) => key.startsWith(prefix)) ||
-      (old !== undefined && !ownLabels.has(key)),
+      (old !== undefined && !ownLabels.has(key) && !(isCsiTopologyKey(key) && previous[key] === undefined)),
   );
   return refused === undefined ? undefined : `a node may not set the label ${refused}`;
 }

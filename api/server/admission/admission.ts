@@ -17,6 +17,7 @@ import type { Volume } from '../../kinds/tasks/task-volumes.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { authorize } from '../access/authorize.ts';
+import { isReferencedFrom, referenceTo } from '../access/node-references.ts';
 import { nodeDenialReason } from '../access/node-restriction.ts';
 import { type Call, forbiddenToNode } from '../call.ts';
 import { kindId } from '../objects/keys.ts';
@@ -61,6 +62,7 @@ export function admit(call: Call, object: AnyObject, old?: AnyObject): void {
     object,
     ...(old ? { old } : {}),
     ...(path.subresource === undefined ? {} : { subresource: path.subresource }),
+    isReferenced: (node) => isReferencedFrom(call.backend, node, referenceTo(served.kind, object)),
   });
   if (refusal) throw forbiddenToNode(call, refusal);
   admitCredentialRecord(call, object);

@@ -154,7 +154,8 @@ NodeSpec: 1 podCIDR, 2 externalID, 3 providerID, 4 unschedulable flag?, 5 taints
 Taint: 1 key, 2 value, 3 effect, 4 timeAdded time
 NodeStatus: 1 capacity {quantity}, 2 allocatable {quantity}, 3 phase, 4 conditions NodeCondition[],
   5 addresses NodeAddress[], 6 daemonEndpoints NodeDaemonEndpoints, 7 nodeInfo NodeSystemInfo,
-  8 images ContainerImage[], 9 volumesInUse text[]
+  8 images ContainerImage[], 9 volumesInUse text[], 10 volumesAttached AttachedVolume[]
+AttachedVolume: 1 name, 2 devicePath
 NodeCondition: 1 type, 2 status, 3 lastHeartbeatTime time, 4 lastTransitionTime time, 5 reason, 6 message
 NodeAddress: 1 type, 2 address
 NodeDaemonEndpoints: 1 kubeletEndpoint DaemonEndpoint
@@ -207,7 +208,13 @@ PersistentVolume: 1 metadata ObjectMeta, 2 spec PersistentVolumeSpec, 3 status P
 PersistentVolumeSpec: 1 capacity {quantity}, 2 ...PersistentVolumeSource, 3 accessModes text[],
   4 claimRef ObjectReference, 5 persistentVolumeReclaimPolicy, 6 storageClassName, 7 mountOptions text[],
   8 volumeMode, 9 nodeAffinity VolumeNodeAffinity, 10 volumeAttributesClassName
-PersistentVolumeSource: 3 hostPath HostPathVolumeSource, 5 nfs NFSVolumeSource, 20 local LocalVolumeSource
+PersistentVolumeSource: 3 hostPath HostPathVolumeSource, 5 nfs NFSVolumeSource, 20 local LocalVolumeSource,
+  22 csi CSIPersistentVolumeSource
+CSIPersistentVolumeSource: 1 driver, 2 volumeHandle, 3 readOnly flag?, 4 fsType, 5 volumeAttributes {text},
+  6 controllerPublishSecretRef SecretReference, 7 nodeStageSecretRef SecretReference,
+  8 nodePublishSecretRef SecretReference, 9 controllerExpandSecretRef SecretReference,
+  10 nodeExpandSecretRef SecretReference
+SecretReference: 1 name, 2 namespace
 LocalVolumeSource: 1 path, 2 fsType
 VolumeNodeAffinity: 1 required NodeSelector
 PersistentVolumeStatus: 1 phase, 2 message, 3 reason, 4 lastPhaseTransitionTime time

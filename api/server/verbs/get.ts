@@ -47,9 +47,11 @@ export async function readObject(call: Call): Promise<CachedObject> {
     found && kind.conversion
       ? await call.backend.converter.read(kind, found, call.request.signal)
       : found?.inVersion(kind);
-  // For ConfigMaps, Namespaces and Secrets, check access before reporting NotFound. Otherwise a node or an
-  // ingress proxy could learn whether an object exists even though it may not read that object.
-  const mayDisclose = kind.group !== '' || !['configmaps', 'namespaces', 'secrets'].includes(kind.plural);
+  // For ConfigMaps, Namespaces, claims and Secrets, check access before reporting NotFound. Otherwise a node or
+  // an ingress proxy could learn whether an object exists even though it may not read that object.
+  const mayDisclose =
+    kind.group !== '' ||
+    !['configmaps', 'namespaces', 'persistentvolumeclaims', 'secrets'].includes(kind.plural);
   if (!object && mayDisclose) throw notFound(kind, path.name ?? '');
   if (nodeNameOf(user) !== undefined) {
     const { namespace, name = '' } = path;

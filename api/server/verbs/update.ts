@@ -6,6 +6,7 @@
 import { type EphemeralContainer, ephemeralChangeCauses } from '../../kinds/tasks/task-ephemeral.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import { type AnyObject, timestamp } from '../../meta/object-meta.ts';
+import { isReferencedFrom, referenceTo } from '../access/node-references.ts';
 import { nodeDenialReason } from '../access/node-restriction.ts';
 import { admit } from '../admission/admission.ts';
 import { type Review, reviewOf } from '../admission/reviews/review.ts';
@@ -122,7 +123,10 @@ export function changeObject(call: Call, propose: Proposal, track: Track = track
  * patch, because patch errors can reveal the object's content.
  */
 export function requireVisibleToNode(call: Call, old: AnyObject): void {
-  const refusal = nodeDenialReason(call.user, call.served.kind, { verb: 'get', old });
+  const { kind } = call.served;
+  const isReferenced = (node: string): boolean =>
+    isReferencedFrom(call.backend, node, referenceTo(kind, old));
+  const refusal = nodeDenialReason(call.user, kind, { verb: 'get', old, isReferenced });
   if (refusal) throw forbiddenToNode(call, refusal);
 }
 

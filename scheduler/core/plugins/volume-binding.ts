@@ -97,9 +97,10 @@ export function bytesToProvision({ claims = [] }: SchedulingTask, snapshot: Snap
 
 function rejectionOf(
   { problem, claims, topologies, needsProvisioning, bytes, requested, disk }: FilterState,
-  { names, labels, provisionsVolumes, volumeTypes }: Snapshot,
+  snapshot: Snapshot,
   slot: number,
 ): Rejection | undefined {
+  const { names, labels, provisionsVolumes, volumeTypes } = snapshot;
   if (problem !== undefined) return { reason: `excluded (${problem})` };
   const node = { name: names[slot] ?? '', labels: labels[slot], volumeTypes: volumeTypes[slot] };
   for (const claim of claims) {
@@ -108,6 +109,8 @@ function rejectionOf(
   }
   const outside = topologies.find(({ terms }) => !matchesNodeTerms(terms, names[slot] ?? '', labels[slot]));
   if (outside) return { reason: `outside the allowedTopologies of PersistentVolumeClaim "${outside.claim}"` };
+  const limit = exceededLimit(claims, snapshot, slot);
+  if (limit) return { reason: `at the limit of ${limit.count} for ${limit.type} volumes` };
   if (!needsProvisioning) return undefined;
   if (provisionsVolumes[slot] !== 1)
     return { reason: 'without a volume directory in which to provision local volumes' };
@@ -118,6 +121,17 @@ function rejectionOf(
     reason: `insufficient ${diskResource} for volumes`,
     shortage: { resource: diskResource, missing, requested: requested + bytes, allocatable },
   };
+}
+
+/** Returns a limit on the node's number of volumes that the claims would exceed. */
+function exceededLimit(claims: readonly ClaimState[], snapshot: Snapshot, slot: number) {
+  return snapshot.volumeLimits[slot]?.find(({ type, count }) => {
+    const wanted = claims.filter(({ volumeType }) => volumeType === type);
+    if (wanted.length === 0) return false;
+    const used = snapshot.claimsOn(slot, type);
+    const added = wanted.filter(({ usedKey = '' }) => !used.includes(usedKey));
+    return added.length > 0 && used.length + added.length > count;
+  });
 }
 
 function claimRejection(state: FilterState['claims'][number], node: MountingNode): string | undefined {

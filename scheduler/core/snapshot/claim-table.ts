@@ -8,6 +8,7 @@
  */
 import type { PersistentVolume, PersistentVolumeClaim, StorageClass } from '../../../api/kinds/resources.ts';
 import { holdProblem } from '../../../api/kinds/storage/claim-hold.ts';
+import { csiVolumeType } from '../../../api/kinds/storage/csi-volumes.ts';
 import {
   dataSourceOf,
   isUnpopulated,
@@ -20,6 +21,7 @@ import {
   isSingleNode,
   reachOf,
   type VolumeReach,
+  volumeTypeOf,
 } from '../../../api/kinds/storage/volume-access.ts';
 import {
   isBuiltInProvisioner,
@@ -44,6 +46,8 @@ export interface ClaimState extends VolumeReach {
   isExclusive?: true;
   /** The node whose tasks currently use such a volume. */
   usedOn?: string;
+  /** The claim's key, if tasks use its volume already. It then counts against no limit on their nodes. */
+  usedKey?: string;
   /** The disk space, in bytes, needed to provision a volume for the claim. */
   bytes?: number;
   /** The `allowedTopologies` of an external provisioner's class. The node must match one of them. */
@@ -87,12 +91,40 @@ export class ClaimTable {
    * node on which the PersistentVolumeClaim is used, and how many tasks use it.
    */
   readonly #uses = new Map<string, Use>();
+  /** The keys of `#uses`, by node. */
+  readonly #usedOn = new Map<string, Set<string>>();
+  /** The volume types that any node has listed. They tell CSI drivers from other external provisioners. */
+  readonly #volumeTypes = new Set<string>();
 
   constructor(charge: ChargeDisk) {
     this.#charge = charge;
   }
 
   of(key: string): ClaimState {
+    const state = this.#placeOf(key);
+    const volumeType = state.problem === undefined ? this.#volumeTypeOf(key) : undefined;
+    if (!volumeType?.startsWith(csiVolumeType(''))) return state;
+    return { ...state, volumeType, ...(this.#uses.has(key) ? { usedKey: key } : {}) };
+  }
+
+  /** Returns the type of the claim's volume, or of the volume that a CSI driver will create for it. */
+  #volumeTypeOf(key: string): string | undefined {
+    const [claim, volume] = [this.#claims.get(key), this.volumeOf(key)];
+    if (volume) return volumeTypeOf(volume);
+    const type = csiVolumeType((claim && this.#classOf(claim)?.provisioner) ?? '');
+    return this.#volumeTypes.has(type) ? type : undefined;
+  }
+
+  noteVolumeTypes(types: readonly string[] = []): void {
+    for (const type of types) this.#volumeTypes.add(type);
+  }
+
+  /** Returns the claims that tasks use on the node, and whose volumes have this type. */
+  usedOn(node: string, volumeType: string): string[] {
+    return [...(this.#usedOn.get(node) ?? [])].filter((key) => this.#volumeTypeOf(key) === volumeType);
+  }
+
+  #placeOf(key: string): ClaimState {
     const claim = this.#claims.get(key);
     if (!claim) return { problem: 'not found' };
     const { metadata, spec } = claim;
@@ -211,6 +243,7 @@ export class ClaimTable {
     const use = this.#uses.get(key) ?? this.#firstUse(key, node);
     use.tasks.set(node, (use.tasks.get(node) ?? 0) + 1);
     this.#uses.set(key, use);
+    this.#usedOn.set(node, (this.#usedOn.get(node) ?? new Set<string>()).add(key));
   }
 
   /**
@@ -222,10 +255,16 @@ export class ClaimTable {
     if (!use) return;
     const left = (use.tasks.get(node) ?? 0) - 1;
     if (left > 0) use.tasks.set(node, left);
-    else use.tasks.delete(node);
+    else this.#leave(key, node, use);
     if (use.tasks.size > 0) return;
     this.#uses.delete(key);
     this.#giveBack(use);
+  }
+
+  #leave(key: string, node: string, use: Use): void {
+    use.tasks.delete(node);
+    const keys = this.#usedOn.get(node);
+    if (keys?.delete(key) && keys.size === 0) this.#usedOn.delete(node);
   }
 
   #firstUse(key: string, node: string): Use {

@@ -31,6 +31,7 @@ export interface NodeFacts {
   provisionsVolumes: boolean;
   /** The node's `status.volumeTypes`. */
   volumeTypes?: readonly string[];
+  volumeLimits?: Node['status']['volumeLimits'];
   /**
    * The time at which the node joined the cluster, in milliseconds since the epoch. Set only for nodes in a
    * node pool. Unlike other nodes, the autoscaler may remove these when they are idle.
@@ -58,6 +59,7 @@ export function nodeFacts({ metadata, spec, status }: Node): NodeFacts {
     ready: isConditionTrue(status.conditions, 'Ready'),
     provisionsVolumes: status.volumeDirectory !== undefined,
     ...(status.volumeTypes ? { volumeTypes: status.volumeTypes } : {}),
+    ...(status.volumeLimits ? { volumeLimits: status.volumeLimits } : {}),
     ...(Number.isNaN(joinedMs) ? {} : { joinedMs }),
   };
 }
@@ -72,6 +74,7 @@ export function helpfulChanges(before: NodeFacts, after: NodeFacts): ReadonlySet
     changes.add('allocatable');
   if (!before.provisionsVolumes && after.provisionsVolumes) changes.add('allocatable');
   if (differ(before.volumeTypes, after.volumeTypes)) changes.add('allocatable');
+  if (differ(before.volumeLimits, after.volumeLimits)) changes.add('allocatable');
   if (differ(before.labels, after.labels)) changes.add('labels');
   if (differ(before.taints, after.taints)) changes.add('taints');
   if (before.unschedulable && !after.unschedulable) changes.add('uncordoned');

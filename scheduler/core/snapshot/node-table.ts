@@ -57,6 +57,7 @@ export class NodeTable implements Snapshot {
   readonly names: string[] = [];
   readonly labels: Labels[] = [];
   readonly volumeTypes: (readonly string[] | undefined)[] = [];
+  readonly volumeLimits: NodeFacts['volumeLimits'][] = [];
   readonly imageBytes: ReadonlyMap<string, number>[] = [];
   readonly crashes = new CrashRecord();
   readonly #taintSets = new TaintSets(() => this.layout++);
@@ -135,6 +136,10 @@ export class NodeTable implements Snapshot {
 
   claim(key: string): ClaimState {
     return this.claims.of(key);
+  }
+
+  claimsOn(slot: number, volumeType: string): string[] {
+    return this.claims.usedOn(this.names[slot] ?? '', volumeType);
   }
 
   get namespaces(): ReadonlyMap<string, Labels> {
@@ -222,6 +227,8 @@ export class NodeTable implements Snapshot {
     this.unschedulable[slot] = Number(facts.unschedulable);
     this.provisionsVolumes[slot] = Number(facts.provisionsVolumes);
     this.volumeTypes[slot] = facts.volumeTypes;
+    this.volumeLimits[slot] = facts.volumeLimits;
+    this.claims.noteVolumeTypes(facts.volumeTypes);
     this.machines.set(slot, facts.joinedMs);
     this.taintSet[slot] = this.#taintSets.numberOf(facts.taints);
     this.labels[slot] = facts.labels;

@@ -52,6 +52,8 @@ export interface Snapshot {
   readonly provisionsVolumes: Uint8Array;
   /** For each node, the volume types that it can mount besides the basic ones. */
   readonly volumeTypes: readonly (readonly string[] | undefined)[];
+  /** For each node, how many volumes of a type it can use at once. */
+  readonly volumeLimits: readonly (readonly { type: string; count: number }[] | undefined)[];
   /**
    * The number of long-running tasks (`restartPolicy: Always`) on each node. All other tasks count as
    * short-lived.
@@ -142,6 +144,8 @@ export interface Snapshot {
   deviceFree(slot: number, returned?: ReadonlySet<DeviceShares>): readonly number[];
   /** Returns the state of the PersistentVolumeClaim with this `namespace/name`. */
   claim(key: string): ClaimState;
+  /** Returns the `namespace/name` of each claim that the node's tasks use, and whose volume has this type. */
+  claimsOn(slot: number, volumeType: string): string[];
   /**
    * The most common resource requests among the cluster's GPU tasks, and how frequent each is. Scoring uses
    * the list to avoid leaving GPU fragments that few tasks could use. Empty if the cluster runs no GPU tasks.

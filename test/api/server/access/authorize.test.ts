@@ -207,6 +207,8 @@ function objectOf(kind: AnyKind, node: string): AnyObject {
   const belongs: Record<string, object> = {
     tasks: { metadata: { name: 'web-0-0', namespace: 'default' }, spec: { nodeName: node } },
     nodes: { metadata: { name: node }, spec: {} },
+    csinodes: { metadata: { name: node }, spec: {} },
+    volumeattachments: { metadata: { name: 'x' }, spec: { nodeName: node } },
     leases: { metadata: { name: node, namespace: 'kube-node-lease' }, spec: {} },
     persistentvolumes: { metadata: { name: 'x' }, spec: { nodeAffinity: affinityTo(node) } },
   };
@@ -245,11 +247,14 @@ describe('a stolen node credential', () => {
         // The required field selector restricts lists and watches (tested above); there is no check per
         // object.
         .filter((verb) => verb !== 'list' && verb !== 'watch')
-        // Every node may read these kinds: it resolves all Service names and finds the NetworkPolicies for
-        // its tasks.
+        // Every node may read these kinds: it resolves all Service names and finds the NetworkPolicies and
+        // CSIDrivers for its tasks.
         .filter(
           (verb) =>
-            !(verb === 'get' && ['services', 'endpointslices', 'networkpolicies'].includes(kind.plural)),
+            !(
+              verb === 'get' &&
+              ['services', 'endpointslices', 'networkpolicies', 'csidrivers'].includes(kind.plural)
+            ),
         )
         .flatMap((verb) =>
           [undefined, 'status', 'scale', 'binding', 'token', 'imagepeers'].map(

@@ -1,0 +1,80 @@
+/**
+ * The `csi` source of a PersistentVolume, and the names that Kubernetes derives from it. Sidecars and drivers
+ * compute the same names, so they cannot change. This file loads no schemas.
+ */
+import { createHash } from 'node:crypto';
+import { isJsonObject } from '../../../lib/json.ts';
+
+export interface SecretReference {
+  namespace: string;
+  name: string;
+}
+
+/** Identifies a volume of a CSI driver. */
+export interface CsiVolumeId {
+  driver: string;
+  volumeHandle: string;
+}
+
+export interface CsiSource extends CsiVolumeId {
+  readOnly?: boolean;
+  fsType?: string;
+  volumeAttributes?: Record<string, string>;
+  nodeStageSecretRef?: SecretReference;
+  nodePublishSecretRef?: SecretReference;
+  nodeExpandSecretRef?: SecretReference;
+}
+
+/** The annotation on a Node that maps each driver's name to the ID by which the driver knows the node. */
+export const csiNodeIdAnnotation = 'csi.volume.kubernetes.io/nodeid';
+
+/** Returns the `csi` source of a volume, or undefined if it has none that names a driver and a handle. */
+export function csiSourceOf({ spec: { csi } }: { spec: { csi?: unknown } }): CsiSource | undefined {
+  const isUsable =
+    isJsonObject(csi) && !csiDriverNameError(csi['driver']) && typeof csi['volumeHandle'] === 'string';
+  return isUsable ? (csi as unknown as CsiSource) : undefined;
+}
+
+export function csiDriverNameError(name: unknown): string | undefined {
+  return typeof name === 'string' && /^[a-z0-9]([-a-z0-9.]{0,61}[a-z0-9])?$/i.test(name)
+    ? undefined
+    : "must have 1 to 63 letters, digits, '-' or '.', and start and end with a letter or a digit";
+}
+
+/** Returns the name of a driver's volumes in a Node's `status.volumeTypes`. */
+export function csiVolumeType(driver: string): string {
+  return `csi/${driver}`;
+}
+
+const uniqueNamePrefix = 'kubernetes.io/csi/';
+
+/** Returns the name of a volume in a Node's `status.volumesInUse` and `status.volumesAttached`. */
+export function uniqueVolumeName({ driver, volumeHandle }: CsiVolumeId): string {
+  return `${uniqueNamePrefix}${driver}^${volumeHandle}`;
+}
+
+/** The inverse of `uniqueVolumeName`. Returns undefined for the name of any other type of volume. */
+export function parseUniqueVolumeName(name: string): CsiVolumeId | undefined {
+  const at = name.indexOf('^');
+  if (!name.startsWith(uniqueNamePrefix) || at < 0) return undefined;
+  return { driver: name.slice(uniqueNamePrefix.length, at), volumeHandle: name.slice(at + 1) };
+}
+
+/** Returns the name of the VolumeAttachment that attaches a volume to a node. */
+export function attachmentName({ driver, volumeHandle }: CsiVolumeId, node: string): string {
+  return `csi-${sha256(`${volumeHandle}${driver}${node}`)}`;
+}
+
+/** Returns the handle of a `csi` volume in a task's spec. */
+export function inlineVolumeHandle(taskUid: string, volume: string): string {
+  return `csi-${sha256(`${taskUid}${volume}`)}`;
+}
+
+export function sha256(text: string): string {
+  return createHash('sha256').update(text).digest('hex');
+}
+
+/** Reports whether a volume must be attached before it is mounted. Without a CSIDriver object, it must. */
+export function needsAttachment(driver: { spec: { attachRequired: boolean } } | undefined): boolean {
+  return driver?.spec.attachRequired ?? true;
+}

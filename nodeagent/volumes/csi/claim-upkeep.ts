@@ -1,0 +1,164 @@
+/**
+ * Looks after the CSI volumes that are published on this node: it grows their file systems, and asks their drivers
+ * for their usage and health. Each volume has its own operation, so one that hangs delays no other.
+ */
+import { PersistentVolume } from '../../../api/kinds/resources.ts';
+import { storageBytes, usedBytesAnnotation } from '../../../api/kinds/storage/volume-size.ts';
+import type { Client } from '../../../client/client.ts';
+import type { EventRecorder } from '../../../client/event-recorder.ts';
+import type { Clock } from '../../../lib/clock.ts';
+import { messageOf } from '../../../lib/errors.ts';
+import type { Logger } from '../../../lib/logger.ts';
+import { Loop } from '../../../lib/loop.ts';
+import type { ClaimStats } from '../../stats/claim-usage.ts';
+import type { VolumeUse } from '../mounter.ts';
+import { isWorthReporting } from '../size-reports.ts';
+import type { VolumeMounts } from '../volume-mounts.ts';
+import { capabilitiesOf, type MountedClaim } from './csi-api.ts';
+import type { CsiMounter } from './csi-mounter.ts';
+import type { DriverRegistry } from './driver-registry.ts';
+import type { KubeletPaths } from './kubelet-paths.ts';
+import { expandIfPending } from './node-expansion.ts';
+import { isReadOnly, sourceOf, stagedAt, targetPathOf } from './publish-request.ts';
+
+export interface ClaimUpkeepOptions {
+  client: Client;
+  mounter: Pick<CsiMounter, 'persistentUses' | 'reportInUse'>;
+  mounts: () => Pick<VolumeMounts, 'whileInUse'>;
+  drivers: Pick<DriverRegistry, 'plugin'>;
+  paths: KubeletPaths;
+  events: Pick<EventRecorder, 'record'>;
+  clock: Clock;
+  logger: Logger;
+}
+
+interface VolumeState {
+  work?: Promise<void> | undefined;
+  stats?: ClaimStats;
+  measuredMs: number;
+  report?: { usedBytes: number; atMs: number };
+}
+
+const intervalMs = 15_000;
+const measureMs = 60_000;
+
+export class ClaimUpkeep {
+  readonly #options: ClaimUpkeepOptions;
+  /** The state of each volume, by the name of its PersistentVolume. */
+  readonly #volumes = new Map<string, VolumeState>();
+  readonly #loop: Loop;
+  #listedMs = Number.NEGATIVE_INFINITY;
+
+  constructor(options: ClaimUpkeepOptions) {
+    this.#options = options;
+    const { clock, logger } = options;
+    this.#loop = new Loop({ name: 'csi-volumes', step: () => this.#sync(), intervalMs, clock, logger });
+  }
+
+  start(): void {
+    this.#loop.start();
+  }
+
+  wake(): void {
+    this.#loop.wake();
+  }
+
+  async stop(): Promise<void> {
+    await this.#loop.stop();
+    await Promise.all([...this.#volumes.values()].map(({ work }) => work));
+  }
+
+  /** Returns the last usage that the drivers reported. */
+  stats(): ClaimStats[] {
+    return [...this.#volumes.values()].flatMap(({ stats }) => stats ?? []);
+  }
+
+  async #sync(): Promise<void> {
+    const { mounter, mounts, clock, logger } = this.#options;
+    // One use stands for each volume, a writable one if possible.
+    const all = mounter
+      .persistentUses()
+      .sort((left, right) => Number(right.readOnly) - Number(left.readOnly));
+    const uses = new Map(all.map((use) => [use.volume.metadata.name, use]));
+    for (const [name, { work }] of this.#volumes) if (!uses.has(name) && !work) this.#volumes.delete(name);
+    for (const [volume, use] of uses) {
+      const state = this.#volumes.get(volume) ?? { measuredMs: Number.NEGATIVE_INFINITY };
+      this.#volumes.set(volume, state);
+      state.work ??= mounts()
+        .whileInUse(use, () => this.#lookAfter(use, state))
+        .catch((error: unknown) =>
+          logger.warn({ volume, problem: messageOf(error) }, 'failed to check a CSI volume'),
+        )
+        .finally(() => {
+          state.work = undefined;
+        });
+    }
+    // A Node that was restored from a backup or registered again lacks the list.
+    if (uses.size === 0 || clock.monotonicMs() - this.#listedMs < measureMs) return;
+    await mounter.reportInUse();
+    this.#listedMs = clock.monotonicMs();
+  }
+
+  async #lookAfter(use: VolumeUse, state: VolumeState): Promise<void> {
+    const { drivers, paths, clock } = this.#options;
+    const { namespace, name } = use.volume.spec.claimRef ?? {};
+    const volumePath = targetPathOf(use);
+    if (namespace === undefined || name === undefined || !(await paths.publication(volumePath))) return;
+    const { driver, volumeHandle: volumeId } = sourceOf(use);
+    const plugin = drivers.plugin(driver);
+    const capabilities = await capabilitiesOf(plugin);
+    const location = { volumeId, volumePath, stagingTargetPath: stagedAt(use, capabilities) };
+    const mounted = {
+      claim: { namespace, name },
+      volume: use.volume.metadata.name,
+      location,
+      plugin,
+      capabilities,
+    };
+    // A driver cannot grow a file system through a read-only mount.
+    const hasGrown = !isReadOnly(use) && (await expandIfPending(mounted, this.#options));
+    const isDue = hasGrown || clock.monotonicMs() - state.measuredMs >= measureMs;
+    if (!isDue || !capabilities.includes('GET_VOLUME_STATS')) return;
+    state.measuredMs = clock.monotonicMs();
+    await this.#measure(use, mounted, state);
+  }
+
+  async #measure(
+    use: VolumeUse,
+    { plugin, location, claim }: MountedClaim,
+    state: VolumeState,
+  ): Promise<void> {
+    const { client, events, clock } = this.#options;
+    const { usage, volumeCondition } = await plugin('NodeGetVolumeStats', location);
+    if (volumeCondition?.abnormal) {
+      const { uid = '' } = use.volume.spec.claimRef ?? {};
+      const object = { apiVersion: 'v1', kind: 'PersistentVolumeClaim', metadata: { ...claim, uid } };
+      events.record(object, {
+        type: 'Warning',
+        reason: 'VolumeConditionAbnormal',
+        message: volumeCondition.message,
+      });
+    }
+    const [bytes, inodes] = ['BYTES', 'INODES'].map((wanted) => usage.find(({ unit }) => unit === wanted));
+    if (!bytes) return;
+    const { used: usedBytes } = bytes;
+    state.stats = {
+      namespace: claim.namespace,
+      claim: claim.name,
+      path: location.volumePath,
+      capacityBytes: bytes.total,
+      availableBytes: bytes.available,
+      usedBytes,
+      inodes: inodes?.total ?? 0,
+      inodesFree: inodes?.available ?? 0,
+      inodesUsed: inodes?.used ?? 0,
+    };
+    const nowMs = clock.monotonicMs();
+    const { usedBytes: reportedBytes, atMs = nowMs } = state.report ?? {};
+    const capacityBytes = storageBytes(use.volume.spec.capacity);
+    if (!isWorthReporting({ usedBytes, reportedBytes, capacityBytes, ageMs: nowMs - atMs })) return;
+    const body = { metadata: { annotations: { [usedBytesAnnotation]: String(usedBytes) } } };
+    await client.patch(PersistentVolume, { name: use.volume.metadata.name }, { type: 'merge', body });
+    state.report = { usedBytes, atMs: nowMs };
+  }
+}
