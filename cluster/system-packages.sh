@@ -40,6 +40,11 @@ need() { # need PROGRAM PACKAGE [SERVICE that the package starts]
   fi
 }
 
+# For a program that Gantry can do without. It is needed only where this script can install it.
+prefer() { # prefer PROGRAM PACKAGE
+  if [ -z "$list" ] && command -v apt-get >/dev/null 2>&1 && [ "$(id -u)" = 0 ]; then need "$@"; fi
+}
+
 PATH="$PATH:/usr/local/sbin:/usr/sbin:/sbin:/usr/lib/google-cloud-sdk/bin"
 for set in "$@"; do
   case "$set" in
@@ -61,7 +66,7 @@ for set in "$@"; do
       need xz xz-utils
       need haproxy haproxy haproxy
       need rsync rsync
-      need mkfs.xfs xfsprogs
+      prefer mkfs.xfs xfsprogs
       ;;
     # containerd.service stays as the package sets it up: it takes no port, and Docker depends on it.
     cri) need containerd containerd ;;

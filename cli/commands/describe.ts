@@ -9,6 +9,7 @@ import {
   type Node,
   type NodePool,
   Offer,
+  type PersistentVolumeClaim,
   type Probe,
   type Service,
   Task,
@@ -20,6 +21,7 @@ import { printable } from '../../lib/terminal/output.ts';
 import { fetchObjects } from '../../operations/objects/object-source.ts';
 import { parseTargets, type Target } from '../../operations/objects/target.ts';
 import type { CommandFunction } from '../command.ts';
+import { describeClaim } from '../describe/claim.ts';
 import { eventEntries } from '../describe/conditions.ts';
 import { describeCronJob } from '../describe/cron-job.ts';
 import { describeFramework } from '../describe/framework.ts';
@@ -126,6 +128,8 @@ async function bodyOf({ client }: Session, object: AnyObject, nowMs: number): Pr
       });
       return describeService(object as Service, items, nowMs);
     }
+    case 'v1/PersistentVolumeClaim':
+      return describeClaim(object as PersistentVolumeClaim, nowMs);
     case 'v1/Node': {
       const { items } = await client.list(Task, { fieldSelector: `spec.nodeName=${name}` });
       return describeNode(object as Node, items, nowMs);

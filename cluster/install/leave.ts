@@ -23,6 +23,7 @@ import {
   recordDirectoryIn,
   storedVolumes,
   volumeLines,
+  volumesOfStoppedNode,
 } from '../../nodeagent/volumes/stored-volumes.ts';
 import { removeFiles, removeTaskDirectory } from '../../nodeagent/volumes/task-directory.ts';
 import { outboundFile } from '../host/outbound-settings.ts';
@@ -118,7 +119,7 @@ export async function leaveCluster(flags: LeaveFlags, context: MachineContext): 
   });
   // List the volumes again, because the tasks may have written data to them between the first listing and the
   // time the tasks stopped.
-  const kept = flags.deleteVolumes ? [] : await storedVolumes(home.nodeRoot);
+  const kept = flags.deleteVolumes ? [] : await volumesOfStoppedNode(home.nodeRoot);
   await steps.run('remove the data', async (note) => {
     for (const file of machine.kubeconfigs ?? [])
       await removeContext(file, context.contextOf(machine.cluster));

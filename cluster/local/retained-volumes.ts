@@ -10,22 +10,22 @@
  * Invariant: if `gantry down` is interrupted and run again, it moves the data to the same `<time>` directory.
  */
 
-import { mkdir, readdir, rename, rm, rmdir, stat, writeFile } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { mkdir, readdir, rename, stat, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { defaultNamespace } from '../../api/kinds/names.ts';
 import { affinityTo, localClassName } from '../../api/kinds/storage/volume-names.ts';
+import { ApiError } from '../../api/meta/api-error.ts';
 import { compactTimestamp } from '../../api/meta/object-meta.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { runCommand, tryCommand } from '../../nodeagent/command.ts';
-import { type StoredVolume, storedVolumes, volumeLines } from '../../nodeagent/volumes/stored-volumes.ts';
-import { removeFiles, unmountBelow } from '../../nodeagent/volumes/task-directory.ts';
 import {
-  dataOfImage,
-  imageDirectoryOf,
-  mountImage,
-  mountOfImage,
-  removeImage,
-} from '../../nodeagent/volumes/volume-image.ts';
+  type StoredVolume,
+  storedVolumes,
+  volumeLines,
+  volumesOfStoppedNode,
+} from '../../nodeagent/volumes/stored-volumes.ts';
+import { removeFiles } from '../../nodeagent/volumes/task-directory.ts';
+import { imageFileOf, mountOfImage, removeImage, withImage } from '../../nodeagent/volumes/volume-image.ts';
 import { clusterNameFlag } from '../cluster-names.ts';
 import { type ClusterHome, type ClusterRecord, ownNodes } from './cluster-home.ts';
 
@@ -34,14 +34,14 @@ export interface NodeVolume extends StoredVolume {
 }
 
 /** Lists the volumes stored on all nodes, including nodes that cluster.json no longer lists. */
-export async function clusterVolumes(home: ClusterHome): Promise<NodeVolume[]> {
+export async function clusterVolumes(home: ClusterHome, volumesOf = storedVolumes): Promise<NodeVolume[]> {
   const nodes = await readdir(home.path('nodes')).catch((error: NodeJS.ErrnoException) => {
     if (error.code === 'ENOENT') return [];
     throw error;
   });
   const volumes: NodeVolume[] = [];
   for (const node of nodes.sort())
-    for (const volume of await storedVolumes(home.path('nodes', node))) volumes.push({ ...volume, node });
+    for (const volume of await volumesOf(home.path('nodes', node))) volumes.push({ ...volume, node });
   return volumes;
 }
 
@@ -50,7 +50,7 @@ export async function clusterVolumes(home: ClusterHome): Promise<NodeVolume[]> {
  * is, or an empty string if there are no volumes.
  */
 export async function keepVolumes(home: ClusterHome, record: ClusterRecord): Promise<string> {
-  const volumes = await clusterVolumes(home);
+  const volumes = await clusterVolumes(home, volumesOfStoppedNode);
   if (volumes.length === 0) return '';
   const { mtime } = await stat(home.recordFile);
   const directory = join(`${home.directory}.volumes`, compactTimestamp(mtime.getTime()));
@@ -60,7 +60,6 @@ export async function keepVolumes(home: ClusterHome, record: ClusterRecord): Pro
   const own = ownNodes(record).map(({ name }) => name);
   const kept: NodeVolume[] = [];
   for (const { image, ...volume } of volumes) {
-    if (image !== undefined && (await isImageEmpty(volume.path))) continue;
     // If a volume's node was provisioned by a node pool, that node will not exist when the cluster is
     // recreated. Assign the volume to the first node that `gantry up` creates instead. This works because
     // every local node can access the volume's directory.
@@ -73,10 +72,6 @@ export async function keepVolumes(home: ClusterHome, record: ClusterRecord): Pro
     else await copyOutOfImage(volume.path, moved.path);
     kept.push(moved);
   }
-  if (kept.length === 0) {
-    for (const empty of [directory, dirname(directory)]) await rmdir(empty).catch(() => undefined);
-    return '';
-  }
   const up = `gantry up${clusterNameFlag(home.name)} --agent-flag allow-host-path=${directory}:rw`;
   const again = kept.some(({ spec }) => spec?.claimRef)
     ? `To use the data again, run this before you apply your workloads:\n  ${up} -f ${directory}\n`
@@ -84,38 +79,26 @@ export async function keepVolumes(home: ClusterHome, record: ClusterRecord): Pro
   return `The data of these volumes was kept:\n${volumeLines(kept)}${again}To delete it:\n  rm -r ${directory}\n`;
 }
 
-/** Mounts an image while `read` runs. Any failure stops `gantry down` before it has deleted the image. */
-async function withImage<T>(path: string, read: (data: string) => Promise<T>): Promise<T> {
-  try {
-    await mountImage(path);
-    return await read(dataOfImage(path));
-  } catch (error) {
-    throw new Error(
-      `cannot keep the data of ${path}: ${messageOf(error)}; the volume is unchanged, so fix the cause and run 'gantry down' again, or pass --keep-data or --delete-volumes`,
-    );
-  } finally {
-    await unmountBelow(imageDirectoryOf(path));
-  }
-}
-
-function isImageEmpty(path: string): Promise<boolean> {
-  return withImage(path, async (data) => (await readdir(data)).length === 0);
-}
-
 /** The copy gets its name only when it is complete and on the disk. The image is deleted after that. */
 async function copyOutOfImage(path: string, target: string): Promise<void> {
-  const [unfinished, unhurried] = [`${target}.unfinished`, { timeoutMs: 0 }];
-  await withImage(path, async (data) => {
-    if (await stat(target).catch(() => undefined)) return;
+  const [unfinished, noTimeout] = [`${target}.unfinished`, { timeoutMs: 0 }];
+  try {
+    await withImage(path, async (data) => {
+      for (const interrupted of [unfinished, target]) await removeFiles(interrupted);
+      // Return the image's unused blocks to the disk, to make room for the copy.
+      await tryCommand('fstrim', [mountOfImage(path)], noTimeout);
+      await runCommand('cp', ['--archive', '-T', data, unfinished], noTimeout);
+      await runCommand('sync', ['--file-system', unfinished], noTimeout);
+      await rename(unfinished, target);
+    });
+  } catch (error) {
     await removeFiles(unfinished);
-    // Return the image's unused blocks to the disk, to make room for the copy.
-    await tryCommand('fstrim', [mountOfImage(path)], unhurried);
-    await runCommand('cp', ['--archive', '-T', data, unfinished], unhurried);
-    await runCommand('sync', ['--file-system', unfinished], unhurried);
-    await rename(unfinished, target);
-  });
+    throw new ApiError(
+      'Conflict',
+      `cannot copy the files out of ${imageFileOf(path)}: ${messageOf(error)}; the image is unchanged, so fix the cause and run the command again, or pass --keep-data or --delete-volumes`,
+    );
+  }
   await removeImage(path);
-  await rm(path, { force: true });
 }
 
 /**

@@ -12,7 +12,7 @@ import { basename, dirname, join } from 'node:path';
 import type { PersistentVolume } from '../../api/kinds/resources.ts';
 import { holdsSnapshot } from '../../api/kinds/storage/volume-names.ts';
 import { hasCode } from './system-errors.ts';
-import { dataOfImage, hasImage, imageFileOf, imageSuffix } from './volume-image.ts';
+import { dataOfImage, hasImage, imageFileOf, imageSuffix, withImage } from './volume-image.ts';
 
 export interface StoredVolume {
   name: string;
@@ -75,6 +75,19 @@ export async function storedVolumes(rootDirectory: string): Promise<StoredVolume
   return volumes;
 }
 
+/**
+ * Like `storedVolumes`, but also looks into the images of a node that has been stopped, and omits the empty ones.
+ * An image that cannot be mounted may hold data.
+ */
+export async function volumesOfStoppedNode(rootDirectory: string): Promise<StoredVolume[]> {
+  const volumes: StoredVolume[] = [];
+  const hasFiles = async (data: string): Promise<boolean> => !(await isEmpty(data, { ifMissing: false }));
+  for (const volume of await storedVolumes(rootDirectory))
+    if (volume.image === undefined || (await withImage(volume.path, hasFiles).catch(() => true)))
+      volumes.push(volume);
+  return volumes;
+}
+
 /** Returns the sorted names of the volumes in a node's directory of PersistentVolumes. */
 export async function volumeNamesIn(directory: string): Promise<string[]> {
   const entries = await readdir(directory).catch((error: NodeJS.ErrnoException) => {
@@ -89,7 +102,7 @@ export async function volumeNamesIn(directory: string): Promise<string[]> {
 
 /**
  * Reports whether a directory is empty. An unreadable directory counts as not empty, because it may hold
- * data.
+ * data. `ifMissing` is the result for a path that does not exist.
  */
 async function isEmpty(path: string, { ifMissing }: { ifMissing: boolean }): Promise<boolean> {
   try {

@@ -24,7 +24,7 @@ import { formatMebibytes } from '../../api/meta/quantity.ts';
 import { runCommand, tryCommand } from '../command.ts';
 import { fileSystemBytes, newImageLayout, reservedBytes, xfsBlockBytes } from './image-layout.ts';
 import { hasCode } from './system-errors.ts';
-import { isMounted, removeTaskDirectory } from './task-directory.ts';
+import { isMounted, removeTaskDirectory, unmountBelow } from './task-directory.ts';
 
 export const imageSuffix = '.image';
 
@@ -74,6 +74,8 @@ export async function createImage(path: string, capacityBytes: number): Promise<
 export async function mountImage(path: string): Promise<void> {
   if (!(await entryAt(dataOfImage(path))) && !(await isMounted(mountOfImage(path)))) {
     await mkdir(mountOfImage(path), { recursive: true, mode: 0o711 });
+    // A sparse copy or fstrim may have released some of the image's blocks.
+    await allocate(imageFileOf(path), (await stat(imageFileOf(path))).size).catch(() => {});
     await mountFile(imageFileOf(path), mountOfImage(path));
   }
   if (await entryAt(path)) return;
@@ -95,6 +97,16 @@ export async function growImage(path: string, capacityBytes: number): Promise<vo
   // XFS adjusts its reserve only at the next mount, which would then seem to use up space.
   const reserve = Math.floor(reservedBytes((await stat(file)).size) / xfsBlockBytes);
   await tryCommand('xfs_io', ['-x', '-c', `resblks ${reserve}`, mount]);
+}
+
+/** Mounts the image of a stopped node while `read` runs. `read` gets the directory with the volume's files. */
+export async function withImage<T>(path: string, read: (data: string) => Promise<T>): Promise<T> {
+  try {
+    await mountImage(path);
+    return await read(dataOfImage(path));
+  } finally {
+    await unmountBelow(imageDirectoryOf(path));
+  }
 }
 
 /** Unmounts the image and permanently deletes it. */

@@ -27,7 +27,7 @@ import type { Client } from '../../client/client.ts';
 import { systemClock } from '../../lib/clock.ts';
 import { runCommand } from '../../nodeagent/command.ts';
 import { ClaimDirectories } from '../../nodeagent/volumes/claim-directories.ts';
-import { storedVolumes } from '../../nodeagent/volumes/stored-volumes.ts';
+import { storedVolumes, volumesOfStoppedNode } from '../../nodeagent/volumes/stored-volumes.ts';
 import { mountsBelow, removeTaskDirectory, unmountBelow } from '../../nodeagent/volumes/task-directory.ts';
 import {
   growImage,
@@ -88,7 +88,8 @@ describe('the image of a volume', () => {
     'of %s holds that much, and grows',
     async (size) => {
       await define(size);
-      await Promise.all([agent()].flatMap((one) => [one.open(path), one.open(path)]));
+      const claims = agent();
+      await Promise.all([claims.open(path), claims.open(path)]);
       expect([readdirSync(path), statSync(path).mode & 0o777]).toEqual([[], 0o777]);
       expectRoomFor(size);
       await growImage(path, wholeUnits('1500Mi'));
@@ -109,6 +110,17 @@ describe('the image of a volume', () => {
     expect(readFileSync(join(path, 'rows'), 'utf8')).toBe('precious');
   });
 
+  it('is kept by a node that leaves only if it holds files, and is not left mounted', async () => {
+    await written();
+    await reboot();
+    expect(await volumesOfStoppedNode(rootDirectory)).toMatchObject([{ image: imageFileOf(path) }]);
+    expect(await mountsBelow(rootDirectory)).toEqual([]);
+    await agent().open(path);
+    rmSync(join(path, 'rows'));
+    await reboot();
+    expect(await volumesOfStoppedNode(rootDirectory)).toEqual([]);
+  });
+
   it('is never formatted again, even if it cannot be mounted', async () => {
     await written();
     await reboot();
@@ -116,6 +128,7 @@ describe('the image of a volume', () => {
     await expect(agent().open(path)).rejects.toThrow('mount');
     await expect(agent().note(await volume())).rejects.toThrow('mount');
     expect(isDataMissing(await volume())).toBe(true);
+    expect(await volumesOfStoppedNode(rootDirectory)).toHaveLength(1);
     expect(readFileSync(imageFileOf(path), 'utf8')).toBe('damaged');
   });
 
@@ -228,6 +241,9 @@ describe('a claim in a cluster', () => {
     expect((await inTask(fill)).exitCode).toBe(0);
     const { status } = await cluster.json<PersistentVolumeClaim>('get', 'pvc', 'data');
     expect(status.conditions).toBeUndefined();
+    expect((await cluster.succeed('describe', 'pvc', 'data')).stdout).toMatch(
+      /^Used: +\d+Mi .*\nSize limit: +hard/m,
+    );
   });
 
   it('is kept as plain files by gantry down, which leaves no mount or loop device', async () => {
