@@ -39,6 +39,11 @@ export const administrationRows: readonly CommandRow[] = [
         description:
           'treat <file> as a directory: write a timestamped backup there and keep only the newest <count> backups',
       },
+      {
+        flags: '--volumes',
+        description:
+          "first back up the data of every claim to its backup target (see 'gantry volume backup-target')",
+      },
     ],
     examples: '  gantry backup today.backup\n  gantry backup --keep 7 /var/backups/gantry      # from cron',
     load: async () => (await import('./commands/backup.ts')).backup,

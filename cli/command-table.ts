@@ -24,6 +24,7 @@ import { tokenRows } from './nodes/token-rows.ts';
 import { schedulingRows } from './scheduling-rows.ts';
 import { taskRows } from './tasks/task-rows.ts';
 import { topRows } from './tasks/top-rows.ts';
+import { volumeBackupRows } from './volumes/backup-rows.ts';
 import { snapshotRows } from './volumes/snapshot-rows.ts';
 
 const readRows: readonly CommandRow[] = [
@@ -417,7 +418,7 @@ const sections: Record<string, readonly CommandRow[]> = {
   'Change objects': writeRows,
   'Work with running tasks': taskRows,
   'Nodes and images': [...nodeRows, ...tokenRows, ...imageRows],
-  Volumes: [...snapshotRows],
+  Volumes: [...snapshotRows, ...volumeBackupRows],
   Scheduling: schedulingRows,
   'Backups and access': administrationRows,
   'API and settings': [...serverRows, mesosRow, ...programRows],

@@ -33,6 +33,7 @@ export const groups: Record<string, string> = {
   config: 'list and switch kubeconfig contexts',
   store: "move a cluster's data to another storage backend (embedded or etcd)",
   key: 'manage the encryption keys for Secrets',
+  volume: 'snapshot, back up, restore and move the volumes of claims',
 };
 
 const firstSteps = `

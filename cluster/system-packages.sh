@@ -67,6 +67,7 @@ for set in "$@"; do
       need haproxy haproxy haproxy
       need rsync rsync
       prefer mkfs.xfs xfsprogs
+      prefer restic restic
       ;;
     # containerd.service stays as the package sets it up: it takes no port, and Docker depends on it.
     cri) need containerd containerd ;;

@@ -11,6 +11,7 @@ import { loadConfigFile } from '../client/access/kubeconfig.ts';
 import { connect } from '../client/http-client.ts';
 import { LeaderElection } from '../client/leader-election.ts';
 import { SharedInformers } from '../client/shared-informers.ts';
+import { openStream } from '../client/transport/open-stream.ts';
 import { addressRanges } from '../lib/address-guard.ts';
 import { durationError, durationMs } from '../lib/duration.ts';
 import { runProcess, terminated } from '../lib/process-lifecycle.ts';
@@ -84,6 +85,7 @@ async function main(): Promise<void> {
         loadBalancerPool,
         certificates: { dnsPrograms: flags.dnsPrograms },
         machineProviders: flags.machineProviders,
+        openStream: (path, signal) => openStream(config, path, { signal }),
       }),
   });
   election.start();

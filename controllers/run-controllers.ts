@@ -15,6 +15,12 @@ import { Loop } from '../lib/loop.ts';
 import { type Random, systemRandom } from '../lib/random.ts';
 import { alertDeliveryController, type DeliveryOptions } from './alerts/delivery/reconcile.ts';
 import { cronJobAlertController, jobAlertController, probeAlertController } from './alerts/reconcile.ts';
+import type { OpenStream } from './backups/hooks.ts';
+import { backupController } from './backups/reconcile.ts';
+import { restoreController } from './backups/restore/reconcile.ts';
+import { backupAlertController } from './backups/schedule/alerts.ts';
+import { backupScheduleController } from './backups/schedule/reconcile.ts';
+import { backupTargetController } from './backups/target/reconcile.ts';
 import { batchJobController } from './batch-job/reconcile.ts';
 import { certificateApprover } from './certificate-signer/approver.ts';
 import { certificateSigner } from './certificate-signer/reconcile.ts';
@@ -72,11 +78,25 @@ const nodeLifecycleName = 'node-lifecycle';
 
 type Settings = Pick<
   RunOptions,
-  'certificateAuthority' | 'certificates' | 'signing' | 'clusterRanges' | 'alerts' | 'loadBalancerPool'
+  | 'certificateAuthority'
+  | 'certificates'
+  | 'signing'
+  | 'clusterRanges'
+  | 'alerts'
+  | 'loadBalancerPool'
+  | 'openStream'
 >;
 
 const controllers = (
-  { certificateAuthority, certificates, signing, clusterRanges, alerts, loadBalancerPool }: Settings = {},
+  {
+    certificateAuthority,
+    certificates,
+    signing,
+    clusterRanges,
+    alerts,
+    loadBalancerPool,
+    openStream,
+  }: Settings = {},
   calls?: ProviderCalls,
 ): ControllerDefinition[] => [
   jobController(),
@@ -117,6 +137,11 @@ const controllers = (
   localSnapshotController,
   attachController,
   detachController,
+  backupTargetController,
+  backupController(openStream),
+  backupScheduleController,
+  backupAlertController,
+  restoreController,
   autoscalerController(),
   jobSizeController(),
   scaleFromZeroController,
@@ -181,6 +206,8 @@ export interface RunOptions {
    * machines. If unset, no provider is run.
    */
   machineProviders?: string | undefined;
+  /** Opens exec streams for the hooks of volume backups. If unset, hooks fail. */
+  openStream?: OpenStream;
 }
 
 /** Runs the controllers. Resolves once `signal` has aborted and all of them have stopped. */

@@ -27,6 +27,7 @@ const gantry = {
   namespaced: true,
   categories: ['all', 'gantry'],
 } as const;
+const gantryOnly = { ...gantry, shortNames: [], categories: ['gantry'] } as const;
 const rbac = {
   group: 'rbac.authorization.k8s.io',
   version: 'v1',
@@ -84,6 +85,10 @@ export const names = {
   },
   Reservation: deriveNames('Reservation', { ...gantry, shortNames: ['rsv'] }),
   Probe: deriveNames('Probe', { ...gantry, shortNames: [], categories: ['gantry'] }),
+  BackupTarget: deriveNames('BackupTarget', { ...gantryOnly, namespaced: false }),
+  VolumeBackup: deriveNames('VolumeBackup', gantryOnly),
+  VolumeBackupSchedule: deriveNames('VolumeBackupSchedule', gantryOnly),
+  VolumeRestore: deriveNames('VolumeRestore', gantryOnly),
   Framework: deriveNames('Framework', { ...gantry, shortNames: ['fw'] }),
   Offer: deriveNames('Offer', { ...gantry, shortNames: [], categories: ['gantry'] }),
   Deployment: {

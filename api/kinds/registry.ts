@@ -14,6 +14,10 @@ import { validatingWebhookConfigurationKind } from './admission/validating-webho
 import { autoscalerKind } from './autoscaling/horizontal-pod-autoscaler.ts';
 import { autoscalerV1Kind } from './autoscaling/horizontal-pod-autoscaler-v1.ts';
 import { nodePoolKind } from './autoscaling/node-pool.ts';
+import { backupTargetKind } from './backups/backup-target.ts';
+import { volumeBackupKind } from './backups/volume-backup.ts';
+import { volumeBackupScheduleKind } from './backups/volume-backup-schedule.ts';
+import { volumeRestoreKind } from './backups/volume-restore.ts';
 import { signingRequestKind } from './certificates/signing-request.ts';
 import { leaseKind } from './control-plane/lease.ts';
 import { apiServiceKind } from './custom/api-service.ts';
@@ -93,6 +97,10 @@ export const builtinKinds: readonly AnyKind[] = [
   anyKind(nodePoolKind),
   anyKind(reservationKind),
   anyKind(probeKind),
+  anyKind(backupTargetKind),
+  anyKind(volumeBackupKind),
+  anyKind(volumeBackupScheduleKind),
+  anyKind(volumeRestoreKind),
   anyKind(frameworkKind),
   anyKind(offerKind),
   anyKind(deploymentKind),

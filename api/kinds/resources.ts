@@ -45,6 +45,18 @@ export type NodePool = import('./autoscaling/node-pool.ts').NodePool;
 export type Machine = import('./autoscaling/node-pool.ts').Machine;
 export const Probe = resource<import('./probes/probe.ts').Probe>(names.Probe);
 export type Probe = import('./probes/probe.ts').Probe;
+export const BackupTarget = resource<import('./backups/backup-target.ts').BackupTarget>(names.BackupTarget);
+export type BackupTarget = import('./backups/backup-target.ts').BackupTarget;
+export const VolumeBackup = resource<import('./backups/volume-backup.ts').VolumeBackup>(names.VolumeBackup);
+export type VolumeBackup = import('./backups/volume-backup.ts').VolumeBackup;
+export const VolumeBackupSchedule = resource<
+  import('./backups/volume-backup-schedule.ts').VolumeBackupSchedule
+>(names.VolumeBackupSchedule);
+export type VolumeBackupSchedule = import('./backups/volume-backup-schedule.ts').VolumeBackupSchedule;
+export const VolumeRestore = resource<import('./backups/volume-restore.ts').VolumeRestore>(
+  names.VolumeRestore,
+);
+export type VolumeRestore = import('./backups/volume-restore.ts').VolumeRestore;
 export const Reservation = resource<import('./reservations/reservation.ts').Reservation>(names.Reservation);
 export type Reservation = import('./reservations/reservation.ts').Reservation;
 export const Framework = resource<import('./mesos/framework.ts').Framework>(names.Framework);
@@ -254,6 +266,10 @@ export const builtinResources: readonly Resource<KubeObject>[] = [
   Job,
   Reservation,
   Probe,
+  BackupTarget,
+  VolumeBackup,
+  VolumeBackupSchedule,
+  VolumeRestore,
   Service,
   Endpoints,
   EndpointSlice,

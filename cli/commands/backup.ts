@@ -4,19 +4,24 @@
  */
 import { createWriteStream } from 'node:fs';
 import { mkdir, readdir, readFile, rename, rm } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { hostname } from 'node:os';
+import { dirname, join, resolve } from 'node:path';
 import { pipeline } from 'node:stream/promises';
+import { shortHash } from '../../api/kinds/alerts/receiver.ts';
 import { readBackup } from '../../api/meta/backup-file.ts';
 import { encryptionKeyIdOf } from '../../api/meta/encryption-header.ts';
-import { compactTimestamp } from '../../api/meta/object-meta.ts';
+import { compactTimestamp, keyOf } from '../../api/meta/object-meta.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { age } from '../../lib/terminal/age.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
 import { UsageError } from '../../lib/usage-error.ts';
+import { backUpAllClaims, expireSeries, seriesLabel } from '../../operations/volumes/back-up.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
+import { describeResult } from '../volumes/backup.ts';
 
 export interface BackupOptions {
   keep?: string;
+  volumes?: boolean;
 }
 
 /**
@@ -29,10 +34,11 @@ const restoreDeadlineMs = 600_000;
 /** The maximum number of changes that the restore preview lists. */
 const maxRows = 200;
 
-export const backup: CommandFunction<BackupOptions> = async (context, [target = ''], { keep }) => {
+export const backup: CommandFunction<BackupOptions> = async (context, [target = ''], { keep, volumes }) => {
   if (keep === undefined) {
+    const isComplete = !volumes || (await backUpVolumes(context));
     await save(context, target);
-    return 0;
+    return isComplete ? 0 : 1;
   }
   const count = Number(keep);
   if (!Number.isSafeInteger(count) || count < 1)
@@ -40,12 +46,34 @@ export const backup: CommandFunction<BackupOptions> = async (context, [target = 
   await mkdir(target, { recursive: true, mode: 0o700 }).catch((error: unknown) => {
     throw new UsageError(`with --keep, ${JSON.stringify(target)} must be a directory: ${messageOf(error)}`);
   });
+  const series = shortHash([hostname(), resolve(target)]);
+  const isComplete = !volumes || (await backUpVolumes(context, { [seriesLabel]: series }));
   const time = compactTimestamp(context.clock.now());
   await save(context, join(target, `gantry-${time}.backup`));
   const files = (await readdir(target)).filter((name) => scheduledName.test(name)).sort();
   for (const name of files.slice(0, -count)) await rm(join(target, name));
-  return 0;
+  if (volumes) await expireSeries((await context.session()).client, series, count);
+  return isComplete ? 0 : 1;
 };
+
+/** Runs before the file is written, so that the file lists these backups. Returns whether all completed. */
+async function backUpVolumes(context: CommandContext, labels?: Record<string, string>): Promise<boolean> {
+  const { io, clock, signal } = context;
+  let failures = 0;
+  await backUpAllClaims((await context.session()).client, {
+    clock,
+    signal,
+    labels,
+    onResult(claim, result) {
+      const isComplete = !(result instanceof Error) && result.status.phase === 'Completed';
+      const text = result instanceof Error ? result.message : describeResult(result);
+      io[isComplete ? 'out' : 'err'](`${keyOf(claim)}: ${text}\n`);
+      if (!isComplete) failures++;
+    },
+  });
+  if (failures > 0) io.err(`Not all claims were backed up: ${failures} failed.\n`);
+  return failures === 0;
+}
 
 /** Writes the backup atomically, to a file that only its owner can read. */
 async function save({ io, session, signal }: CommandContext, file: string): Promise<void> {
@@ -116,6 +144,10 @@ export const restore: CommandFunction<RestoreOptions> = async (
   }
   await client.raw(path, call);
   io.out('The backup was restored.\n');
+  if (plan.changes.some(({ effect, kind }) => effect === 'put back' && kind === 'VolumeBackup'))
+    io.out(
+      "It includes volume backups. To get the data of lost machines back, run 'gantry remove NODE' for each, and then 'gantry volume restore --lost -A'.\n",
+    );
   return 0;
 };
 

@@ -80,6 +80,7 @@ export class ControlPlane {
       | 'signing'
       | 'clock'
       | 'machineProviders'
+      | 'openStream'
     > = {},
   ): void {
     const abort = new AbortController();

@@ -106,6 +106,8 @@ const controllerRules: readonly Rule[] = [
   { verbs: ['create'], group: 'gantry.dev', resources: ['jobs', 'tasks', 'tasks/eviction'] },
   // Data tasks are created on the node that holds their volume (controllers/volumes/data-task.ts).
   { verbs: ['create'], group: 'gantry.dev', resources: ['tasks/binding'], namespace: systemNamespace },
+  // Schedules create backups, whose hooks run in tasks. Admission checks that a hook's author may exec there.
+  { verbs: ['create'], group: 'gantry.dev', resources: ['volumebackups', 'tasks/exec'] },
   { verbs: ['create'], group: 'apps', resources: ['controllerrevisions', 'replicasets'] },
   { verbs: ['create'], group: 'batch', resources: ['jobs'] },
   { verbs: ['create'], group: names.VolumeSnapshot.group, resources: ['volumesnapshotcontents'] },

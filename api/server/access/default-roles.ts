@@ -44,6 +44,8 @@ const gatewayKinds = ['gateways', 'grpcroutes', 'httproutes', 'referencegrants',
 /** The resources of the batch/v1 API. */
 const batchKinds = ['cronjobs', 'jobs'];
 
+const backupKinds = ['volumebackups', 'volumebackupschedules', 'volumerestores'];
+
 const viewRules: readonly PolicyRule[] = [
   {
     verbs: read,
@@ -92,6 +94,7 @@ const viewRules: readonly PolicyRule[] = [
       'offers',
       'probes',
       'probes/status',
+      ...backupKinds.flatMap((kind) => [kind, `${kind}/status`]),
       ...ofTasks('tasks', readSubresources),
     ],
   },
@@ -169,6 +172,7 @@ const editRules: readonly PolicyRule[] = [
       'jobs/demand',
       'jobs/scale',
       'probes',
+      ...backupKinds,
       'reservations',
       'tasks',
       'workflows',

@@ -23,6 +23,7 @@ import { type Call, forbiddenToNode } from '../call.ts';
 import { kindId } from '../objects/keys.ts';
 import { invalidError } from '../schema/field-errors.ts';
 import { componentNames } from '../user.ts';
+import { admitBackupUse } from './backup-use.ts';
 import { admitBootstrapToken } from './bootstrap-token.ts';
 import { admitClaimHold } from './claim-hold.ts';
 import { admitClaimSize } from './claim-size.ts';
@@ -95,6 +96,7 @@ export function admit(call: Call, object: AnyObject, old?: AnyObject): void {
   if (kindId(served.kind) === kindId(names.PersistentVolumeClaim)) admitClaimHold(call, object, old);
   if (!old && kindId(served.kind) === kindId(names.Ingress)) admitIngress(call, object);
   admitSecretUse(call, object, old);
+  admitBackupUse(call, object, old);
   admitHostClaims(call, object, old);
   warnOfIngressAnnotations(call, object);
   if (!old && limited.includes(kindId(served.kind))) admitLimits(call, object);

@@ -11,7 +11,7 @@ import { gatewayController } from '../../kinds/gateways/gateway-names.ts';
 import { names, systemNamespace } from '../../kinds/names.ts';
 import { interpretIngress } from '../../kinds/networking/ingress-settings.ts';
 import { nginxPrefix } from '../../kinds/networking/nginx/annotation-reader.ts';
-import type { Gateway, Ingress, NodePool, Probe } from '../../kinds/resources.ts';
+import type { BackupTarget, Gateway, Ingress, NodePool, Probe } from '../../kinds/resources.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { authorize } from '../access/authorize.ts';
@@ -115,8 +115,15 @@ const ofNodePool: Finder = (object) =>
     return name === undefined ? [] : [{ name, url, field: `spec.${step}.webhook.secret` }];
   });
 
+const ofBackupTarget: Finder = (object) => {
+  const { secretName: name, s3 } = (object as BackupTarget).spec;
+  return [{ name, url: s3?.url, field: 'spec.secretName' }];
+};
+
 const finders = new Map<string, Finder>([
   [kindId(names.Probe), ofSpec],
+  [kindId(names.VolumeBackupSchedule), ofSpec],
+  [kindId(names.BackupTarget), ofBackupTarget],
   [kindId(names.Job), ofJobs],
   [kindId(names.CronJob), (object, context) => [...ofSpec(object, context), ...ofJobs(object, context)]],
   [kindId(names.Workflow), ofJobs],

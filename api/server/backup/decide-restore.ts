@@ -48,6 +48,8 @@ const tasks = kindId(names.Task);
 const nodes = kindId(names.Node);
 const namespaces = kindId(names.Namespace);
 const claims = kindId(names.PersistentVolumeClaim);
+const backups = kindId(names.VolumeBackup);
+const volumeRestores = kindId(names.VolumeRestore);
 /**
  * Kinds that describe existing infrastructure or data rather than desired state. When a backup is restored to
  * the cluster that it was taken from, objects of these kinds are neither deleted nor rolled back.
@@ -58,6 +60,7 @@ const infrastructureKinds = new Set([
   kindId(names.PersistentVolume),
   kindId(names.VolumeSnapshot),
   kindId(names.VolumeSnapshotContent),
+  backups,
   kindId(names.ServiceCIDR),
 ]);
 
@@ -84,7 +87,7 @@ class SameClusterRestore {
 
   constructor(saved: RegistryState, now: RegistryState, end: MarkForDeletion) {
     [this.#saved, this.#now, this.#end] = [saved, now, end];
-    const withData = [...now.objects.values()].filter((item) => item.kindId === claims);
+    const withData = [...now.objects.values()].filter((item) => [claims, backups].includes(item.kindId));
     this.#claimNamespaces = new Set(withData.map(({ object }) => object.metadata.namespace));
   }
 
@@ -185,6 +188,8 @@ class SameClusterRestore {
   #isRestored(item: Item): boolean {
     const maker = ownerUidOf(item);
     if (item.object.metadata.deletionTimestamp !== undefined || item.kindId === nodes) return false;
+    // An unfinished VolumeRestore would run again, and overwrite the present data of its claim.
+    if (item.kindId === volumeRestores) return false;
     if (maker === undefined) return true;
     if (item.kindId === tasks && !isFinished(item)) return false;
     const owner = this.#now.withUid(maker) ? undefined : this.#saved.withUid(maker);

@@ -5,7 +5,14 @@
  */
 import type { Notification } from '../../../api/kinds/alerts/notify.ts';
 import { hasUnsent, type Receiver, receiverLabel, receiversOf } from '../../../api/kinds/alerts/receiver.ts';
-import { CronJob, Job, Node, Probe, type Resource } from '../../../api/kinds/resources.ts';
+import {
+  CronJob,
+  Job,
+  Node,
+  Probe,
+  type Resource,
+  VolumeBackupSchedule,
+} from '../../../api/kinds/resources.ts';
 import { undefinedIfNotFound } from '../../../api/meta/api-error.ts';
 import { keyOf, splitKey } from '../../../api/meta/object-meta.ts';
 import type { Client } from '../../../client/client.ts';
@@ -26,7 +33,7 @@ import { buildAlertMessage, type ObjectNotification } from './message.ts';
 import { decideResend, isFiringInAlertmanager, resendMs } from './resend.ts';
 import { type Send, type SendContext, send as sendToReceiver } from './send.ts';
 
-const kinds = [Job, CronJob, Probe] as readonly Resource<AlertingObject>[];
+const kinds = [Job, CronJob, Probe, VolumeBackupSchedule] as readonly Resource<AlertingObject>[];
 
 export interface DeliveryOptions {
   /**

@@ -122,7 +122,7 @@ async function startTask(
   if (!isUnpopulated(live) || live.metadata.uid !== volume.metadata.uid) return copying(node);
   const name = taskNameOf(volume);
   if (await found(() => client.get(Task, { namespace: systemNamespace, name }))) return copying(node);
-  const work = await source.work({ name, node }, context);
+  const work = await source.work({ name, node, volume: volume.metadata.name }, context);
   const script = `find ${targetPath} -mindepth 1 -delete\n(\n${work.script}\n)\nsync -f ${targetPath}`;
   const mounts = { ...work.mounts, [targetPath]: { persistentVolume: { name: volume.metadata.name } } };
   await client.create(Task, dataTask({ ...work, name, node, purpose: fillPurpose, script, mounts }));

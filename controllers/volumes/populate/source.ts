@@ -27,7 +27,10 @@ export interface SourceData {
    * Returns the work of the data task, just before each attempt. It may create objects that the task needs. The
    * caller mounts the volume, empties it before the script, and syncs it afterwards.
    */
-  work(task: Pick<DataTask, 'name' | 'node'>, context: ReconcileContext): FillWork | Promise<FillWork>;
+  work(
+    task: Pick<DataTask, 'name' | 'node'> & { volume: string },
+    context: ReconcileContext,
+  ): FillWork | Promise<FillWork>;
 }
 
 export interface DataSource<T extends KubeObject = KubeObject> {

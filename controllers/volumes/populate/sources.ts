@@ -3,11 +3,12 @@ import type { PersistentVolumeClaim } from '../../../api/kinds/resources.ts';
 import type { SourceReference } from '../../../api/kinds/storage/data-source.ts';
 import { formatBytes, resourceAmounts } from '../../../api/meta/quantity.ts';
 import type { Caches } from '../../../client/controller.ts';
+import { backupSource } from '../../backups/restore/backup-source.ts';
 import { claimSource } from './claim-source.ts';
 import { snapshotSource } from './snapshot-source.ts';
 import { type DataSource, isProblem, type SourceData, type SourceProblem } from './source.ts';
 
-export const dataSources: readonly DataSource[] = [claimSource, snapshotSource];
+export const dataSources: readonly DataSource[] = [claimSource, snapshotSource, backupSource];
 
 export function resolveSource(
   { metadata, spec }: PersistentVolumeClaim,

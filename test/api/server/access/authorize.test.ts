@@ -82,7 +82,8 @@ describe('the built-in authorization rules', () => {
     ['controllers', 'create gantry.dev/plans', false],
     ['controllers', 'create /secrets default/', true],
     ['controllers', 'create /nodes', false],
-    ['controllers', 'create gantry.dev/tasks/exec default/web-0-0', false],
+    // The hooks of volume backups run through exec.
+    ['controllers', 'create gantry.dev/tasks/exec default/web-0-0', true],
     ['controllers', 'create gantry.dev/tasks/portforward default/web-0-0', false],
     ['scheduler', 'create gantry.dev/tasks/exec default/web-0-0', false],
     ['nodeA', 'create gantry.dev/tasks/exec default/web-0-0', false],

@@ -66,6 +66,9 @@ const autoscaler = {
 const required: Readonly<Record<string, object>> = {
   'gantry.dev/v1 Job': jobDraft(objectName),
   'gantry.dev/v1 Task': taskDraft(objectName),
+  'gantry.dev/v1 VolumeBackup': { spec: { claimName: 'a' } },
+  'gantry.dev/v1 VolumeBackupSchedule': { spec: { schedule: '@daily' } },
+  'gantry.dev/v1 VolumeRestore': { spec: { claimName: 'a', backupName: 'a' } },
   'v1 Pod': { spec: { containers } },
   'v1 Service': { spec: { ports: [{ port: 80 }] } },
   'v1 ReplicationController': { spec: { template } },

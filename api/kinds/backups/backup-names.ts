@@ -1,0 +1,56 @@
+/** Names and helpers for volume backups, which clients can use without loading the schemas. */
+import { type LabelSelector, matchesLabels, requirementsOf } from '../../meta/label-selector.ts';
+import type { ObjectMeta } from '../../meta/object-meta.ts';
+
+export const defaultTargetName = 'default';
+
+/** The keys of a BackupTarget's Secret. */
+export const targetSecretKeys = {
+  password: 'password',
+  accessKeyId: 'accessKeyId',
+  secretAccessKey: 'secretAccessKey',
+  ca: 'ca.crt',
+} as const;
+
+/** The finalizer that keeps a VolumeBackup until its data has been deleted from the target. */
+export const backupFinalizer = 'gantry.dev/backup-data';
+
+/** The label that names the schedule of a VolumeBackup. Retention applies only to backups that have it. */
+export const scheduleLabel = 'gantry.dev/backup-schedule';
+
+/** The annotation on a claim with the start time of its newest completed backup, in RFC 3339 format. */
+export const lastBackupAnnotation = 'gantry.dev/last-backup';
+
+interface Operation {
+  metadata: ObjectMeta;
+  status: { phase: string; startTime?: string };
+}
+
+/** Reports whether a backup or a restore has completed or failed. */
+export function hasEnded({ status }: Operation): boolean {
+  return status.phase === 'Completed' || status.phase === 'Failed';
+}
+
+export function isRestorable({ metadata, status }: Operation): boolean {
+  return status.phase === 'Completed' && metadata.deletionTimestamp === undefined;
+}
+
+/** Returns the time of the data in a backup. A backup that never started has its time of creation. */
+export function backupTimeMs({ metadata, status }: Operation): number {
+  return Date.parse(status.startTime ?? metadata.creationTimestamp ?? '') || 0;
+}
+
+export function newestFirst<T extends Operation>(backups: readonly T[]): T[] {
+  return backups.toSorted(
+    (left, right) =>
+      backupTimeMs(right) - backupTimeMs(left) || right.metadata.name.localeCompare(left.metadata.name),
+  );
+}
+
+/** Reports whether a schedule selects a claim of its namespace. */
+export function selectsClaim(
+  { spec }: { spec: { claimSelector?: LabelSelector } },
+  { metadata }: { metadata: ObjectMeta },
+): boolean {
+  return matchesLabels(requirementsOf(spec.claimSelector ?? {}), metadata.labels);
+}

@@ -1,0 +1,101 @@
+/** BackupTarget: a directory or an S3 bucket that holds the restic repositories of volume backups. */
+import { isDeepStrictEqual } from 'node:util';
+import type { Static } from 'typebox';
+import { type Cause, causeIf } from '../../meta/api-error.ts';
+import { isPlainPath } from '../../meta/names.ts';
+import { forbidden } from '../causes.ts';
+import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
+import { names } from '../names.ts';
+import { closedObject, conditionsShape, list, objectShape, optional, text, withDefault } from '../shapes.ts';
+import { conditionColumn, nameCauses } from './backup-fields.ts';
+
+const specShape = closedObject(
+  {
+    directory: optional(
+      closedObject(
+        { path: text('The absolute path of an existing directory.', { maxLength: 1024 }) },
+        { description: 'A directory that all nodes share at the same path, such as a mounted NFS export.' },
+      ),
+    ),
+    s3: optional(
+      closedObject(
+        {
+          url: text(
+            'The URL of the bucket, with an optional prefix, such as https://s3.example.com/bucket/prefix.',
+            { maxLength: 1024 },
+          ),
+          region: optional(text('The region of the bucket, if the service requires one.', { maxLength: 64 })),
+        },
+        { description: 'A bucket of an S3-compatible service.' },
+      ),
+    ),
+    secretName: text(
+      'The Secret in kube-system with the key `password`, which encrypts the backups. For S3, it also has the keys `accessKeyId`, `secretAccessKey` and, for a private CA, `ca.crt`.',
+    ),
+  },
+  { description: 'Where backups are stored. Set either directory or s3. The spec is immutable.' },
+);
+
+const statusShape = closedObject(
+  {
+    repositoryId: optional(
+      text('The ID of the empty restic repository by which nodes recognize the target.'),
+    ),
+    checkedNodes: optional(list(text('The name of a node.'), 'The nodes that have opened the target.')),
+    secretVersion: optional(text('The resourceVersion of the Secret that the Ready condition is based on.')),
+    conditions: optional(conditionsShape),
+  },
+  { description: 'Whether nodes can open the target.' },
+);
+
+const description =
+  'A directory or an S3 bucket that stores the encrypted volume backups of all namespaces. Deleting it deletes no data.';
+
+const targetShape = objectShape(
+  names.BackupTarget,
+  { spec: specShape, status: withDefault(statusShape, {}) },
+  description,
+);
+
+export type BackupTarget = Static<typeof targetShape>;
+
+export const backupTargetKind = defineKind<BackupTarget>({
+  ...names.BackupTarget,
+  description,
+  schema: targetShape,
+  statusSubresource: true,
+  columns: [
+    nameColumn,
+    {
+      name: 'Location',
+      type: 'string',
+      description: 'The path of the directory, or the URL of the bucket.',
+      cell: ({ spec }) => spec.directory?.path ?? spec.s3?.url,
+    },
+    conditionColumn('Ready', 'Ready', 'status'),
+    conditionColumn('Reason', 'Ready', 'reason'),
+    ageColumn,
+    conditionColumn('Message', 'Ready', 'message'),
+  ],
+  strategy: { validate: targetCauses },
+});
+
+function targetCauses({ spec }: BackupTarget, old?: BackupTarget): Cause[] {
+  const { directory, s3, secretName } = spec;
+  const isPathWrong = directory !== undefined && (!isPlainPath(directory.path) || directory.path === '/');
+  return [
+    ...causeIf('spec', !directory === !s3 && 'must specify exactly one of directory and s3'),
+    ...causeIf('spec.directory.path', isPathWrong && 'must be an absolute path below /, without ".."'),
+    ...causeIf('spec.s3.url', s3 && bucketUrlProblem(s3.url)),
+    ...nameCauses(secretName, 'spec.secretName'),
+    ...(old && !isDeepStrictEqual(spec, old.spec)
+      ? [forbidden('spec', 'is immutable; delete the target, which keeps its data, and create it again')]
+      : []),
+  ];
+}
+
+function bucketUrlProblem(url: string): string | undefined {
+  return /^https?:\/\/[^\s/@?#]+\/[^\s/?#][^\s?#]*$/.test(url) && URL.canParse(url)
+    ? undefined
+    : 'must name a bucket and contain no credentials, such as https://s3.example.com/bucket';
+}

@@ -1,0 +1,108 @@
+/** VolumeBackupSchedule: creates VolumeBackups of the selected claims, and deletes the expired ones. */
+import type { Static } from 'typebox';
+import { type Cause, causeIf } from '../../meta/api-error.ts';
+import { dnsLabelError } from '../../meta/names.ts';
+import { notificationsShape, notifyShape } from '../alerts/notify.ts';
+import { notifyCauses } from '../alerts/notify-rules.ts';
+import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
+import { scheduleProblem, timeZoneProblem } from '../jobs/cron-schedule.ts';
+import { names } from '../names.ts';
+import { validateSelector } from '../selector-rules.ts';
+import {
+  closedObject,
+  conditionsShape,
+  count,
+  flag,
+  labelSelectorShape,
+  objectShape,
+  optional,
+  text,
+  time,
+  withDefault,
+} from '../shapes.ts';
+import { backupSettings, conditionColumn, settingsCauses } from './backup-fields.ts';
+
+const perPeriod = (periods: string) =>
+  optional(count(`Also keeps the last backup of each of this many ${periods} that have a backup.`));
+
+const retentionShape = closedObject(
+  {
+    last: withDefault(count('The number of newest backups to keep.', { minimum: 1 }), 7),
+    daily: perPeriod('days'),
+    weekly: perPeriod('weeks (Monday to Sunday)'),
+    monthly: perPeriod('months'),
+  },
+  { description: 'Which completed backups of each claim to keep. The schedule deletes the others.' },
+);
+
+const specShape = closedObject(
+  {
+    schedule: text(
+      'When to back up: a cron expression with five fields, a macro such as @daily, or an interval such as @every 6h.',
+      { minLength: 1, maxLength: 256 },
+    ),
+    timeZone: optional(text('The IANA time zone of the schedule and of retention. Defaults to UTC.')),
+    suspend: optional(flag('If true, the schedule creates no backups.')),
+    claimSelector: optional({
+      ...labelSelectorShape,
+      description: 'The labels of the claims to back up. If unset, all claims of the namespace are selected.',
+    } as typeof labelSelectorShape),
+    retention: withDefault(retentionShape, {}),
+    ...backupSettings,
+    notify: optional(notifyShape),
+  },
+  { description: 'Which claims to back up, when, and how long to keep the backups.' },
+);
+
+const statusShape = closedObject(
+  {
+    lastScheduleTime: optional(time('The last scheduled time for which backups were created.')),
+    conditions: optional(conditionsShape),
+    notifications: optional(notificationsShape),
+  },
+  { description: 'Whether the backups succeed and are on time.' },
+);
+
+const description =
+  'Backs up PersistentVolumeClaims on a schedule, and deletes expired backups. Deleting the schedule keeps its backups.';
+
+const scheduleShape = objectShape(
+  names.VolumeBackupSchedule,
+  { spec: specShape, status: withDefault(statusShape, {}) },
+  description,
+);
+
+export type VolumeBackupSchedule = Static<typeof scheduleShape>;
+
+export const volumeBackupScheduleKind = defineKind<VolumeBackupSchedule>({
+  ...names.VolumeBackupSchedule,
+  description,
+  schema: scheduleShape,
+  statusSubresource: true,
+  columns: [
+    nameColumn,
+    { name: 'Schedule', type: 'string', description: 'When to back up.', cell: ({ spec }) => spec.schedule },
+    conditionColumn('Healthy', 'Healthy', 'status'),
+    conditionColumn('Reason', 'Healthy', 'reason'),
+    {
+      name: 'Last Schedule',
+      type: 'date',
+      description: 'The time since backups were last created.',
+      cell: ({ status }) => status.lastScheduleTime,
+    },
+    ageColumn,
+    conditionColumn('Message', 'Healthy', 'message'),
+  ],
+  // The name becomes the value of a label.
+  strategy: { nameError: (name) => dnsLabelError(name), validate: scheduleCauses },
+});
+
+function scheduleCauses({ spec }: VolumeBackupSchedule): Cause[] {
+  return [
+    ...causeIf('spec.schedule', scheduleProblem(spec.schedule)),
+    ...causeIf('spec.timeZone', spec.timeZone !== undefined && timeZoneProblem(spec.timeZone)),
+    ...validateSelector(spec.claimSelector, 'spec.claimSelector'),
+    ...settingsCauses(spec),
+    ...notifyCauses(spec.notify, 'spec.notify'),
+  ];
+}

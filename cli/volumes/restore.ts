@@ -1,0 +1,66 @@
+/** `gantry volume restore` restores one claim, or all Lost claims, from backups. */
+import { PersistentVolumeClaim } from '../../api/kinds/resources.ts';
+import { keyOf } from '../../api/meta/object-meta.ts';
+import type { ObjectKey } from '../../client/client.ts';
+import { messageOf } from '../../lib/errors.ts';
+import { UsageError } from '../../lib/usage-error.ts';
+import { backupAt, restoreAsNew, restoreUnderOwnName } from '../../operations/volumes/restore-backup.ts';
+import type { CommandContext, CommandFunction } from '../command.ts';
+import { parsePastTime } from '../history/parse-time.ts';
+import { claimNameOf } from './backup.ts';
+
+interface RestoreOptions {
+  at?: string;
+  as?: string;
+  node?: string;
+  storageClass?: string;
+  lost?: boolean;
+  allNamespaces?: boolean;
+}
+
+export const restoreVolume: CommandFunction<RestoreOptions> = async (context, [name], options) => {
+  const { as, lost, allNamespaces, storageClass, at } = options;
+  if ((name === undefined) === !lost) throw new UsageError('specify either a claim or --lost');
+  if (lost && as !== undefined) throw new UsageError('--as cannot be used with --lost');
+  if (allNamespaces && !lost) throw new UsageError('--all-namespaces requires --lost');
+  if (storageClass !== undefined && as === undefined) throw new UsageError('--storage-class requires --as');
+  const atMs = at === undefined ? undefined : parsePastTime(at, '--at', context.clock.now());
+  const { client, namespace } = await context.session();
+  if (name !== undefined) {
+    await restoreOne(context, { namespace, name: claimNameOf(name) }, { ...options, atMs });
+    return 0;
+  }
+  const { items } = await client.list(PersistentVolumeClaim, allNamespaces ? {} : { namespace });
+  const claims = items.filter(({ status }) => status.phase === 'Lost');
+  if (claims.length === 0)
+    context.io.out(
+      "No claim is Lost. The claims of an unreachable node become Lost after 'gantry remove NODE'.\n",
+    );
+  const failures = await Promise.all(
+    claims.map((claim) =>
+      restoreOne(context, claim.metadata, { ...options, atMs }).then(
+        () => false,
+        (error: unknown) => {
+          context.io.err(`${keyOf(claim)}: ${messageOf(error)}\n`);
+          return true;
+        },
+      ),
+    ),
+  );
+  return failures.includes(true) ? 1 : 0;
+};
+
+async function restoreOne(
+  { io, clock, signal, session }: CommandContext,
+  claim: ObjectKey,
+  { as, node, storageClass, atMs }: RestoreOptions & { atMs: number | undefined },
+): Promise<void> {
+  const { client } = await session();
+  const backup = await backupAt(client, claim, atMs);
+  const claimName = as ?? claim.name;
+  const onProgress = (text: string): void => io.err(`${claim.namespace}/${claimName}: ${text}\n`);
+  const request = { claimName, node, storageClass, clock, signal, onProgress };
+  onProgress(`restoring backup ${backup.metadata.name}, from ${backup.status.startTime}`);
+  await (as === undefined ? restoreUnderOwnName : restoreAsNew)(client, backup, request);
+  io.out(`persistentvolumeclaim/${claimName} restored in namespace ${claim.namespace}\n`);
+}

@@ -1,0 +1,85 @@
+/** What the backup controller knows about one claim, and whether that claim can be backed up. Pure functions. */
+import { matchesNodeTerms } from '../../api/kinds/nodes/node-match.ts';
+import type {
+  BackupTarget,
+  Namespace,
+  Node,
+  PersistentVolume,
+  PersistentVolumeClaim,
+  Task,
+  VolumeBackup,
+} from '../../api/kinds/resources.ts';
+import { holderOf } from '../../api/kinds/storage/claim-hold.ts';
+import { nodeOfVolume } from '../../api/kinds/storage/volume-names.ts';
+import { conditionOf } from '../../api/meta/conditions.ts';
+import { dataNodes } from './data-nodes.ts';
+import type { TaskPlace } from './restic-tasks.ts';
+import type { Explanation } from './task-outcome.ts';
+
+export interface ClaimFacts {
+  /** The claim's backups, oldest first. */
+  backups: readonly VolumeBackup[];
+  /** The data task that writes to the claim's repository. */
+  writer: Task | undefined;
+  /** The data tasks that restore from it. */
+  readers: readonly Task[];
+  /** Undefined only if the claim has no backups. */
+  namespace: Namespace | undefined;
+  claim: PersistentVolumeClaim | undefined;
+  /** The volume whose claimRef proves that it is the claim's. */
+  volume: PersistentVolume | undefined;
+  /** The active tasks that mount the claim, ordered by name. */
+  users: readonly Task[];
+  targets: readonly BackupTarget[];
+  nodes: readonly Node[];
+  nowMs: number;
+}
+
+export interface BackupSource extends TaskPlace {
+  claim: PersistentVolumeClaim;
+  volume: PersistentVolume;
+}
+
+/** Why a backup cannot start. It waits if the cause passes by itself, and fails otherwise. */
+export interface Obstacle extends Explanation {
+  passes?: boolean;
+}
+
+export function sourceOf({ spec }: VolumeBackup, facts: ClaimFacts): BackupSource | Obstacle {
+  const { claim, volume, namespace } = facts;
+  const name = `PersistentVolumeClaim ${JSON.stringify(spec.claimName)}`;
+  const target = facts.targets.find(({ metadata }) => metadata.name === spec.targetName);
+  if (!target) return targetNotFound(spec.targetName);
+  const { status = 'Unknown', reason = '', message } = conditionOf(target.status.conditions, 'Ready') ?? {};
+  const about = `BackupTarget ${JSON.stringify(spec.targetName)}`;
+  if (status === 'False') return { reason, message: `${about} is not ready: ${message}` };
+  if (status !== 'True') return { reason: 'Waiting', message: `${about} is being checked`, passes: true };
+  if (!claim || !namespace) return { reason: 'ClaimNotFound', message: `${name} not found` };
+  const holder = holderOf(claim);
+  if (holder !== undefined)
+    return { reason: 'Waiting', message: `${name} is held by ${holder}`, passes: true };
+  if (claim.status.phase === 'Lost') return { reason: 'ClaimLost', message: `${name} has lost its data` };
+  if (!volume) return { reason: 'ClaimNotBound', message: `${name} has no volume with data yet` };
+  const node = nodeThatReads(volume, facts);
+  if (node !== undefined) return { claim, volume, namespace, target, node };
+  const home = nodeOfVolume(volume);
+  const why =
+    home === undefined ? 'no ready node can mount the volume' : `the volume's node ${home} is not ready`;
+  return { reason: 'NodeUnreachable', message: why };
+}
+
+export function targetNotFound(name: string): Explanation {
+  const message = `BackupTarget ${JSON.stringify(name)} not found; an administrator creates it with 'gantry volume backup-target'`;
+  return { reason: 'TargetNotFound', message };
+}
+
+/** Prefers a node that has the volume mounted. For a ReadWriteOnce volume, no other node may mount it. */
+function nodeThatReads({ spec }: PersistentVolume, { users, nodes }: ClaimFacts): string | undefined {
+  const terms = spec.nodeAffinity?.required?.nodeSelectorTerms;
+  const able = dataNodes(
+    nodes.filter(({ metadata: { name, labels } }) => !terms || matchesNodeTerms(terms, name, labels)),
+  );
+  const mounting = able.find((name) => users.some((task) => task.spec.nodeName === name));
+  const isShared = spec.accessModes.some((mode) => mode.endsWith('Many'));
+  return mounting ?? (users.length === 0 || isShared ? able[0] : undefined);
+}

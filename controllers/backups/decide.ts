@@ -1,0 +1,132 @@
+/**
+ * Decides the next step for the backups of one claim. Pure functions.
+ *
+ * Invariants: the backups of a claim run one at a time. `status.hookTask` is stored before the before hook runs,
+ * and is cleared only after the after hook has run, so no restart can skip the after hook.
+ */
+import { isDeepStrictEqual } from 'node:util';
+import { hasEnded } from '../../api/kinds/backups/backup-names.ts';
+import type { Task, VolumeBackup } from '../../api/kinds/resources.ts';
+import { claimAccessLabel, nodeOfVolume } from '../../api/kinds/storage/volume-names.ts';
+import { conditionOf } from '../../api/meta/conditions.ts';
+import { type BackupStatus, completed, failed, inPhase, started, withoutHookTask } from './backup-status.ts';
+import { type BackupSource, type ClaimFacts, sourceOf } from './claim-facts.ts';
+import { decideDeletion, deletionResult } from './deletion.ts';
+import { backupTask, purposeOf, purposes, worksOn } from './restic-tasks.ts';
+import type { BackupStep } from './step.ts';
+import { type Explanation, outcomeOf, pendingTaskPollMs } from './task-outcome.ts';
+
+export function decideBackups(facts: ClaimFacts): BackupStep {
+  const { backups, writer } = facts;
+  const [afterHook] = backups.flatMap((backup) => afterHookStep(backup, facts) ?? []);
+  if (afterHook) return afterHook;
+  if (writer) return writerStep(writer, facts) ?? queued(facts);
+  const active = backups.find((one) => isWanted(one) && one.status.phase !== 'Pending');
+  if (active)
+    return active.status.phase === 'Preparing' ? start(active, facts) : fail(active, taskDeleted, facts);
+  const deletion = decideDeletion(facts);
+  if (deletion.release || deletion.create) return deletion;
+  const next = backups.find(isWanted);
+  return next ? { ...deletion, ...start(next, facts) } : deletion;
+}
+
+const taskDeleted: Explanation = {
+  reason: 'TaskDeleted',
+  message: 'the data task was deleted, for example together with its node',
+};
+
+function isWanted(backup: VolumeBackup): boolean {
+  return !hasEnded(backup) && backup.metadata.deletionTimestamp === undefined;
+}
+
+function afterHookStep(backup: VolumeBackup, facts: ClaimFacts): BackupStep | undefined {
+  if (backup.status.hookTask === undefined) return undefined;
+  if (isWanted(backup) && !hasReadVolume(backup, facts)) return undefined;
+  const task = facts.users.find(({ metadata }) => metadata.name === backup.status.hookTask);
+  // The hook waits for an unreachable task. A task that has ended has nothing left to undo.
+  if (task?.status.phase === 'Unknown') return undefined;
+  const step = change(backup, withoutHookTask(backup.status));
+  return task?.status.phase === 'Running' ? { ...step, hook: { hook: 'after', backup, task } } : step;
+}
+
+/** Reports whether later writes to the volume can no longer get into the backup. */
+function hasReadVolume(backup: VolumeBackup, { writer, volume }: ClaimFacts): boolean {
+  if (!writer || !worksOn(writer, backup)) return false;
+  // A volume on one node has a point-in-time view, which is complete when the container starts.
+  const hasView = volume !== undefined && nodeOfVolume(volume) !== undefined;
+  const { phase, containerStatuses } = writer.status;
+  return phase === 'Succeeded' || (hasView && containerStatuses?.[0]?.state?.running !== undefined);
+}
+
+/** Returns undefined while the task has more to do. */
+function writerStep(writer: Task, facts: ClaimFacts): BackupStep | undefined {
+  const { backups, volume, nowMs } = facts;
+  const backup = backups.find((one) => isWanted(one) && worksOn(writer, one));
+  if (writer.metadata.deletionTimestamp !== undefined) return backup && fail(backup, taskDeleted, facts);
+  if (purposeOf(writer) === purposes.deletion) return deletionResult(writer, facts);
+  if (!backup) return { remove: writer };
+  const outcome = outcomeOf(writer, nowMs);
+  if (outcome.state === 'active') return undefined;
+  if (outcome.state === 'failed') return { ...fail(backup, outcome, facts), remove: writer };
+  // restic cannot tell a volume whose files are being deleted from one that has few files.
+  const isIntact =
+    volume && writer.spec.volumes?.some((one) => one.persistentVolume?.name === volume.metadata.name);
+  const message = "the claim's volume was deleted or replaced during the backup";
+  const status = isIntact
+    ? completed(backup.status, outcome.output, nowMs)
+    : failed(backup.status, { reason: 'VolumeChanged', message }, nowMs);
+  return { ...change(backup, status), remove: writer };
+}
+
+function queued({ backups, writer, nowMs }: ClaimFacts): BackupStep {
+  const backup = backups.find(
+    (one) => isWanted(one) && conditionOf(one.status.conditions, 'Ready') === undefined,
+  );
+  const poll = writer?.status.phase === 'Pending' ? { requeueAfterMs: pendingTaskPollMs } : {};
+  const message = `waiting for an earlier data task of this claim to end on node ${writer?.spec.nodeName}`;
+  const waiting = { phase: 'Pending', reason: 'Waiting', message } as const;
+  return backup ? { ...poll, ...change(backup, inPhase(backup.status, waiting, nowMs)) } : poll;
+}
+
+function start(backup: VolumeBackup, facts: ClaimFacts): BackupStep {
+  const { status, spec } = backup;
+  const { users, nowMs } = facts;
+  const source = sourceOf(backup, facts);
+  if ('reason' in source) {
+    const isWaiting = source.passes && status.phase === 'Pending';
+    if (!isWaiting) return fail(backup, source, facts);
+    const waiting = inPhase(status, { ...source, phase: 'Pending' }, nowMs);
+    return isDeepStrictEqual(waiting, status) ? {} : change(backup, waiting);
+  }
+  // A task that `gantry cp` started is not the workload, so hooks do not run in it.
+  const running = users.filter(
+    (task) => task.status.phase === 'Running' && task.metadata.labels?.[claimAccessLabel] === undefined,
+  );
+  if (status.phase === 'Preparing') {
+    const task = running.find(({ metadata }) => metadata.name === status.hookTask);
+    if (task) return { ...run(backup, source, nowMs), hook: { hook: 'before', backup, task } };
+    return fail(backup, { reason: 'HookFailed', message: `task ${status.hookTask} no longer runs` }, facts);
+  }
+  if (!spec.hooks) return run(backup, source, nowMs);
+  if (running.length === 0) return { ...run(backup, source, nowMs), skipsHooks: true };
+  const { container } = spec.hooks;
+  const task =
+    running.find((one) => one.spec.containers.some(({ name }) => name === container)) ?? running[0]!;
+  const hookTask = task.metadata.name;
+  const message = `running the before hook in task ${hookTask}`;
+  const preparing = { phase: 'Preparing', reason: 'RunningHook', message } as const;
+  return change(backup, inPhase({ ...status, hookTask }, preparing, nowMs));
+}
+
+function run(backup: VolumeBackup, source: BackupSource, nowMs: number): BackupStep {
+  const create = backupTask(backup, source.volume.metadata.name, source);
+  return { ...change(backup, started(backup.status, source, nowMs)), create };
+}
+
+function fail(backup: VolumeBackup, why: Explanation, { nowMs }: ClaimFacts): BackupStep {
+  return change(backup, failed(backup.status, why, nowMs));
+}
+
+function change(backup: VolumeBackup, status: BackupStatus): BackupStep {
+  return { changes: [{ backup, status }] };
+}

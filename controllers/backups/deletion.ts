@@ -1,0 +1,66 @@
+/**
+ * Decides how the data of deleted VolumeBackups is removed from their target. Pure functions.
+ *
+ * Invariant: deleting a namespace or a BackupTarget deletes no data, because those mistakes are what backups are for.
+ */
+import { backupFinalizer } from '../../api/kinds/backups/backup-names.ts';
+import type { Task, VolumeBackup } from '../../api/kinds/resources.ts';
+import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
+import { conditionOf, withCondition } from '../../api/meta/conditions.ts';
+import { timestamp } from '../../api/meta/object-meta.ts';
+import type { ClaimFacts } from './claim-facts.ts';
+import { dataNodes } from './data-nodes.ts';
+import { deletionTask, worksOn } from './restic-tasks.ts';
+import type { BackupStep } from './step.ts';
+import { outcomeOf } from './task-outcome.ts';
+
+export const deletedCondition = 'DataDeleted';
+const retryMs = 300_000;
+/** Keeps a step below the limit of 100 writes in a transaction. */
+const maxAtOnce = 50;
+
+export function decideDeletion(facts: ClaimFacts): BackupStep {
+  const { namespace, targets, readers, nowMs } = facts;
+  const deleted = facts.backups.filter((one) => isDeleted(one) && one.status.hookTask === undefined);
+  const targetOf = ({ spec }: VolumeBackup) =>
+    targets.find(({ metadata }) => metadata.name === spec.targetName);
+  const keepsData = !namespace || namespace.metadata.deletionTimestamp !== undefined;
+  const release = deleted.filter((one) => keepsData || !targetOf(one) || one.status.startTime === undefined);
+  if (release.length > 0) return { release: release.slice(0, maxAtOnce) };
+  // Pruning rewrites files that a restore may be reading.
+  if (deleted.length === 0 || readers.some(({ status }) => !isTerminal(status.phase))) return {};
+  const due = deleted.find((one) => !(failedAtMs(one) + retryMs > nowMs));
+  const target = due && targetOf(due);
+  const nodes = dataNodes(facts.nodes);
+  const node = nodes.find((name) => target?.status.checkedNodes?.includes(name)) ?? nodes[0];
+  if (!target || !namespace || node === undefined) return { requeueAfterMs: retryMs / 5 };
+  const batch = deleted.filter((one) => targetOf(one) === target).slice(0, maxAtOnce);
+  return { create: deletionTask(batch, { target, namespace, node }) };
+}
+
+/** Returns undefined while the task has more to do. */
+export function deletionResult(task: Task, { backups, nowMs }: ClaimFacts): BackupStep | undefined {
+  const outcome = outcomeOf(task, nowMs);
+  if (outcome.state === 'active') return undefined;
+  const batch = backups.filter((one) => isDeleted(one) && worksOn(task, one));
+  if (outcome.state === 'succeeded') return { release: batch, remove: task };
+  const { reason, message } = outcome;
+  const lastHeartbeatTime = timestamp(nowMs);
+  const condition = { type: deletedCondition, status: 'False', reason, message, lastHeartbeatTime } as const;
+  const changes = batch.map((backup) => ({
+    backup,
+    status: { ...backup.status, conditions: withCondition(backup.status.conditions, condition, nowMs) },
+  }));
+  return { changes, remove: task };
+}
+
+function isDeleted({ metadata }: VolumeBackup): boolean {
+  return (
+    metadata.deletionTimestamp !== undefined && (metadata.finalizers?.includes(backupFinalizer) ?? false)
+  );
+}
+
+/** Returns NaN if no attempt to delete the backup's data has failed. */
+function failedAtMs({ status }: VolumeBackup): number {
+  return Date.parse(conditionOf(status.conditions, deletedCondition)?.lastHeartbeatTime ?? '');
+}

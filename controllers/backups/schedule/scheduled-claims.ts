@@ -1,0 +1,47 @@
+/** Finds the claims of a VolumeBackupSchedule, with the backups that the schedule has made of each. */
+import { newestFirst, scheduleLabel, selectsClaim } from '../../../api/kinds/backups/backup-names.ts';
+import type { Schedule } from '../../../api/kinds/jobs/cron-schedule.ts';
+import { PersistentVolumeClaim, VolumeBackup, VolumeBackupSchedule } from '../../../api/kinds/resources.ts';
+import { controllerOf, type KubeObject, keyOf } from '../../../api/meta/object-meta.ts';
+import { type Caches, type ControllerBuilder, controller } from '../../../client/controller.ts';
+
+export interface ScheduledClaim {
+  claim: PersistentVolumeClaim;
+  /** Newest first. */
+  backups: VolumeBackup[];
+}
+
+/** Returns a controller of schedules that reconciles when their claims or backups change. */
+export function scheduleControllerBuilder(): ControllerBuilder<VolumeBackupSchedule> {
+  const schedulesBeside = ({ metadata }: KubeObject, { cache }: Caches): string[] =>
+    cache(VolumeBackupSchedule).list(metadata.namespace).map(keyOf);
+  return controller(VolumeBackupSchedule)
+    .watches(VolumeBackup, schedulesBeside)
+    .watches(PersistentVolumeClaim, schedulesBeside);
+}
+
+/** Omits claims that have no data yet, and the temporary claims of restores. */
+export function scheduledClaims(schedule: VolumeBackupSchedule, { cache }: Caches): ScheduledClaim[] {
+  const { name, namespace } = schedule.metadata;
+  const backups = newestFirst(
+    cache(VolumeBackup)
+      .list(namespace)
+      .filter(({ metadata }) => metadata.labels?.[scheduleLabel] === name && !metadata.deletionTimestamp),
+  );
+  return cache(PersistentVolumeClaim)
+    .list(namespace)
+    .filter((claim) => selectsClaim(schedule, claim) && claim.status.phase !== 'Pending')
+    .filter((claim) => !claim.metadata.deletionTimestamp && controllerOf(claim)?.kind !== 'VolumeRestore')
+    .map((claim) => ({
+      claim,
+      backups: backups.filter(({ spec }) => spec.claimName === claim.metadata.name),
+    }));
+}
+
+export function timesOf({
+  metadata,
+  spec: { schedule, timeZone },
+}: VolumeBackupSchedule): Schedule & { sinceMs: number } {
+  const sinceMs = Date.parse(metadata.creationTimestamp ?? '') || 0;
+  return { schedule, ...(timeZone === undefined ? {} : { timeZone }), sinceMs };
+}

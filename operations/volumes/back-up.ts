@@ -1,0 +1,93 @@
+/** Backs up one claim, or all claims of the cluster, now. */
+import {
+  defaultTargetName,
+  hasEnded,
+  isRestorable,
+  newestFirst,
+  selectsClaim,
+} from '../../api/kinds/backups/backup-names.ts';
+import { PersistentVolumeClaim, VolumeBackup, VolumeBackupSchedule } from '../../api/kinds/resources.ts';
+import { controllerOf } from '../../api/meta/object-meta.ts';
+import type { Client } from '../../client/client.ts';
+import { untilEnded, type Waiting } from './backup-waits.ts';
+
+export interface BackupSettings {
+  targetName?: string | undefined;
+  labels?: Record<string, string> | undefined;
+}
+
+/** The label of the backups that belong to one series of `gantry backup --volumes --keep`. */
+export const seriesLabel = 'gantry.dev/backup-series';
+/** Bounds the load that a backup of all claims puts on the nodes and the target. */
+const backupsAtOnce = 4;
+
+/** Uses the hooks and the target of a schedule that selects the claim, so that the backup is as consistent. */
+export async function startBackup(
+  client: Client,
+  claim: PersistentVolumeClaim,
+  { targetName, labels }: BackupSettings = {},
+): Promise<VolumeBackup> {
+  const { namespace, name: claimName } = claim.metadata;
+  const { items } = await client.list(VolumeBackupSchedule, { namespace });
+  const schedules = items.filter((schedule) => selectsClaim(schedule, claim));
+  const { spec } = schedules.find((schedule) => schedule.spec.hooks) ?? schedules[0] ?? {};
+  return client.create(VolumeBackup, {
+    metadata: { generateName: `${claimName.slice(0, 200).replace(/[.-]+$/, '')}-`, namespace, labels },
+    spec: {
+      claimName,
+      targetName: targetName ?? spec?.targetName ?? defaultTargetName,
+      hooks: spec?.hooks,
+      verifyPercent: spec?.verifyPercent,
+    },
+  });
+}
+
+export function untilBackedUp(
+  client: Client,
+  { metadata }: VolumeBackup,
+  waiting: Waiting,
+): Promise<VolumeBackup> {
+  return untilEnded<VolumeBackup>(
+    client,
+    { resource: VolumeBackup, key: metadata, isDone: hasEnded },
+    waiting,
+  );
+}
+
+export interface AllClaimsRequest extends Waiting, BackupSettings {
+  /** Called with each backup that has ended, or with the error that prevented it. */
+  onResult(claim: PersistentVolumeClaim, result: VolumeBackup | Error): void;
+}
+
+/** Backs up each claim that has a volume, except those that are deleted with a task or a restore. */
+export async function backUpAllClaims(client: Client, request: AllClaimsRequest): Promise<void> {
+  const isTemporary = (claim: PersistentVolumeClaim): boolean =>
+    claim.metadata.deletionTimestamp !== undefined ||
+    ['Task', 'Pod', 'VolumeRestore'].includes(controllerOf(claim)?.kind ?? '');
+  const { items } = await client.list(PersistentVolumeClaim);
+  const queue = items.filter((claim) => claim.status.phase !== 'Pending' && !isTemporary(claim));
+  const work = async (): Promise<void> => {
+    for (let claim = queue.shift(); claim; claim = queue.shift()) {
+      const result = await startBackup(client, claim, request)
+        .then((backup) => untilBackedUp(client, backup, request))
+        .catch((error: Error) => error);
+      request.signal.throwIfAborted();
+      request.onResult(claim, result);
+    }
+  };
+  await Promise.all(Array.from({ length: backupsAtOnce }, work));
+}
+
+/** Deletes the backups of a series, except the newest `keep` completed ones and the last failure of each claim. */
+export async function expireSeries(client: Client, series: string, keep: number): Promise<void> {
+  const { items } = await client.list(VolumeBackup, { labelSelector: `${seriesLabel}=${series}` });
+  const counts = new Map<string, number>();
+  for (const backup of newestFirst(items)) {
+    const { metadata, spec, status } = backup;
+    if (!hasEnded(backup) || metadata.deletionTimestamp !== undefined) continue;
+    const group = `${metadata.namespace}/${spec.claimName}/${status.phase}`;
+    const count = (counts.get(group) ?? 0) + 1;
+    counts.set(group, count);
+    if (count > (isRestorable(backup) ? keep : 1)) await client.delete(VolumeBackup, metadata);
+  }
+}

@@ -1,0 +1,189 @@
+/** Targets and single backups: hooks, failures, deletion and restarts of the controllers. */
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
+import { lastBackupAnnotation } from '../../../api/kinds/backups/backup-names.ts';
+import { Namespace, VolumeBackup } from '../../../api/kinds/resources.ts';
+import { conditionOf } from '../../../api/meta/conditions.ts';
+import { FaultyClient } from '../../../client/testing/faulty-client.ts';
+import { BackupWorld, hooks, namespace, variableOf } from './world.ts';
+
+let world: BackupWorld;
+beforeEach(async () => {
+  world = await BackupWorld.start();
+});
+afterEach(() => world.stop());
+
+const remove = (name: string) => world.client.delete(VolumeBackup, { namespace, name });
+const names = async (): Promise<string[]> => (await world.backups()).map(({ metadata }) => metadata.name);
+
+describe('a target', () => {
+  it('is marked by one node, and a second node must find that mark', () => {
+    const checks = world.started.map((task) => [task.spec.nodeName, variableOf(task, 'TARGET_ID') ?? '']);
+    expect(checks).toEqual([
+      ['n1', ''],
+      ['n2', 'marker-id'],
+    ]);
+  });
+
+  it('fails backups while its check fails, and is checked again by the same command', async () => {
+    world.faults.set('backup-target', 'ResticNotFound: restic is not installed on node n1');
+    const refused = await world.gantry('volume backup-target /mnt/backups');
+    expect(refused).toMatchObject({ code: 1, out: '', err: expect.stringContaining('(ResticNotFound)') });
+    expect((await world.gantry('volume backup data')).err).toContain('is not ready: restic is not installed');
+    world.faults.clear();
+    expect((await world.gantry('volume backup-target /mnt/backups')).code).toBe(0);
+  });
+
+  it.each([
+    ['backups', 'expected the absolute path'],
+    ['/mnt/other', 'is at /mnt/backups'],
+    ['/mnt/../etc --target b', 'spec.directory.path'],
+    ['https://key:secret@s3.example/bucket --target b', 'spec.s3.url'],
+    ['https://s3.example/bucket --target b', 'AWS_ACCESS_KEY_ID'],
+    ['/mnt/backups --password-file package.json', 'cannot be changed'],
+  ])('is not set to %s', async (words, message) => {
+    expect((await world.gantry(`volume backup-target ${words}`)).err).toContain(message);
+  });
+});
+
+describe('a backup', () => {
+  it('reports its size, and is noted on its claim until it is deleted with its data', async () => {
+    const { out } = await world.gantry('volume backup pvc/data');
+    expect(out).toContain('completed: 3Mi of files, 1Mi added, 5% of the stored data verified');
+    await world.pass();
+    const [{ metadata, status }] = (await world.backups()) as [VolumeBackup];
+    expect((await world.claim()).metadata.annotations?.[lastBackupAnnotation]).toBe(status.startTime);
+    await remove(metadata.name);
+    await world.pass();
+    expect(variableOf(world.started.at(-1), 'TAGS')).toBe(metadata.uid);
+    expect([world.steps, await names()]).toEqual([['backup', 'backup-deletion'], []]);
+    expect((await world.claim()).metadata.annotations).not.toHaveProperty([lastBackupAnnotation]);
+  });
+
+  it.each([
+    [{ claimName: 'other' }, 'ClaimNotFound'],
+    [{ targetName: 'other' }, 'TargetNotFound'],
+  ])('of %j fails with %s', async (spec, reason) => {
+    await world.createBackup('one', spec);
+    expect(await world.resultOf('one')).toMatchObject({ status: 'False', reason });
+  });
+
+  it('waits while the task of an earlier one may still run on an unreachable node', async () => {
+    world.faults.set('backup', 'hang');
+    await world.createBackup('one');
+    await world.pass();
+    const task = world.started.at(-1)!;
+    await world.setTaskStatus(task, { phase: 'Unknown' });
+    expect(await world.resultOf('one')).toMatchObject({ reason: 'NodeUnreachable' });
+    world.faults.clear();
+    await world.createBackup('two');
+    await world.pass(60_000);
+    expect(world.steps).toEqual(['backup']);
+    await world.endTask(task);
+    expect(await world.resultOf('two')).toMatchObject({ status: 'True' });
+  });
+
+  it('whose data cannot be deleted says why, is retried, and does not block other backups', async () => {
+    await world.createBackup('one');
+    await world.resultOf('one');
+    world.faults.set('backup-deletion', 'TargetFull: the backup target is full');
+    await remove('one');
+    await world.createBackup('two');
+    expect(await world.resultOf('two')).toMatchObject({ status: 'True' });
+    const [one] = await world.backups();
+    expect(conditionOf(one?.status.conditions, 'DataDeleted')).toMatchObject({ reason: 'TargetFull' });
+    world.faults.clear();
+    await world.pass(400_000);
+    expect(await names()).toEqual(['two']);
+  });
+
+  it('keeps its data when its namespace is deleted', async () => {
+    await world.createBackup('one');
+    await world.resultOf('one');
+    await world.client.delete(Namespace, { name: namespace });
+    await remove('one');
+    await world.pass();
+    expect([world.steps, await names()]).toEqual([['backup'], []]);
+  });
+});
+
+describe('the hooks of a backup', () => {
+  beforeEach(() => world.addTask());
+
+  it('end as soon as the point-in-time view exists', async () => {
+    world.faults.set('backup', 'hang');
+    await world.createBackup('one', { hooks });
+    await world.pass();
+    expect(world.steps.filter((step) => step !== 'backup')).toEqual(['freeze', 'thaw']);
+  });
+
+  it.each([
+    ['freeze', '3', 'the before hook in task db exited with code 3'],
+    ['freeze', 'hang', 'the before hook in task db did not finish within 5 s'],
+    ['backup', 'TargetFull: the backup target is full', 'the backup target is full'],
+    ['thaw', '1', 'the after hook in task db exited with code 1'],
+  ])('include the after hook if %s fails with %j', async (step, fault, message) => {
+    world.faults.set(step, fault);
+    await world.createBackup('one', { hooks: { ...hooks, timeoutSeconds: 5 } });
+    expect(await world.resultOf('one')).toMatchObject({ status: 'False', message });
+    expect(world.steps.includes('backup')).toBe(step !== 'freeze');
+    expect(world.steps).toContain('thaw');
+  });
+
+  it('include the after hook if the backup is deleted during the before hook', async () => {
+    world.faults.set('freeze', 'hang');
+    await world.createBackup('one', { hooks });
+    await world.until(() => world.steps.length > 0);
+    await remove('one');
+    await world.startControllers();
+    await world.pass();
+    expect([world.steps, await names()]).toEqual([['freeze', 'thaw'], []]);
+  });
+
+  const crashes = [1, 2, 3, 4].flatMap((nth) =>
+    (['crashBefore', 'crashAfter'] as const).map((fault) => ({ nth, fault })),
+  );
+  it.each(crashes)('enclose one data task despite a $fault write $nth', async (crash) => {
+    let faulty!: FaultyClient;
+    await world.startControllers((client) => {
+      faulty = new FaultyClient(client).inject({ ...crash, verb: 'transact' });
+      return faulty.client;
+    });
+    await world.createBackup('one', { hooks });
+    await world.until(() => faulty.crashed);
+    await world.startControllers();
+    expect(await world.resultOf('one')).toMatchObject({ status: 'True' });
+    expect(world.steps.join(' ')).toMatch(/^(freeze )+backup( thaw)+$/);
+  });
+});
+
+describe('gantry backup --volumes', () => {
+  function scratch(): string {
+    const directory = mkdtempSync(join(tmpdir(), 'gantry-backup-'));
+    onTestFinished(() => rmSync(directory, { recursive: true }));
+    return directory;
+  }
+
+  it('keeps as many backups of each claim as files', async () => {
+    const directory = scratch();
+    await world.createBackup('manual');
+    for (let day = 0; day < 3; day++) {
+      expect(await world.gantry('backup --volumes --keep 2', directory)).toMatchObject({ code: 0 });
+      await world.pass(60_000);
+    }
+    expect(await names()).toEqual([expect.any(String), expect.any(String), 'manual']);
+  });
+
+  it('writes the file but fails if a claim is not backed up, and a restore keeps newer backups', async () => {
+    const file = join(scratch(), 'today.backup');
+    world.faults.set('backup', 'TargetFull: the backup target is full');
+    const failed = await world.gantry('backup --volumes', file);
+    expect(failed).toMatchObject({ code: 1, err: expect.stringMatching(/shop\/data: .*TargetFull/) });
+    world.faults.clear();
+    await world.createBackup('newer');
+    await world.resultOf('newer');
+    expect((await world.gantry('restore', file)).out).not.toContain('newer');
+  });
+});

@@ -1,0 +1,146 @@
+/** Restores in place and into new claims. */
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import {
+  Node,
+  PersistentVolume,
+  PersistentVolumeClaim,
+  Task,
+  VolumeBackup,
+  VolumeRestore,
+} from '../../../api/kinds/resources.ts';
+import { holderOf } from '../../../api/kinds/storage/claim-hold.ts';
+import { nodeOfVolume } from '../../../api/kinds/storage/volume-names.ts';
+import { conditionOf } from '../../../api/meta/conditions.ts';
+import { FaultyClient } from '../../../client/testing/faulty-client.ts';
+import { BackupWorld, namespace, variableOf } from './world.ts';
+
+let world: BackupWorld;
+let backup: VolumeBackup;
+let original: string | undefined;
+beforeEach(async () => {
+  world = await BackupWorld.start();
+  backup = await world.createBackup('one');
+  await world.resultOf('one');
+  original = (await world.claim()).spec.volumeName;
+});
+afterEach(() => world.stop());
+
+const metadata = { namespace, name: 'undo' };
+const createRestore = () =>
+  world.client.create(VolumeRestore, { metadata, spec: { claimName: 'data', backupName: 'one' } });
+const reason = async () =>
+  conditionOf((await world.client.get(VolumeRestore, metadata)).status.conditions, 'Complete')?.reason;
+const tasks = async () => (await world.client.list(Task, { namespace })).items;
+
+async function nodeOf(claim: string): Promise<string | undefined> {
+  const { volumeName: name = '' } = (await world.claim(claim)).spec;
+  return nodeOfVolume(await world.client.get(PersistentVolume, { name }));
+}
+
+/** Checks that no claim is held or left over, and returns the claim's volume. */
+async function settledVolume(): Promise<string | undefined> {
+  await world.pass();
+  const { items } = await world.client.list(PersistentVolumeClaim, { namespace });
+  expect(items.map((claim) => [claim.metadata.name, claim.status.phase, holderOf(claim)])).toEqual([
+    ['data', 'Bound', undefined],
+  ]);
+  return items[0]?.spec.volumeName;
+}
+
+describe('a restore in place', () => {
+  it('stops the task, and gives the claim a new volume on the same node', async () => {
+    await world.addTask();
+    expect(await world.gantry('volume restore data')).toMatchObject({ code: 0 });
+    expect(await settledVolume()).not.toBe(original);
+    expect([await nodeOf('data'), await tasks()]).toEqual(['n1', []]);
+  });
+
+  it('leaves the claim and its task alone if the copy fails', async () => {
+    await world.addTask();
+    world.faults.set('populate', 'RepositoryCorrupt: the stored data is damaged');
+    const { code, err } = await world.gantry('volume restore data');
+    expect(code).toBe(1);
+    expect(err).toContain('(RepositoryCorrupt): the stored data is damaged; the claim is unchanged');
+    expect(await settledVolume()).toBe(original);
+    expect(await tasks()).toHaveLength(1);
+  });
+
+  it('waits for a task on an unreachable node, and is cancelled by its deletion', async () => {
+    await world.addTask();
+    await world.setTaskStatus((await tasks())[0]!, { phase: 'Unknown' });
+    await createRestore();
+    await world.until(async () => (await reason()) === 'NodeUnreachable');
+    expect(holderOf(await world.claim())).toBe('VolumeRestore/undo');
+    await world.client.delete(VolumeRestore, metadata);
+    expect(await settledVolume()).toBe(original);
+  });
+
+  it("keeps a task's claims together and replicas apart after their node is lost", async () => {
+    for (const node of ['n3', 'n4']) await world.addNode(node);
+    for (const [name, node] of Object.entries({ 'data-0': 'n2', 'data-1': 'n3', wal: 'n1' }))
+      await world.addClaim(name, { node });
+    await world.gantry('volume backup wal');
+    await world.addTask(['data', 'wal'], { isBound: false });
+    await world.client.delete(Node, { name: 'n1' });
+    await world.pass();
+    expect(await world.gantry('volume restore --lost')).toMatchObject({ code: 0 });
+    expect([await nodeOf('data'), await nodeOf('wal')]).toEqual(['n4', 'n4']);
+  });
+
+  it('delays the pruning of its repository', async () => {
+    await world.createBackup('two');
+    await world.resultOf('two');
+    world.faults.set('populate', 'hang');
+    await createRestore();
+    await world.pass();
+    await world.client.delete(VolumeBackup, { namespace, name: 'two' });
+    await world.pass();
+    expect(world.steps).toEqual(['backup', 'backup', 'populate']);
+  });
+
+  const crashes = [1, 2, 3, 4, 5].flatMap((nth) =>
+    (['crashBefore', 'crashAfter'] as const).map((fault) => ({ nth, fault })),
+  );
+  it.each(crashes)('completes despite a $fault write $nth', async (crash) => {
+    await world.addTask();
+    let faulty!: FaultyClient;
+    await world.startControllers((client) => {
+      faulty = new FaultyClient(client).inject({ ...crash, verb: 'transact' });
+      return faulty.client;
+    });
+    await createRestore();
+    await world.until(() => faulty.crashed);
+    await world.startControllers();
+    await world.until(async () => (await reason()) === 'Restored');
+    expect(await settledVolume()).not.toBe(original);
+  });
+});
+
+describe('gantry volume restore', () => {
+  it('--at --as fills a new claim from the last backup before that time', async () => {
+    await world.pass(120_000);
+    await world.gantry('volume backup data');
+    expect(await world.gantry('volume restore data --at 1m --as old --node n2')).toMatchObject({ code: 0 });
+    expect(variableOf(world.started.at(-1), 'TAGS')).toBe(backup.metadata.uid);
+    expect([await nodeOf('old'), (await world.claim()).spec.volumeName]).toEqual(['n2', original]);
+  });
+
+  it('creates a deleted claim again', async () => {
+    await world.client.delete(PersistentVolumeClaim, { namespace, name: 'data' });
+    await world.pass();
+    expect(await world.gantry('volume restore data')).toMatchObject({ code: 0 });
+    expect(await settledVolume()).not.toBe(original);
+  });
+
+  it.each([
+    ['other', 'has no completed backup'],
+    ['data --at 48h', 'the oldest is from'],
+    ['data --at soon', 'invalid time'],
+    ['data --as data', 'already exists'],
+    ['data --lost', 'either a claim or --lost'],
+    ['data --node n9', 'does not exist or has no room'],
+  ])('%s fails', async (words, message) => {
+    expect((await world.gantry(`volume restore ${words}`)).err).toContain(message);
+    expect(await settledVolume()).toBe(original);
+  });
+});

@@ -1,0 +1,202 @@
+/** Backups and restores with real restic and MinIO, under failures. Takes several minutes. */
+import { execFileSync, spawn } from 'node:child_process';
+import { mkdirSync, readdirSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { Node, PersistentVolumeClaim, Task, VolumeBackup } from '../../../api/kinds/resources.ts';
+import { signal } from '../../../cluster/host/process-identity.ts';
+import { eventually } from '../../kit/eventually.ts';
+import { freePorts } from '../../kit/free-port.ts';
+import { needs, onRequest, program } from '../../kit/prerequisites.ts';
+import { privateCa } from '../../kit/private-ca.ts';
+import { claim, DatabaseCluster } from './database-cluster.ts';
+
+const requested = needs(onRequest('GANTRY_BACKUP_FAILURES'), program('restic'), program('minio'));
+
+function startCluster(name: string): DatabaseCluster {
+  const cluster = new DatabaseCluster(name);
+  beforeAll(async () => {
+    await cluster.start('--nodes', '2');
+    await Promise.all([cluster.succeed('volume', 'backup-target', cluster.target), cluster.startDatabase()]);
+    await cluster.inVolume('head -c 30000000 /dev/urandom > table; echo first > state');
+  });
+  afterAll(() => cluster.remove());
+  return cluster;
+}
+
+async function failureOf(cluster: DatabaseCluster, ...args: string[]): Promise<string> {
+  const { exitCode, stderr } = await cluster.gantry(args);
+  expect(exitCode).toBe(1);
+  return stderr;
+}
+
+describe('a damaged directory target', requested, () => {
+  const cluster = startCluster('backup-damage');
+  const repository = (): string =>
+    join(
+      cluster.target,
+      readdirSync(cluster.target).find((name) => name.startsWith('default.')) ?? '',
+      claim,
+    );
+
+  it('recovers from a killed restic, agent and controllers, and deletes data with its backup', async () => {
+    const killed = failureOf(cluster, 'volume', 'backup', claim);
+    await eventually('restic holds a lock', () => readdirSync(join(repository(), 'locks')).length > 0);
+    const [task] = (
+      await cluster.client.list(Task, { namespace: 'kube-system', labelSelector: 'gantry.dev/data-task' })
+    ).items;
+    await cluster.client.delete(Task, task!.metadata, { gracePeriodSeconds: 1 });
+    expect(await killed).toContain('TaskDeleted');
+    const second = cluster.succeed('volume', 'backup', claim);
+    await eventually('it runs', async () =>
+      (await cluster.client.list(VolumeBackup)).items.some(({ status }) => status.phase === 'Running'),
+    );
+    for (const part of ['controllers', `node-${await cluster.untilDatabaseRuns()}`])
+      signal(cluster.parts.parts[part]!, 'SIGKILL');
+    await second;
+    await cluster.succeed('delete', 'volumebackups', '--all');
+    expect(readdirSync(join(repository(), 'snapshots'))).toEqual([]);
+    expect(execFileSync('find', [join(repository(), 'data'), '-type', 'f']).toString()).toBe('');
+  });
+
+  it('is not written to with a wrong password, or when its disk is not mounted', async () => {
+    const password = join(cluster.outside, 'wrong');
+    writeFileSync(password, 'wrong');
+    const other = [
+      'volume',
+      'backup-target',
+      cluster.target,
+      '--target',
+      'other',
+      '--password-file',
+      password,
+    ];
+    expect(await failureOf(cluster, ...other)).toContain('WrongPassword');
+    expect(await failureOf(cluster, 'volume', 'backup', claim, '--target', 'other')).toContain(
+      'WrongPassword',
+    );
+    renameSync(cluster.target, `${cluster.target}.away`);
+    mkdirSync(cluster.target);
+    expect(await failureOf(cluster, 'volume', 'backup', claim)).toContain('TargetUnreachable');
+    expect(readdirSync(cluster.target)).toEqual([]);
+    renameSync(`${cluster.target}.away`, cluster.target);
+  });
+
+  it('fails a backup and a restore when it is corrupt, and the claim keeps its data', async () => {
+    await cluster.succeed('volume', 'backup', claim);
+    const files = readdirSync(join(repository(), 'data'), { recursive: true, encoding: 'utf8' });
+    for (const file of files.map((name) => join(repository(), 'data', name)))
+      if (statSync(file).size > 1e6) writeFileSync(file, readFileSync(file).fill(0, 1000, 2000));
+    await cluster.inVolume('echo second > state');
+    expect(await failureOf(cluster, 'volume', 'restore', claim)).toContain('RepositoryCorrupt');
+    expect(await cluster.inVolume('cat state')).toBe('second');
+    await cluster.apply({
+      apiVersion: 'gantry.dev/v1',
+      kind: 'VolumeBackupSchedule',
+      metadata: { name: 'db' },
+      spec: { schedule: '@daily', suspend: true, verifyPercent: 100 },
+    });
+    expect(await failureOf(cluster, 'volume', 'backup', claim)).toContain('RepositoryCorrupt');
+    await eventually('no staging claim is left', async () => {
+      return (await cluster.client.list(PersistentVolumeClaim)).items.length === 1;
+    });
+  });
+});
+
+describe('an unusable target', requested, () => {
+  const cluster = startCluster('backup-targets');
+  const addTarget = (name: string, place: string): string[] => [
+    'volume',
+    'backup-target',
+    place,
+    '--target',
+    name,
+  ];
+
+  it('is reported if the nodes do not share the directory, or it does not exist', async () => {
+    // Each node of a local cluster has its own /var/log.
+    expect(await failureOf(cluster, ...addTarget('private', '/var/log/pods'))).toContain(
+      'shared by all nodes',
+    );
+    const missing = join(cluster.outside, 'missing');
+    expect(await failureOf(cluster, ...addTarget('missing', missing))).toContain('does not exist');
+  });
+
+  it('is reported if it is full', async () => {
+    const small = join(cluster.outside, 'small');
+    mkdirSync(small);
+    execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=8m', 'small', small]);
+    onTestFinished(() => void execFileSync('umount', ['--lazy', small]));
+    await cluster.succeed(...addTarget('small', small));
+    expect(await failureOf(cluster, 'volume', 'backup', claim, '--target', 'small')).toContain('TargetFull');
+  });
+
+  it('is reported if S3 stops, after a backup and a restore over TLS', async () => {
+    const host = cluster.record.bridge!.address;
+    const address = `${host}:${(await freePorts(1))[0]}`;
+    const { ca, tls } = await privateCa([host]);
+    const certificates = join(cluster.outside, 'certificates');
+    mkdirSync(certificates);
+    for (const [name, text] of Object.entries({
+      'public.crt': tls.cert,
+      'private.key': tls.key,
+      'ca.crt': ca,
+    }))
+      writeFileSync(join(certificates, name), text);
+    const [user, password] = ['gantry', 'for-a-test'];
+    const settings = {
+      MINIO_ROOT_USER: user,
+      MINIO_ROOT_PASSWORD: password,
+      MINIO_BROWSER: 'off',
+      MINIO_UPDATE: 'off',
+    };
+    const flags = ['--address', address, '--certs-dir', certificates, '--quiet'];
+    const minio = spawn('minio', ['server', join(cluster.outside, 'minio'), ...flags], {
+      env: { ...process.env, ...settings },
+      stdio: 'ignore',
+    });
+    onTestFinished(() => void minio.kill('SIGKILL'));
+    const env = { ...cluster.environment, AWS_ACCESS_KEY_ID: user, AWS_SECRET_ACCESS_KEY: password };
+    const add = [
+      ...addTarget('s3', `https://${address}/backups/prod`),
+      '--ca-file',
+      join(certificates, 'ca.crt'),
+    ];
+    await eventually('the target is ready', async () => (await cluster.gantry(add, { env })).exitCode === 0);
+    await cluster.succeed('volume', 'backup', claim, '--target', 's3');
+    await cluster.succeed('volume', 'restore', claim, '--as', 'copy');
+    await cluster.inVolume('echo second > state');
+    await cluster.succeed('volume', 'restore', claim);
+    await cluster.untilDatabaseRuns();
+    expect(await cluster.inVolume('cat state')).toBe('first');
+    minio.kill('SIGKILL');
+    expect(await failureOf(cluster, 'volume', 'backup', claim, '--target', 's3')).toContain(
+      'TargetUnreachable',
+    );
+  });
+});
+
+describe('a lost cluster', requested, () => {
+  const cluster = startCluster('backup-disaster');
+
+  it('returns with its data', async () => {
+    const [file, keys] = [join(cluster.outside, 'today.backup'), join(cluster.outside, 'keys')];
+    await cluster.succeed('backup', '--volumes', file);
+    await cluster.succeed('key', 'save', keys);
+    await cluster.succeed('down', '--delete-volumes', '--name', cluster.name);
+    await cluster.start('--nodes', '1');
+    await cluster.succeed('key', 'add', keys);
+    expect((await cluster.succeed('restore', file, '--yes')).stdout).toContain('volume restore --lost');
+    await cluster.client.delete(Node, { name: 'n2' });
+    await eventually('the claim is Lost', async () => {
+      const { status } = await cluster.client.get(PersistentVolumeClaim, {
+        namespace: 'default',
+        name: claim,
+      });
+      return status.phase === 'Lost';
+    });
+    await cluster.succeed('volume', 'restore', '--lost', '-A');
+    await cluster.untilDatabaseRuns();
+    expect(await cluster.inVolume('cat state')).toBe('first');
+  });
+});
