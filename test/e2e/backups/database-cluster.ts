@@ -1,5 +1,6 @@
 /** A local cluster with a StatefulSet `db`, whose claim `data-db-0` the tests back up and restore. */
-import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import { randomUUID } from 'node:crypto';
+import { mkdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Task } from '../../../api/kinds/resources.ts';
@@ -34,7 +35,7 @@ const statefulSet = {
 
 export class DatabaseCluster extends LocalCluster {
   /** A directory outside the cluster's own, with the subdirectory `target`. */
-  readonly outside = mkdtempSync(join(tmpdir(), 'gantry-backups-'));
+  readonly outside = join(tmpdir(), `gantry-backups-${randomUUID()}`);
   readonly target = join(this.outside, 'target');
   client!: HttpClient;
 
