@@ -13,7 +13,7 @@ import { hasReason } from '../../../api/meta/api-error.ts';
 import { controller, type ReconcileContext } from '../../../client/controller.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import { found } from '../../found.ts';
-import { ignoringChanges } from '../../ignoring-changes.ts';
+import { ignoringChanges, isApiRejection } from '../../ignoring-changes.ts';
 import { dataTask, fillPurpose, volumesMountedBy } from '../data-task.ts';
 import { chooseNode } from './node-choice.ts';
 import { isProblem, type SourceData, type SourceProblem, targetPath } from './source.ts';
@@ -125,7 +125,14 @@ async function startTask(
   const work = await source.work({ name, node, volume: volume.metadata.name }, context);
   const script = `find ${targetPath} -mindepth 1 -delete\n(\n${work.script}\n)\nsync -f ${targetPath}`;
   const mounts = { ...work.mounts, [targetPath]: { persistentVolume: { name: volume.metadata.name } } };
-  await client.create(Task, dataTask({ ...work, name, node, purpose: fillPurpose, script, mounts }));
+  try {
+    await client.create(Task, dataTask({ ...work, name, node, purpose: fillPurpose, script, mounts }));
+  } catch (error) {
+    // Conflict means that the node has no room for another task.
+    if (!hasReason(error, 'Conflict') && !isApiRejection(error)) throw error;
+    const message = `the copy on node ${node} cannot start yet: ${messageOf(error)}`;
+    return { reason: 'CopyWaiting', message, isWarning: true, requeueAfterMs: retryMs };
+  }
   return copying(node);
 }
 

@@ -1,7 +1,7 @@
 /**
  * Stops all writes to one volume of this node for a moment. It freezes the tasks that may write to the volume, and
- * keeps further containers of such tasks from starting. One volume is paused at a time, because a task may write
- * to several.
+ * keeps further containers of such tasks from starting. The writers of one volume are frozen at a time, because a
+ * task may write to several.
  */
 import type { PersistentVolume } from '../../../api/kinds/resources.ts';
 import { pathOfVolume } from '../../../api/kinds/storage/volume-names.ts';
@@ -16,14 +16,14 @@ export interface WriterPausesOptions {
   clock: Clock;
 }
 
-export const maxPauseSeconds = 10;
+const maxPauseSeconds = 10;
 const startPollMs = 50;
 const startPolls = 100;
 
 export class WriterPauses {
   readonly #options: WriterPausesOptions;
   #queue: Promise<unknown> = Promise.resolve();
-  #paused: PersistentVolume | undefined;
+  readonly #pauses = new Set<{ volume: PersistentVolume }>();
   /** When each task was last frozen, on the monotonic clock. The time is infinite while the task is frozen. */
   readonly #frozenUntilMs = new WeakMap<TaskRecord, number>();
 
@@ -33,7 +33,7 @@ export class WriterPauses {
 
   /** Reports whether the task's containers must not start now. */
   holdsBack(record: TaskRecord): boolean {
-    return this.#paused !== undefined && writesTo(record, this.#paused);
+    return [...this.#pauses].some(({ volume }) => writesTo(record, volume));
   }
 
   wasFrozenSince(record: TaskRecord, monotonicMs: number): boolean {
@@ -47,17 +47,17 @@ export class WriterPauses {
   }
 
   /** Runs `work` while nothing writes to the volume. Throws if that could not be ensured until its end. */
-  run(volume: PersistentVolume, work: (thawed: AbortSignal) => Promise<void>): Promise<void> {
-    return this.#inTurn(async () => {
-      this.#paused = volume;
-      await this.#freeze(volume, work).finally(() => {
-        this.#paused = undefined;
-      });
-    });
+  async run(volume: PersistentVolume, work: (thawed: AbortSignal) => Promise<void>): Promise<void> {
+    const pause = { volume };
+    this.#pauses.add(pause);
+    await this.#withoutWriters(volume, work).finally(() => this.#pauses.delete(pause));
   }
 
-  async #freeze(volume: PersistentVolume, work: (thawed: AbortSignal) => Promise<void>): Promise<void> {
-    const { records, freezerOf, clock } = this.#options;
+  async #withoutWriters(
+    volume: PersistentVolume,
+    work: (thawed: AbortSignal) => Promise<void>,
+  ): Promise<void> {
+    const { records, clock } = this.#options;
     const writers = (): TaskRecord[] => records().filter((record) => writesTo(record, volume));
     // A container runtime fails to create a container in a frozen cgroup.
     for (let polls = 0; writers().some(isStarting); polls++) {
@@ -66,15 +66,22 @@ export class WriterPauses {
     }
     const starts = new Map(writers().map((record) => [record.uid, startsOf(record)]));
     const running = writers().filter(({ containers }) => containers.some(liveCid));
+    // Work on an idle volume has no time limit, so it must not make the pauses of other volumes wait.
+    if (running.length === 0) await work(new AbortController().signal);
+    else await this.#inTurn(() => this.#freeze(running, work));
+    // A start that had passed `holdsBack` just before the pause can still have gone ahead.
+    if (writers().some((record) => startsOf(record) > (starts.get(record.uid) ?? 0)))
+      throw new Error('a task that writes to the volume started during the copy');
+  }
+
+  async #freeze(running: readonly TaskRecord[], work: (thawed: AbortSignal) => Promise<void>): Promise<void> {
+    const { freezerOf, clock } = this.#options;
     for (const record of running) this.#frozenUntilMs.set(record, Number.POSITIVE_INFINITY);
     await whileFrozen({ freezers: running.map(freezerOf), maxSeconds: maxPauseSeconds, clock }, work).finally(
       () => {
         for (const record of running) this.#frozenUntilMs.set(record, clock.monotonicMs());
       },
     );
-    // A start that had passed `holdsBack` just before the pause can still have gone ahead.
-    if (writers().some((record) => startsOf(record) > (starts.get(record.uid) ?? 0)))
-      throw new Error('a task that writes to the volume started during the copy');
   }
 
   #inTurn(work: () => Promise<void>): Promise<void> {
