@@ -10,14 +10,20 @@ import {
   readFileSync,
   readlinkSync,
   rmSync,
+  symlinkSync,
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { PersistentVolumeClaim, Task } from '../../api/kinds/resources.ts';
+import { signal } from '../../cluster/host/process-identity.ts';
+import { dataTask } from '../../controllers/volumes/data-task.ts';
+import { detectCgroups } from '../../nodeagent/cgroup/cgroups.ts';
+import { runConfined } from '../../nodeagent/volumes/point-in-time/confined-script.ts';
 import { storedViews } from '../../nodeagent/volumes/point-in-time/view-places.ts';
 import { eventually } from '../kit/eventually.ts';
+import { needs, onRequest } from '../kit/prerequisites.ts';
 import { LocalCluster } from './local-cluster.ts';
 
 /** Appends each number to `a` and then to `z`. At any one moment, `a` is therefore at most one line ahead. */
@@ -118,6 +124,68 @@ describe("a tenant's volume", () => {
   it('in a directory is cloned as of one moment, while its task keeps writing', async () => {
     await anna('volume', 'clone', 'directory', '--as', 'cloned');
     await expectFaithfulCopy('cloned');
+  });
+
+  describe('during a failure', needs(onRequest('GANTRY_SNAPSHOT_FAILURES')), () => {
+    const inImage = (script: string) => anna('exec', 'image', '--', 'sh', '-c', script);
+    const volumeName = async (): Promise<string> =>
+      (await cluster.json<PersistentVolumeClaim>('get', 'pvc', 'image', '-n', 'team')).spec.volumeName!;
+
+    it('thaws if the agent is killed in the pause, and the clone still completes', async () => {
+      await inImage('mkdir /data/many; cd /data/many; seq 10000 | xargs touch');
+      const { metadata, spec } = await cluster.json<Task>('get', 'task', 'image', '-n', 'team');
+      const freezer = (await detectCgroups())!.freezer(
+        `/gantry/${cluster.machineName}/${spec.nodeName}/${metadata.uid}`,
+      );
+      expect(freezer.isFrozen()).toBe(false);
+      const cloning = cluster.gantry([...asAnna, 'volume', 'clone', 'image', '--as', 'interrupted']);
+      await eventually('the writer is frozen', () => freezer.isFrozen());
+      signal(cluster.parts.parts[`node-${spec.nodeName}`]!, 'SIGKILL');
+      await eventually('the writer thaws', () => !freezer.isFrozen());
+      await cloning;
+      await anna('wait', 'pvc/interrupted', '--for=jsonpath={.status.phase}=Bound', '--timeout=90s');
+      await expectFaithfulCopy('interrupted');
+      await inImage('rm -r /data/many');
+    });
+
+    it('gets the space of a view back when it is nearly full', async () => {
+      const persistentVolume = { name: await volumeName(), pointInTime: true };
+      const node = basename(nodeDirectory());
+      const task = dataTask({
+        name: 'slow',
+        purpose: 'test',
+        node,
+        script: 'exec sleep 1d',
+        mounts: { '/source': { persistentVolume } },
+      });
+      await apply([{ apiVersion: 'gantry.dev/v1', kind: 'Task', ...task }]);
+      const untilPhase = (phase: string) =>
+        cluster.succeed(
+          'wait',
+          '-n',
+          'kube-system',
+          'pod/slow',
+          `--for=jsonpath={.status.phase}=${phase}`,
+          '--timeout=60s',
+        );
+      await untilPhase('Running');
+      expect(await storedViews(nodeDirectory())).toMatchObject([{ isInImage: true }]);
+      await inImage(
+        "head -c $(( $(df -k /data | awk 'END { print $(NF-2) }') - 1500 ))k /dev/zero >/data/big",
+      );
+      await untilPhase('Failed');
+      await eventually('the view is removed', async () => (await storedViews(nodeDirectory())).length === 0);
+      await inImage('rm /data/big');
+    });
+  });
+
+  it("cannot lead the agent's copy to the node's files with a symbolic link", async () => {
+    const [root = '', source = '', work = ''] = ['root', 'source', 'work'].map((name) =>
+      mkdtempSync(join(scratch, name)),
+    );
+    symlinkSync(kubeconfig, join(source, 'link'));
+    const confinement = { root, source, work, signal: new AbortController().signal };
+    await expect(runConfined('cat /source/link >/work/read', confinement)).rejects.toThrow('No such file');
   });
 
   it('in an image has a snapshot that outlives the claim and fills a new one', async () => {
