@@ -25,6 +25,7 @@ import { schedulingRows } from './scheduling-rows.ts';
 import { taskRows } from './tasks/task-rows.ts';
 import { topRows } from './tasks/top-rows.ts';
 import { volumeBackupRows } from './volumes/backup-rows.ts';
+import { moveRows } from './volumes/move-rows.ts';
 import { snapshotRows } from './volumes/snapshot-rows.ts';
 
 const readRows: readonly CommandRow[] = [
@@ -418,7 +419,7 @@ const sections: Record<string, readonly CommandRow[]> = {
   'Change objects': writeRows,
   'Work with running tasks': taskRows,
   'Nodes and images': [...nodeRows, ...tokenRows, ...imageRows],
-  Volumes: [...snapshotRows, ...volumeBackupRows],
+  Volumes: [...snapshotRows, ...volumeBackupRows, ...moveRows],
   Scheduling: schedulingRows,
   'Backups and access': administrationRows,
   'API and settings': [...serverRows, mesosRow, ...programRows],

@@ -13,7 +13,10 @@ import { leavingCondition } from '../api/kinds/tasks/task-phase.ts';
 import type { Client, DeleteParameters } from './client.ts';
 import { objectPath } from './resource-path.ts';
 
-export interface EvictionOptions extends Pick<DeleteParameters, 'gracePeriodSeconds' | 'preconditions'> {
+export interface EvictionOptions
+  extends Pick<DeleteParameters, 'gracePeriodSeconds' | 'preconditions' | 'dryRun'> {
+  /** Do not ask for a replacement to start before the task stops. */
+  stopsFirst?: boolean;
   /** A human-readable reason for the eviction. */
   reason: string;
 }
@@ -30,14 +33,22 @@ export interface EvictionOptions extends Pick<DeleteParameters, 'gracePeriodSeco
 export async function evictTask(
   client: Client,
   { metadata: { name, namespace } }: Task,
-  { reason, ...deleteOptions }: EvictionOptions,
+  { reason, stopsFirst, dryRun, ...deleteOptions }: EvictionOptions,
 ): Promise<'ending' | 'leaving'> {
-  const annotations = { [surgeAnnotation]: replacementFirst, [moveReasonAnnotation]: reason };
+  const annotations = {
+    ...(stopsFirst ? {} : { [surgeAnnotation]: replacementFirst }),
+    [moveReasonAnnotation]: reason,
+  };
   const body = {
     apiVersion: 'policy/v1',
     kind: 'Eviction',
     metadata: { name, namespace, annotations },
-    deleteOptions: { apiVersion: 'v1', kind: 'DeleteOptions', ...deleteOptions },
+    deleteOptions: {
+      apiVersion: 'v1',
+      kind: 'DeleteOptions',
+      ...deleteOptions,
+      ...(dryRun ? { dryRun: ['All'] } : {}),
+    },
   };
   const path = objectPath(Task, { name, ...(namespace === undefined ? {} : { namespace }) }, 'eviction');
   const answer = (await client.raw(path, { method: 'POST', body })) as { reason?: string };

@@ -65,6 +65,7 @@ import { tokenCleaner } from './token-cleaner/reconcile.ts';
 import { verticalAutoscalerController } from './vertical-autoscaler/reconcile.ts';
 import { attachController, detachController } from './volume-attachment/reconcile.ts';
 import { claimAccessController } from './volumes/claim-access.ts';
+import { volumeMoveController } from './volumes/move/reconcile.ts';
 import { fillTaskController } from './volumes/populate/fill.ts';
 import { populateController } from './volumes/populate/reconcile.ts';
 import { claimController, volumeController } from './volumes/reconcile.ts';
@@ -142,6 +143,7 @@ const controllers = (
   backupScheduleController,
   backupAlertController,
   restoreController,
+  volumeMoveController,
   autoscalerController(),
   jobSizeController(),
   scaleFromZeroController,

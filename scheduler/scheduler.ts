@@ -10,7 +10,7 @@
  * - Only the API server knows for certain whether a task is bound.
  */
 import { defaultScheduler, names, systemNamespace } from '../api/kinds/names.ts';
-import { Lease, NodePool, PriorityClass, Task } from '../api/kinds/resources.ts';
+import { Lease, NodePool, PriorityClass, Task, VolumeMove } from '../api/kinds/resources.ts';
 import { hasReason } from '../api/meta/api-error.ts';
 import { type KubeObject, keyOf } from '../api/meta/object-meta.ts';
 import type { Client } from '../client/client.ts';
@@ -28,6 +28,7 @@ import type { Explanation } from './core/explain.ts';
 import { Profile } from './core/profile.ts';
 import { byName, type NodeOrder, orderOf } from './core/snapshot/node-order.ts';
 import { DecisionRing } from './decision-ring.ts';
+import { MovePlacer } from './move-placement.ts';
 import { PendingReporter } from './pending-reporter.ts';
 import { PlanCommitter } from './plan-committer.ts';
 import { recorded } from './recording.ts';
@@ -116,6 +117,8 @@ interface Term {
    * maker.
    */
   pools?: AutoscalerLoop;
+  /** Chooses the target nodes of volume moves. Only the default scheduler does. */
+  moves?: MovePlacer;
 }
 
 export class Scheduler {
@@ -143,6 +146,7 @@ export class Scheduler {
    * serve NodePools.
    */
   readonly #pools: Informer<NodePool> | undefined;
+  readonly #moves: Informer<VolumeMove> | undefined;
   #term: Term | undefined;
 
   constructor(options: SchedulerOptions) {
@@ -182,6 +186,7 @@ export class Scheduler {
     });
     this.#informers = [this.#tasks, ...others];
     if (name === defaultScheduler) this.#pools = new Informer({ ...shared, resource: NodePool });
+    if (name === defaultScheduler) this.#moves = new Informer({ ...shared, resource: VolumeMove });
   }
 
   #onTask(task: Task, isDeleted: boolean): void {
@@ -221,10 +226,11 @@ export class Scheduler {
   watch(): void {
     for (const informer of this.#informers) informer.start();
     this.#pools?.start();
+    this.#moves?.start();
   }
 
   async stop(): Promise<void> {
-    await Promise.all([...this.#informers, this.#pools].map((informer) => informer?.stop()));
+    await Promise.all([...this.#informers, this.#pools, this.#moves].map((informer) => informer?.stop()));
   }
 
   /**
@@ -242,9 +248,10 @@ export class Scheduler {
     term.reporter.start();
     term.loop.start();
     term.pools?.start();
+    term.moves?.start();
     await ended;
     this.#term = undefined;
-    await Promise.all([term.loop.stop(), term.pools?.stop()]);
+    await Promise.all([term.loop.stop(), term.pools?.stop(), term.moves?.stop()]);
     await term.volumes.stop();
     await term.committer.whenIdle();
     await term.reporter.stop();
@@ -294,10 +301,18 @@ export class Scheduler {
       term.pools = new AutoscalerLoop({
         ...shared,
         pools: this.#pools,
+        moves: this.#moves,
         informers: this.#informers,
         waiting: () => this.queue.waiting(),
         profile: this.#profile,
         events,
+      });
+    if (this.#moves)
+      term.moves = new MovePlacer({
+        ...shared,
+        moves: this.#moves,
+        informers: this.#informers,
+        profile: this.#profile,
       });
     return term;
   }

@@ -89,6 +89,7 @@ export const names = {
   VolumeBackup: deriveNames('VolumeBackup', gantryOnly),
   VolumeBackupSchedule: deriveNames('VolumeBackupSchedule', gantryOnly),
   VolumeRestore: deriveNames('VolumeRestore', gantryOnly),
+  VolumeMove: deriveNames('VolumeMove', { ...gantry, shortNames: [], categories: ['gantry'] }),
   Framework: deriveNames('Framework', { ...gantry, shortNames: ['fw'] }),
   Offer: deriveNames('Offer', { ...gantry, shortNames: [], categories: ['gantry'] }),
   Deployment: {

@@ -59,6 +59,7 @@ import { persistentVolumeKind } from './storage/persistent-volume.ts';
 import { persistentVolumeClaimKind } from './storage/persistent-volume-claim.ts';
 import { secretKind } from './storage/secret.ts';
 import { storageClassKind } from './storage/storage-class.ts';
+import { volumeMoveKind } from './storage/volume-move.ts';
 import { flowSchemaKind, priorityLevelKind, runtimeClassKind } from './stored-only/cluster-policies.ts';
 import {
   deviceClassKind,
@@ -101,6 +102,7 @@ export const builtinKinds: readonly AnyKind[] = [
   anyKind(volumeBackupKind),
   anyKind(volumeBackupScheduleKind),
   anyKind(volumeRestoreKind),
+  anyKind(volumeMoveKind),
   anyKind(frameworkKind),
   anyKind(offerKind),
   anyKind(deploymentKind),

@@ -43,6 +43,8 @@ export type Queue = import('./scheduling/queue.ts').Queue;
 export const NodePool = resource<import('./autoscaling/node-pool.ts').NodePool>(names.NodePool);
 export type NodePool = import('./autoscaling/node-pool.ts').NodePool;
 export type Machine = import('./autoscaling/node-pool.ts').Machine;
+export const VolumeMove = resource<import('./storage/volume-move.ts').VolumeMove>(names.VolumeMove);
+export type VolumeMove = import('./storage/volume-move.ts').VolumeMove;
 export const Probe = resource<import('./probes/probe.ts').Probe>(names.Probe);
 export type Probe = import('./probes/probe.ts').Probe;
 export const BackupTarget = resource<import('./backups/backup-target.ts').BackupTarget>(names.BackupTarget);
@@ -270,6 +272,7 @@ export const builtinResources: readonly Resource<KubeObject>[] = [
   VolumeBackup,
   VolumeBackupSchedule,
   VolumeRestore,
+  VolumeMove,
   Service,
   Endpoints,
   EndpointSlice,

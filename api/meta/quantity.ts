@@ -177,6 +177,11 @@ export function formatBytes(bytes: number): string {
   return formatQuantity({ nano: BigInt(bytes) * NANO, family: 'binary' });
 }
 
+/** Formats an amount of data for people, such as `820Mi` or `15Gi`. */
+export function formatRoundedBytes(bytes: number): string {
+  return bytes < 10 * 1024 ** 3 ? formatMebibytes(bytes) : `${Math.round(bytes / 1024 ** 3)}Gi`;
+}
+
 /** Formats memory usage as kubectl does, rounded up to whole MiB, such as `34Mi`. */
 export function formatMebibytes(bytes: number): string {
   return `${Math.ceil(bytes / 1024 ** 2)}Mi`;

@@ -1,8 +1,8 @@
 /** `gantry drain`: cordons nodes and evicts their tasks, one node after another. */
 import { parseDuration, parseTimeout } from '../../lib/terminal/age.ts';
-import { type DrainEvent, drainNode } from '../../operations/nodes/drain.ts';
+import { type DrainEvent, type DrainRequest, drainNode } from '../../operations/nodes/drain.ts';
 import { drainEventMessages, drainedMessage } from '../../operations/nodes/drain-messages.ts';
-import type { CommandFunction } from '../command.ts';
+import type { CommandContext, CommandFunction } from '../command.ts';
 import { eachReported } from '../output/failure.ts';
 import { nodeNames } from './cordon.ts';
 
@@ -10,9 +10,20 @@ export interface DrainOptions {
   deadline?: string;
   timeout?: string;
   force?: boolean;
+  keepVolumes?: boolean;
 }
 
-export const drain: CommandFunction<DrainOptions> = async (context, args, { deadline, timeout, force }) => {
+export const drain: CommandFunction<DrainOptions> = (context, args, options) =>
+  drainNodes(context, nodeNames(args), { ...options, volumes: 'used', avoid: nodeNames(args) });
+
+/** Drains the nodes and returns the exit code. */
+export async function drainNodes(
+  context: CommandContext,
+  nodes: readonly string[],
+  options: DrainOptions & Required<Pick<DrainRequest, 'volumes' | 'avoid'>>,
+): Promise<number> {
+  const { deadline, timeout, force, avoid } = options;
+  const volumes = options.keepVolumes ? 'none' : options.volumes;
   const { io, clock, signal } = context;
   const deadlineMs =
     deadline === undefined ? Number.POSITIVE_INFINITY : parseDuration(deadline, '--deadline');
@@ -22,11 +33,11 @@ export const drain: CommandFunction<DrainOptions> = async (context, args, { dead
     const { lines, isWarning } = drainEventMessages(event);
     for (const line of lines) io[isWarning ? 'err' : 'out'](`${line}\n`);
   };
-  return eachReported(context, nodeNames(args), async (node) => {
+  return eachReported(context, nodes, async (node) => {
     const result = await drainNode(
       { client, clock, signal, onEvent },
-      { node, force, deadlineMs, timeoutMs },
+      { node, force, deadlineMs, timeoutMs, volumes, avoid },
     );
     io.out(`${drainedMessage(result)}\n`);
   });
-};
+}

@@ -28,6 +28,11 @@ const drainFlags: readonly CommandFlag[] = [
   },
   { flags: '--timeout <duration>', description: 'give up after this time; the nodes stay cordoned' },
   { flags: '--force', description: 'also evict tasks that no controller would replace' },
+  {
+    flags: '--keep-volumes',
+    description:
+      'leave local volumes on the nodes instead of moving them; their tasks wait for the nodes to return',
+  },
 ];
 
 export const nodeRows: readonly CommandRow[] = [
@@ -46,9 +51,11 @@ export const nodeRows: readonly CommandRow[] = [
   {
     name: 'drain',
     arguments: '[node...]',
-    summary: 'cordon nodes and evict their tasks, lowest priority band first, respecting disruption budgets',
+    summary:
+      'cordon nodes, move their local volumes and evict their tasks, lowest priority band first, respecting disruption budgets',
     flags: drainFlags,
-    examples: '  gantry drain n2 --timeout 10m\n  gantry drain n2 --deadline 2m',
+    examples:
+      '  gantry drain n2 --timeout 10m\n  gantry drain n2 --deadline 2m\n  gantry drain n2 --keep-volumes    # before a reboot',
     load: async () => (await import('./drain.ts')).drain,
   },
   {

@@ -1,5 +1,5 @@
 /**
- * `gantry remove node/n3`: drains the node, deletes it and revokes its certificates. If the machine is a
+ * `gantry remove node/n3`: drains the node, moves all its local volumes, deletes it and revokes its certificates. If the machine is a
  * control plane server that is down, the command also removes the machine's etcd member.
  */
 import { serverPath } from '../../api/kinds/control-plane/control-plane.ts';
@@ -12,7 +12,7 @@ import { objectPath } from '../../client/resource-path.ts';
 import type { CommandFunction } from '../command.ts';
 import { eachReported, exitCodes } from '../output/failure.ts';
 import { nodeNames } from './cordon.ts';
-import { type DrainOptions, drain } from './drain.ts';
+import { type DrainOptions, drainNodes } from './drain.ts';
 
 export const remove: CommandFunction<DrainOptions> = async (context, args, options) => {
   const { client } = await context.session();
@@ -31,7 +31,8 @@ export const remove: CommandFunction<DrainOptions> = async (context, args, optio
     // Do not drain a node that is not ready. The drain would hang, because the node's agent would never
     // report that the tasks terminated.
     const isDrained =
-      !isConditionTrue(status.conditions, 'Ready') || (await drain(context, [name], options)) === 0;
+      !isConditionTrue(status.conditions, 'Ready') ||
+      (await drainNodes(context, [name], { ...options, volumes: 'all', avoid: nodeNames(args) })) === 0;
     if (!isDrained) return void failed.push(name);
     // Ignore a Forbidden error here. A user may have permission to remove nodes but not to list volumes.
     const volumes = await client.list(PersistentVolume, { fieldSelector: `spec.nodeName=${name}` }).then(

@@ -1,8 +1,9 @@
 /** The output of `gantry plan drain` and `gantry plan lose`. */
 import type { LossPlan } from '../../operations/plan/loss-plan.ts';
+import { plannedMoveText } from '../../operations/plan/volume-moves.ts';
 import { plannedAsData, planTable, problemCounts } from './planned-tasks.ts';
 
-export function lossPlanText({ nodes, tasks, unowned, held, gaps }: LossPlan): string {
+export function lossPlanText({ nodes, tasks, unowned, held, gaps, volumeMoves }: LossPlan): string {
   const placed = tasks.filter(({ node }) => node !== undefined).length;
   const removed = nodes.length === 1 ? `node ${nodes[0]}` : `${nodes.length} nodes`;
   const summary = [
@@ -10,6 +11,7 @@ export function lossPlanText({ nodes, tasks, unowned, held, gaps }: LossPlan): s
     ...problemCounts(tasks),
   ];
   const notes = [
+    ...volumeMoves.map(plannedMoveText),
     ...held,
     ...gaps,
     ...unowned.map((key) => `task ${key} does not belong to a job and would not be recreated`),

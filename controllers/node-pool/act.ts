@@ -3,7 +3,8 @@
  * interrupted.
  */
 import { machineLabel, poolLabel } from '../../api/kinds/nodes/node-labels.ts';
-import { Node, type NodePool, PersistentVolume, Task } from '../../api/kinds/resources.ts';
+import { Node, type NodePool, PersistentVolume, Task, VolumeMove } from '../../api/kinds/resources.ts';
+import { scaleDownMoveName } from '../../api/kinds/storage/move-rules.ts';
 import { nodeWithDataOf } from '../../api/kinds/storage/volume-names.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import type { ReconcileContext } from '../../client/controller.ts';
@@ -59,6 +60,9 @@ async function act(pool: NodePool, step: Step, means: PoolActContext): Promise<v
     case 'evict':
       await evict(step.task, means);
       return;
+    case 'moveVolume':
+      await moveVolume(step, means);
+      return;
     case 'deleteEmpty':
       if ((await isEmpty(step.node, means)) && !(await holdsData(step.node.metadata.name, means)))
         await remove(step.node, means);
@@ -104,6 +108,25 @@ async function evict(task: Task, { context, onRefusal }: PoolActContext): Promis
     if (!hasReason(error, 'TooManyRequests')) throw error;
     onRefusal(task, error.message);
   }
+}
+
+/** Creates the move of a volume. The node owns the move, so that both are deleted together. */
+async function moveVolume(
+  { volume, node }: Extract<Step, { do: 'moveVolume' }>,
+  { context }: PoolActContext,
+): Promise<void> {
+  const { namespace, name: claimName } = volume.spec.claimRef ?? {};
+  const owner = {
+    apiVersion: node.apiVersion,
+    kind: node.kind,
+    name: node.metadata.name,
+    uid: node.metadata.uid,
+  };
+  const metadata = { namespace, name: scaleDownMoveName(volume), ownerReferences: [owner] };
+  await context.client.create(VolumeMove, { metadata, spec: { claimName } }).catch((error: unknown) => {
+    // A namespace that is being deleted accepts no new objects, and its volumes are about to go.
+    if (!hasReason(error, 'AlreadyExists', 'Forbidden')) throw error;
+  });
 }
 
 /**

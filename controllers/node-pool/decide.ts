@@ -63,7 +63,7 @@ export function decidePool(pool: NodePool, view: PoolView): PoolDecision {
     const isSurplus = isIdle && matches.length > spec.min;
     const isSilent = node !== undefined && isMarkedUnreachable(node);
     const isHeld = volumes.length > 0 && (isGone || isSilent || shouldRemove || isSurplus);
-    if (isHeld) retainedForData.set(machine.id, keptFor(volumes));
+    if (isHeld) retainedForData.set(machine.id, keptFor(volumes, spec));
     return {
       node,
       isGone,
@@ -137,10 +137,13 @@ function withoutTally(status: NodePool['status']): NodePool['status'] {
   return rest;
 }
 
-function keptFor(volumes: readonly PersistentVolume[]): string {
+function keptFor(volumes: readonly PersistentVolume[], { moveVolumes }: NodePool['spec']): string {
   const named = volumes.map(volumeWithClaim).sort().slice(0, namedAtMost).join(', ');
   const more = volumes.length > namedAtMost ? ` and ${volumes.length - namedAtMost} more` : '';
-  return `is not deprovisioned because it holds the data of volume ${named}${more}; to allow deprovisioning, delete the PersistentVolumeClaims and any retained volumes`;
+  const other = moveVolumes
+    ? "delete a failed move to try it again (see 'gantry get volumemoves -A')"
+    : 'set spec.moveVolumes';
+  return `is not deprovisioned because it holds the data of volume ${named}${more}; to allow deprovisioning, delete the PersistentVolumeClaims and any retained volumes, or ${other}`;
 }
 
 function unreachableMessage({ machine, node }: Match, { lostAfter }: MachineTimeouts): string | undefined {

@@ -9,7 +9,8 @@
 import { isDeepStrictEqual } from 'node:util';
 import { poolFinalizer } from '../../api/kinds/names.ts';
 import { poolLabel } from '../../api/kinds/nodes/node-labels.ts';
-import { Job, Node, NodePool, PersistentVolume, Task } from '../../api/kinds/resources.ts';
+import { Job, Node, NodePool, PersistentVolume, Task, VolumeMove } from '../../api/kinds/resources.ts';
+import { isMoveFinished, leavesOnScaleDown } from '../../api/kinds/storage/move-rules.ts';
 import { nodeOfVolume, nodeWithDataOf } from '../../api/kinds/storage/volume-names.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { nodeIndex, nodeIndexKeys } from '../../api/kinds/tasks/tasks-by-node.ts';
@@ -28,6 +29,7 @@ import { actOnPool } from './act.ts';
 import { ClockJumps } from './clock-jumps.ts';
 import { decidePool } from './decide.ts';
 import { LostNodeTracker } from './lost-nodes.ts';
+import { isReadyNode } from './machine-step.ts';
 import { ProviderCalls } from './provider/calls.ts';
 import { requeueDelayMs } from './requeue-delay.ts';
 import type { PoolView } from './view.ts';
@@ -48,6 +50,7 @@ export function nodePoolController(
     .index(Task, nodeIndex, nodeIndexKeys)
     .index(PersistentVolume, dataIndex, (volume) => [nodeWithDataOf(volume) ?? []].flat())
     .reads(Job)
+    .reads(VolumeMove)
     .watches(PersistentVolume, (volume, { cache }) =>
       cache(NodePool)
         .by(machineIndex, nodeOfVolume(volume) ?? '')
@@ -167,6 +170,14 @@ class PoolReconciler {
       if (items.length === 0) gone.add(node);
     }
     const isLost = this.#losses.among(nodes.list(), { pool, clock });
+    const moves = cache(VolumeMove).list();
+    const volumesOn = (name: string, isMovable: boolean): PersistentVolume[] => {
+      const node = nodes.get(name);
+      const mayMove = pool.spec.moveVolumes === true && node !== undefined && isReadyNode(node);
+      return cache(PersistentVolume)
+        .by(dataIndex, name)
+        .filter((volume) => (mayMove && leavesOnScaleDown(volume, moves)) === isMovable);
+    };
     return {
       nodes: [...new Set(candidates.filter((node) => node !== undefined))],
       nodeNamed: (name) => nodes.get(name),
@@ -177,7 +188,9 @@ class PoolReconciler {
         cache(Task)
           .by(nodeIndex, node)
           .filter((task) => mustLeave(task, { cache })),
-      volumesOn: (node) => cache(PersistentVolume).by(dataIndex, node),
+      volumesOn: (node) => volumesOn(node, false),
+      movableOn: (node) => volumesOn(node, true),
+      isMovingFrom: (node) => moves.some((move) => !isMoveFinished(move) && move.status.sourceNode === node),
       refusalOf: ({ metadata }) => this.#refusals.get(metadata.uid ?? ''),
       resultOf: (machine) => this.#calls.resultOf(pool, machine),
       isCallInFlight: (machine) => this.#calls.isCallInFlight(pool, machine),

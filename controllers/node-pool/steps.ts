@@ -1,7 +1,8 @@
 /**
  * Derives the steps to execute for a pool's machines from their phases in the pool's status. Pure functions.
  */
-import type { Machine, Node, Task } from '../../api/kinds/resources.ts';
+import type { Machine, Node, PersistentVolume, Task } from '../../api/kinds/resources.ts';
+import { usersOf } from '../../api/kinds/storage/move-rules.ts';
 import { isReadyNode } from './machine-step.ts';
 import type { Match } from './matching.ts';
 import type { PoolView } from './view.ts';
@@ -12,6 +13,7 @@ export type Step =
   | { do: 'configureNode'; node: Node; machine: Machine }
   | { do: 'cordon' | 'uncordon'; node: Node }
   | { do: 'evict'; task: Task }
+  | { do: 'moveVolume'; volume: PersistentVolume; node: Node }
   /** Deletes the drained node, unless a task has been bound to it in the meantime. */
   | { do: 'deleteEmpty'; node: Node }
   /** Deletes a node whose machine has been deprovisioned. */
@@ -71,16 +73,27 @@ function uncordon(node: Node): Step[] {
 }
 
 /**
- * Returns the next steps to drain a node: cordon it, then evict its tasks, then delete it. Tasks without a
- * controller are not evicted, because nothing would recreate them; the drain waits for them to finish.
+ * Returns the next steps to drain a node: cordon it, then move its volumes and evict its tasks, then delete it.
+ * A move evicts its own tasks. Tasks without a controller are not evicted, because nothing would recreate them;
+ * the drain waits for them to finish.
  */
 function drainSteps(node: Node, view: PoolView): Step[] {
   if (!node.spec.unschedulable) return cordon(node);
   const tasks = view.tasksOn(node.metadata.name);
-  if (tasks.length === 0) return [{ do: 'deleteEmpty', node }];
-  return tasks
+  const volumes = view.movableOn?.(node.metadata.name) ?? [];
+  if (tasks.length === 0 && volumes.length === 0) return [{ do: 'deleteEmpty', node }];
+  const claims = volumes.map(({ spec: { claimRef } }) => `${claimRef?.namespace}/${claimRef?.name}`);
+  const evictions = tasks
     .filter(({ metadata }) => metadata.deletionTimestamp === undefined && hasController(metadata))
-    .map((task) => ({ do: 'evict', task }));
+    .filter((task) => usersOf(claims, [task]).length === 0)
+    .map((task): Step => ({ do: 'evict', task }));
+  // Move one volume at a time, because a move takes the other volumes of its tasks with it.
+  const [volume] = volumes
+    .filter(({ status }) => status.phase === 'Bound')
+    .sort((left, right) => left.metadata.name.localeCompare(right.metadata.name));
+  return volume && !view.isMovingFrom?.(node.metadata.name)
+    ? [...evictions, { do: 'moveVolume', volume, node }]
+    : evictions;
 }
 
 const hasController = ({ ownerReferences = [] }: Task['metadata']): boolean =>

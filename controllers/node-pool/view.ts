@@ -31,6 +31,10 @@ export interface PoolView {
    * machine that holds any of these volumes is not deprovisioned.
    */
   volumesOn: (node: string) => readonly PersistentVolume[];
+  /** Returns the volumes that the pool moves off the named node before removing it. `volumesOn` omits them. */
+  movableOn?: (node: string) => readonly PersistentVolume[];
+  /** Returns whether a volume is being moved off the named node. */
+  isMovingFrom?: (node: string) => boolean;
   /** Returns the reason why the task's last eviction was refused, if it was. */
   refusalOf: (task: Task) => string | undefined;
   resultOf: (machine: Machine) => ProviderResult | undefined;

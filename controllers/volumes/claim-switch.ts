@@ -11,7 +11,12 @@
  * Invariant: a claim is switched only while it is held and no task has it mounted.
  */
 import { systemNamespace } from '../../api/kinds/names.ts';
-import { PersistentVolume, PersistentVolumeClaim, Task } from '../../api/kinds/resources.ts';
+import {
+  PersistentVolume,
+  PersistentVolumeClaim,
+  type StorageClass,
+  Task,
+} from '../../api/kinds/resources.ts';
 import { heldByAnnotation, holderOf } from '../../api/kinds/storage/claim-hold.ts';
 import { localVolume } from '../../api/kinds/storage/local-volume.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
@@ -26,14 +31,16 @@ export interface ReplacementPlace {
   node: string;
   /** The node's `status.volumeDirectory`. */
   directory: string;
+  /** The claim's StorageClass, whose parameters apply to the new volume. */
+  storageClass?: StorageClass | undefined;
 }
 
 /** Returns a new local volume of the claim's size. Creating it fails with Conflict if the node has no room. */
 export function replacementVolume(
   claim: PersistentVolumeClaim,
-  { name, node, directory }: ReplacementPlace,
+  { name, node, directory, storageClass }: ReplacementPlace,
 ): PersistentVolume {
-  const volume = localVolume(claim, { reclaimPolicy: 'Delete' }, { node, directory });
+  const volume = localVolume(claim, { ...storageClass, reclaimPolicy: 'Delete' }, { node, directory });
   return {
     ...volume,
     metadata: { ...volume.metadata, name },
@@ -45,6 +52,20 @@ export function replacementVolume(
     },
   };
 }
+
+/** Reports whether the volume comes from `replacementVolume()`, and no claim has been switched to it. */
+export function isReplacement({ metadata, spec: { claimRef } }: PersistentVolume): boolean {
+  return (
+    claimRef?.uid === undefined && claimRef?.namespace === systemNamespace && claimRef.name === metadata.name
+  );
+}
+
+/** Reports whether the claim was switched from this volume to another. */
+export function isReplaced({ spec }: PersistentVolume, claim: PersistentVolumeClaim): boolean {
+  return spec.claimRef?.uid === replacedUid(claim);
+}
+
+const replacedUid = ({ metadata }: PersistentVolumeClaim): string => `${metadata.uid}-replaced`;
 
 /**
  * Holds the claim for `holder`, such as `VolumeMove/data`, which names an object in the claim's namespace.
@@ -117,11 +138,16 @@ function switchWrites({ claim, from, to }: ClaimSwitch): Write[] {
     holdWrite(claim, null, { volumeName: to.metadata.name }),
     volumeWrite(to, { claimRef, persistentVolumeReclaimPolicy }),
     // With a UID that no claim has, the old volume is Released, and no claim can bind to it.
-    ...(from ? [volumeWrite(from, { claimRef: { ...claimRef, uid: `${uid}-replaced` } })] : []),
+    ...(from ? [volumeWrite(from, { claimRef: { ...claimRef, uid: replacedUid(claim) } })] : []),
   ];
 }
 
-function holdWrite({ metadata }: PersistentVolumeClaim, holder: string | null, spec: object = {}): Write {
+/** Returns the write that sets the claim's holder, or removes it. It fails if the claim has changed. */
+export function holdWrite(
+  { metadata }: PersistentVolumeClaim,
+  holder: string | null,
+  spec: object = {},
+): Write {
   const { namespace, name, resourceVersion } = metadata;
   const body = { metadata: { resourceVersion, annotations: { [heldByAnnotation]: holder } }, spec };
   const patch = { type: 'merge', body } as const;

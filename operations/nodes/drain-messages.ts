@@ -1,5 +1,6 @@
 /** Describes the progress and result of a drain, in the same words for the CLI and the dashboard. */
 import type { DrainForecast } from '../plan/loss-plan.ts';
+import { claimsText, plannedMoveText } from '../plan/volume-moves.ts';
 import { cordonMessage } from './cordon.ts';
 import type { DrainEvent, DrainResult } from './drain.ts';
 
@@ -25,6 +26,15 @@ export function drainEventMessages(event: DrainEvent): DrainMessages {
       };
     case 'blocked':
       return { lines: [`${event.task} cannot be evicted yet: ${event.reason}`], isWarning: true };
+    case 'moving':
+      return { lines: [`${claimsText(event.claims)}: ${event.message}`] };
+    case 'moved':
+      return { lines: [`${claimsText(event.claims)} ${event.message}`] };
+    case 'notMoved':
+      return {
+        lines: [`warning: ${claimsText(event.claims)} did not move: ${event.message}`],
+        isWarning: true,
+      };
     case 'forecast':
       return { lines: forecastLines(event.forecast), isWarning: true };
     case 'warning':
@@ -32,9 +42,10 @@ export function drainEventMessages(event: DrainEvent): DrainMessages {
   }
 }
 
-function forecastLines({ unplaceable, gaps }: DrainForecast): string[] {
+function forecastLines({ unplaceable, gaps, volumeMoves }: DrainForecast): string[] {
   const [moreTasks, moreJobs] = [unplaceable.length - namedAtMost, gaps.length - namedAtMost];
   return [
+    ...volumeMoves.map(plannedMoveText),
     ...unplaceable.slice(0, namedAtMost).map(({ task, why }) => `${task} fits on no other node: ${why}`),
     ...(moreTasks > 0 ? [`${moreTasks} more tasks do not fit on any other node`] : []),
     ...gaps.slice(0, namedAtMost),

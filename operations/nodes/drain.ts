@@ -6,10 +6,14 @@
  * If the drain has a deadline, the time is divided among the bands. When a band's time runs out, its
  * remaining tasks are deleted regardless of disruption budgets.
  *
+ * Local volumes move to other nodes with their tasks (drain-moves.ts). The drain waits for data tasks, such as
+ * those of moves and backups, instead of evicting them.
+ *
  * PerNode jobs are like DaemonSets. Their tasks are not evicted, because they serve the node itself.
  */
 import { Job, Node, Task } from '../../api/kinds/resources.ts';
 import { effectivePriority, nextBandToEvict } from '../../api/kinds/scheduling/priority-bands.ts';
+import { isDataTask } from '../../api/kinds/storage/volume-names.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
@@ -18,7 +22,9 @@ import { evictTask } from '../../client/evict-task.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { sleep } from '../../lib/clock.ts';
 import { type DrainForecast, forecastDrain } from '../plan/loss-plan.ts';
+import { claimsText, type VolumeScope } from '../plan/volume-moves.ts';
 import { type CordonResult, setUnschedulable } from './cordon.ts';
+import { DrainMoves, type MoveEvent } from './drain-moves.ts';
 import { replacementProblem } from './replacements.ts';
 
 export interface DrainRequest {
@@ -32,6 +38,10 @@ export interface DrainRequest {
   deadlineMs?: number;
   /** The time after which the drain fails. If unset, there is no timeout. */
   timeoutMs?: number;
+  /** Which local volumes to move to other nodes. Defaults to those that tasks use. */
+  volumes?: VolumeScope['volumes'];
+  /** The nodes that are drained next, and so must not receive volumes. */
+  avoid?: readonly string[];
 }
 
 export type DrainEvent =
@@ -45,6 +55,7 @@ export type DrainEvent =
    * new task is starting on another node, and the old task will terminate once the new one is ready.
    */
   | { type: 'evicted' | 'deleted' | 'replacing'; task: string; band: string }
+  | MoveEvent
   | { type: 'blocked'; task: string; reason: string };
 
 export interface DrainContext {
@@ -78,6 +89,8 @@ export async function drainNode(
   {
     node: name,
     force,
+    volumes = 'used',
+    avoid,
     deadlineMs = Number.POSITIVE_INFINITY,
     timeoutMs = Number.POSITIVE_INFINITY,
   }: DrainRequest,
@@ -88,11 +101,14 @@ export async function drainNode(
   if (!force) refuseBareTasks(tasks);
   onEvent({ type: 'cordoned', result: await setUnschedulable(client, name, true) });
   const staying = await perNodeJobs(client);
-  const forecast = await forecastDrain(client, name, (message) => onEvent({ type: 'warning', message }));
+  const forecast = await forecastDrain(client, { node: name, volumes, avoid }, (message) =>
+    onEvent({ type: 'warning', message }),
+  );
   onEvent({ type: 'forecast', forecast });
   await new Drain(context, {
     name,
     staying,
+    moves: new DrainMoves(context, forecast.volumeMoves),
     deadlineMs,
     timeoutMs: Math.min(timeoutMs, deadlineMs + lateMs),
   }).run();
@@ -104,7 +120,7 @@ export async function drainNode(
 
 function refuseBareTasks(tasks: readonly Task[]): void {
   const bare = tasks.filter(
-    ({ metadata }) => !metadata.ownerReferences?.some(({ controller }) => controller),
+    (task) => !isDataTask(task) && !task.metadata.ownerReferences?.some(({ controller }) => controller),
   );
   if (bare.length === 0) return;
   throw new ApiError(
@@ -131,6 +147,7 @@ interface DrainedNode {
   name: string;
   /** The `namespace/name` of the jobs whose tasks are not evicted. */
   staying: ReadonlySet<string>;
+  moves: DrainMoves;
   /** How long after the start of the drain its deadline expires. Infinity means no deadline. */
   deadlineMs: number;
   timeoutMs: number;
@@ -170,10 +187,13 @@ class Drain {
    */
   async run(): Promise<void> {
     const { clock, signal } = this.#context;
+    const { moves, deadlineMs } = this.#node;
     for (;;) {
       const all = await tasksOn(this.#context.client, this.#node.name);
       const tasks = all.filter((task) => !this.#node.staying.has(jobOf(task)));
-      if (tasks.length === 0) return;
+      if (this.#passedMs() >= deadlineMs) await moves.cancel('the deadline of the drain passed');
+      await moves.advance(tasks);
+      if (tasks.length === 0 && moves.claims.length === 0) return;
       if (signal.aborted || this.#passedMs() >= this.#node.timeoutMs) throw this.#timeout(tasks);
       await this.#drainNextBand(tasks.filter((task) => !this.#late.has(uidOf(task))));
       await sleep(clock, pauseMs, signal);
@@ -200,6 +220,7 @@ class Drain {
    * attempt to start the replacement was abandoned.
    */
   #isDue(task: Task): boolean {
+    if (isDataTask(task) || this.#node.moves.willEvict(task)) return this.#isUrgent(task);
     const askedMs = this.#leaving.get(uidOf(task));
     if (askedMs !== undefined && task.metadata.deletionTimestamp !== undefined) return false;
     return askedMs === undefined || this.#passedMs() - askedMs >= evictionRetryMs || this.#isUrgent(task);
@@ -285,9 +306,12 @@ class Drain {
     });
     const { signal } = this.#context;
     const what = signal.aborted ? 'interrupted' : 'timed out';
-    return new ApiError(
-      'Timeout',
-      `${what}; node ${this.#node.name} stays cordoned, and these tasks remain on it: ${left.join(', ')}`,
-    );
+    const { claims } = this.#node.moves;
+    const remaining = left.length > 0 ? `, and these tasks remain on it: ${left.join(', ')}` : '';
+    const moving =
+      claims.length > 0
+        ? `; ${claimsText(claims)} had not finished moving (see 'gantry get volumemoves -A')`
+        : '';
+    return new ApiError('Timeout', `${what}; node ${this.#node.name} stays cordoned${remaining}${moving}`);
   }
 }

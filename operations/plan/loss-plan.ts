@@ -8,6 +8,7 @@ import { coversLabels } from '../../api/kinds/disruptions/pod-budget-counts.ts';
 import { whyCannotSurge } from '../../api/kinds/disruptions/surge-replacement.ts';
 import { disruptionBudget } from '../../api/kinds/jobs/job-state.ts';
 import type { Node, Task } from '../../api/kinds/resources.ts';
+import { isDataTask } from '../../api/kinds/storage/volume-names.ts';
 import { isServing, isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { controllerOf, keyOf } from '../../api/meta/object-meta.ts';
@@ -24,6 +25,7 @@ import {
   waitingTasks,
 } from '../cluster-snapshot.ts';
 import type { WarningHandler } from '../warnings.ts';
+import { type PlannedMove, planVolumeMoves, type VolumeScope } from './volume-moves.ts';
 
 export interface LossOptions extends ProfileFlags {
   client: Client;
@@ -51,6 +53,8 @@ export interface LossPlan {
   held: string[];
   /** One sentence for each service that would be unavailable for a while. */
   gaps: string[];
+  /** The local volumes that a drain would move, or could not. */
+  volumeMoves: PlannedMove[];
 }
 
 /**
@@ -62,8 +66,10 @@ export async function planLoss(options: LossOptions): Promise<LossPlan> {
   const cell = await readClusterSnapshot(client);
   const profile = await profileOfScheduler(client, options, onWarning);
   const gone = new Set(targets.flatMap((target) => nodesOf(cell.nodes, target)));
-  const { lost, ours } = withoutNodes({ ...cell, profile }, gone);
-  const unowned = lost.filter((task) => !wouldBeRecreated(task)).map(keyOf);
+  const volumes = kind === 'drain' ? 'used' : 'none';
+  const { moves, claims } = planVolumeMoves({ ...cell, profile }, { nodes: gone, volumes });
+  const { lost, ours } = withoutNodes({ ...cell, claims, profile }, gone);
+  const unowned = lost.filter((task) => !wouldBeRecreated(task) && !isDataTask(task)).map(keyOf);
   const held =
     kind === 'drain'
       ? heldBack(
@@ -72,7 +78,7 @@ export async function planLoss(options: LossOptions): Promise<LossPlan> {
         )
       : [];
   const gaps = kind === 'drain' ? downtimeWarnings(cell, gone, ours) : [];
-  return { nodes: [...gone], tasks: ours, unowned, held, gaps };
+  return { nodes: [...gone], tasks: ours, unowned, held, gaps, volumeMoves: moves };
 }
 
 export interface DrainForecast {
@@ -80,6 +86,7 @@ export interface DrainForecast {
   unplaceable: { task: string; why: string }[];
   /** One sentence for each service that would have downtime. */
   gaps: string[];
+  volumeMoves: PlannedMove[];
 }
 
 /**
@@ -88,18 +95,19 @@ export interface DrainForecast {
  */
 export async function forecastDrain(
   client: Client,
-  node: string,
+  { node, ...scope }: { node: string } & Omit<VolumeScope, 'nodes'>,
   onWarning: WarningHandler,
 ): Promise<DrainForecast> {
   const cell = await ifReadable(readClusterSnapshot(client), onWarning);
-  if (!cell) return { unplaceable: [], gaps: [] };
+  if (!cell) return { unplaceable: [], gaps: [], volumeMoves: [] };
   const profile = await profileOfScheduler(client, {}, onWarning);
   const gone = new Set([node]);
-  const { ours } = withoutNodes({ ...cell, profile }, gone);
+  const { moves, claims } = planVolumeMoves({ ...cell, profile }, { ...scope, nodes: gone });
+  const { ours } = withoutNodes({ ...cell, claims, profile }, gone);
   const unplaceable = ours.flatMap((one) =>
     one.node === undefined ? [{ task: keyOf(one.task), why: one.explanation.message }] : [],
   );
-  return { unplaceable, gaps: downtimeWarnings(cell, gone, ours) };
+  return { unplaceable, gaps: downtimeWarnings(cell, gone, ours), volumeMoves: moves };
 }
 
 /**

@@ -11,7 +11,8 @@
  * The decisions use an in-memory copy of the cluster, which informers keep up to date. If there are no node
  * pools, the autoscaler keeps no such copy and does nothing.
  */
-import { Job, Node, NodePool, PersistentVolume, Task } from '../../api/kinds/resources.ts';
+import { Job, Node, NodePool, PersistentVolume, Task, type VolumeMove } from '../../api/kinds/resources.ts';
+import { leavesOnScaleDown } from '../../api/kinds/storage/move-rules.ts';
 import { nodeWithDataOf } from '../../api/kinds/storage/volume-names.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
@@ -38,6 +39,7 @@ export interface AnyKindInformer {
 export interface AutoscalerLoopOptions {
   client: Client;
   pools: Informer<NodePool>;
+  moves?: Informer<VolumeMove> | undefined;
   /** The informers for every kind that the scheduler watches. */
   informers: readonly AnyKindInformer[];
   waiting: () => Iterable<SchedulingTask>;
@@ -145,14 +147,18 @@ export class AutoscalerLoop {
     const volumes =
       informers.find(({ resource }) => resource.kind === PersistentVolume.kind)?.cache.list() ?? [];
     const jobs = informers.find(({ resource }) => resource.kind === Job.kind)?.cache.list() as Job[];
-    const withData = new Set(
-      (volumes as PersistentVolume[]).flatMap((volume) => nodeWithDataOf(volume) ?? []),
-    );
+    const moves = this.#options.moves?.cache.list() ?? [];
+    const nodesOf = (isKept: (volume: PersistentVolume) => boolean): Set<string> =>
+      new Set(
+        (volumes as PersistentVolume[]).filter(isKept).flatMap((volume) => nodeWithDataOf(volume) ?? []),
+      );
+    const withData = nodesOf(() => true);
+    const withUnmovableData = nodesOf((volume) => !leavesOnScaleDown(volume, moves));
     const pools = objects.map((pool) =>
       poolOf(pool, {
         nodes,
         jobs,
-        withData,
+        withData: pool.spec.moveVolumes ? withUnmovableData : withData,
         lastDecision: this.#lastDecisions.get(pool.metadata.name),
         nowMs,
         monotonicMs,

@@ -6,8 +6,10 @@
 
 import type { Task } from '../../api/kinds/resources.ts';
 import { affectsClusterAutoscaling, effectivePriority } from '../../api/kinds/scheduling/priority-bands.ts';
+import { bytesOf, nodeThatHolds } from '../../api/kinds/storage/local-volume.ts';
 import { BudgetUse } from '../core/budgets.ts';
 import { isTied } from '../core/class-index.ts';
+import { diskResource } from '../core/plugins/volume-binding.ts';
 import type { NodeFacts } from '../core/snapshot/node-facts.ts';
 import { type SchedulingTask, schedulingTask } from '../core/snapshot/scheduling-task.ts';
 import { unbound } from '../placed-task.ts';
@@ -74,7 +76,7 @@ export class DrainSimulation {
   #tryEmptying(node: string, tasks: readonly Task[]): boolean {
     if (!tasks.every(this.#rules.mayMove)) return false;
     const { state } = this.#fork;
-    const toReschedule = tasks.map((task) => this.#trial.profile.sign(asUnboundTask(task)));
+    const toReschedule = tasks.map((task) => this.#trial.profile.sign(this.#movedWithVolumes(task, node)));
     if (!toReschedule.every((task) => this.#spares(task))) return false;
     const facts = this.#fork.facts(node);
     if (!facts) return false;
@@ -90,6 +92,27 @@ export class DrainSimulation {
     for (const task of tasks) state.setTask(task);
     state.setNode(facts);
     return false;
+  }
+
+  /**
+   * Returns the unbound task, with a request for disk space in place of its volumes on the node. A node that has
+   * volumes is a candidate for removal only if its pool moves them.
+   */
+  #movedWithVolumes(task: Task, node: string): SchedulingTask {
+    const form = asUnboundTask(task);
+    const { table } = this.#fork.state.claims;
+    const moving = (form.claims ?? []).flatMap((key) => {
+      const volume = table.volumeOf(key);
+      return volume && nodeThatHolds(volume) === node ? [{ key, bytes: bytesOf(volume) }] : [];
+    });
+    if (moving.length === 0) return form;
+    const bytes = moving.reduce((sum, one) => sum + one.bytes, form.requests[diskResource] ?? 0);
+    return {
+      ...form,
+      claims: (form.claims ?? []).filter((key) => !moving.some((one) => one.key === key)),
+      requests: { ...form.requests, [diskResource]: bytes },
+      signature: `${form.signature}\nmoves ${bytes}`,
+    };
   }
 
   /**

@@ -46,7 +46,7 @@ export interface PoolNode {
   name: string;
   /** The time at which the node joined, on the autoscaler's monotonic clock. */
   sinceMs: number;
-  /** Whether the node holds the only copy of a volume. Such a node is never removed. */
+  /** Whether the node holds a volume that the pool may not move. Such a node is never removed. */
   holdsData?: boolean;
 }
 
@@ -68,7 +68,7 @@ const leastCost = 1e-6;
 export interface PoolObservation {
   nodes: readonly Node[];
   jobs?: readonly Job[];
-  /** The names of the nodes that hold the only copy of a volume. */
+  /** The names of the nodes that hold a volume that the pool may not move. */
   withData?: ReadonlySet<string>;
   /** The autoscaler's last decision for this pool. It may not have been written to the API server yet. */
   lastDecision: PoolDecision | undefined;

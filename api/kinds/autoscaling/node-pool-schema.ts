@@ -9,6 +9,7 @@ import {
   closedObject,
   conditionsShape,
   count,
+  flag,
   list,
   objectShape,
   oneOf,
@@ -115,6 +116,11 @@ const nodePoolSpecShape = closedObject(
     idleAfter: withDefault(
       text('How long a machine must be idle before it is deprovisioned, such as 10m.'),
       '10m',
+    ),
+    moveVolumes: optional(
+      flag(
+        'If true, scale-down moves local volumes with reclaim policy Delete to other nodes, which briefly stops their tasks. Otherwise, a machine that holds a volume is never deprovisioned.',
+      ),
     ),
     balancedBy: optional(
       text(

@@ -1,7 +1,7 @@
 /** Names, annotations and helpers for volumes, which clients can use without loading the schemas. */
 import { isPlainPath } from '../../meta/names.ts';
 import type { ObjectMeta } from '../../meta/object-meta.ts';
-import { hostnameLabel } from '../names.ts';
+import { hostnameLabel, systemNamespace } from '../names.ts';
 import type { NodeSelectorTerm } from '../tasks/task-affinity.ts';
 
 /**
@@ -30,6 +30,11 @@ export const dataTaskLabel = 'gantry.dev/data-task';
 
 /** The label of the task that `gantry cp` starts to reach a claim. A controller deletes such a task once it ends. */
 export const claimAccessLabel = 'gantry.dev/claim-access';
+
+/** Any user can set the label, so only tasks in kube-system count. */
+export function isDataTask({ metadata }: { metadata: ObjectMeta }): boolean {
+  return metadata.namespace === systemNamespace && metadata.labels?.[dataTaskLabel] !== undefined;
+}
 
 export function selectedNodeOf({ metadata }: { metadata: ObjectMeta }): string | undefined {
   return metadata.annotations?.[selectedNodeAnnotation] || undefined;

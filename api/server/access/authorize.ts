@@ -103,7 +103,7 @@ const eventRule: Rule = { verbs: ['get', ...write], group: '', resources: ['even
  */
 const controllerRules: readonly Rule[] = [
   { verbs: [...read, 'update', 'patch', 'delete', 'deletecollection'], group: '*', resources: ['*'] },
-  { verbs: ['create'], group: 'gantry.dev', resources: ['jobs', 'tasks', 'tasks/eviction'] },
+  { verbs: ['create'], group: 'gantry.dev', resources: ['jobs', 'tasks', 'tasks/eviction', 'volumemoves'] },
   // Data tasks are created on the node that holds their volume (controllers/volumes/data-task.ts).
   { verbs: ['create'], group: 'gantry.dev', resources: ['tasks/binding'], namespace: systemNamespace },
   // Schedules create backups, whose hooks run in tasks. Admission checks that a hook's author may exec there.
@@ -152,6 +152,9 @@ const schedulerRules: readonly Rule[] = [
   // pool.
   { verbs: read, group: 'gantry.dev', resources: ['nodepools'] },
   { verbs: ['update', 'patch'], group: 'gantry.dev', resources: ['nodepools/status'] },
+  // The scheduler chooses the target node of each volume move.
+  { verbs: read, group: 'gantry.dev', resources: ['volumemoves'] },
+  { verbs: ['update'], group: 'gantry.dev', resources: ['volumemoves/status'] },
   {
     verbs: ['get', ...write],
     group: 'coordination.k8s.io',

@@ -95,6 +95,8 @@ const viewRules: readonly PolicyRule[] = [
       'probes',
       'probes/status',
       ...backupKinds.flatMap((kind) => [kind, `${kind}/status`]),
+      'volumemoves',
+      'volumemoves/status',
       ...ofTasks('tasks', readSubresources),
     ],
   },

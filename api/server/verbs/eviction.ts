@@ -19,8 +19,10 @@ import {
 } from '../../kinds/disruptions/surge-replacement.ts';
 import type { Job } from '../../kinds/jobs/job.ts';
 import { names } from '../../kinds/names.ts';
+import { holderOf } from '../../kinds/storage/claim-hold.ts';
 import { type Task, taskKind as taskDefinition } from '../../kinds/tasks/task.ts';
 import { isServing, isTerminal, leavingCondition } from '../../kinds/tasks/task-phase.ts';
+import { claimKeysOf } from '../../kinds/tasks/task-references.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import { withCondition } from '../../meta/conditions.ts';
 import { type AnyObject, controllerOf } from '../../meta/object-meta.ts';
@@ -116,6 +118,9 @@ function jobForReplacement({ backend: { cache }, path }: Call, { metadata }: Evi
     (asking) => asking?.annotations?.[surgeAnnotation] === replacementFirst,
   );
   if (!isAsked || task?.spec.job === undefined) return undefined;
+  // A replacement cannot start while one of its claims is held.
+  const claims = claimKeysOf(task).flatMap((key) => cache.kind(names.PersistentVolumeClaim).get(key) ?? []);
+  if (claims.some((claim) => holderOf(claim.parse()) !== undefined)) return undefined;
   const job = cache.kind(names.Job).get(`${path.namespace}/${task.spec.job}`)?.parse() as Job | undefined;
   const isOurs = job !== undefined && controllerOf(task)?.uid === job.metadata.uid;
   return isOurs && whyCannotSurge(job) === undefined ? job : undefined;

@@ -14,13 +14,16 @@ import {
 const dayMs = 86_400_000;
 
 /** Returns a new self-signed certificate followed by its key, as PEM. */
-export async function selfSigned(nowMs: number): Promise<string> {
+export async function selfSigned(
+  nowMs: number,
+  commonName = 'no certificate for this host',
+): Promise<string> {
   const x509 = await loadX509();
   const keys = await generateKeys();
   const certificate = await x509.X509CertificateGenerator.createSelfSigned(
     {
       serialNumber: serialNumber(),
-      name: [{ CN: ['no certificate for this host'] }],
+      name: [{ CN: [commonName] }],
       notBefore: new Date(nowMs - dayMs),
       notAfter: new Date(nowMs + 3650 * dayMs),
       keys,

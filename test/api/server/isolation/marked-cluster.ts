@@ -69,6 +69,7 @@ const required: Readonly<Record<string, object>> = {
   'gantry.dev/v1 VolumeBackup': { spec: { claimName: 'a' } },
   'gantry.dev/v1 VolumeBackupSchedule': { spec: { schedule: '@daily' } },
   'gantry.dev/v1 VolumeRestore': { spec: { claimName: 'a', backupName: 'a' } },
+  'gantry.dev/v1 VolumeMove': { spec: { claimName: objectName } },
   'v1 Pod': { spec: { containers } },
   'v1 Service': { spec: { ports: [{ port: 80 }] } },
   'v1 ReplicationController': { spec: { template } },

@@ -1,0 +1,78 @@
+/** Moves the local volume of a claim: creates a VolumeMove, follows it, and deletes it when it has ended. */
+import { VolumeMove } from '../../api/kinds/resources.ts';
+import { claimKeysOfMove, isMoveFinished } from '../../api/kinds/storage/move-rules.ts';
+import { ApiError, hasReason } from '../../api/meta/api-error.ts';
+import type { Client } from '../../client/client.ts';
+import { type Clock, sleep } from '../../lib/clock.ts';
+
+export interface MoveRequest {
+  namespace: string;
+  claim: string;
+  /** The target node. If unset, the scheduler chooses another node. */
+  node?: string | undefined;
+}
+
+export interface MoveContext {
+  client: Client;
+  clock: Clock;
+  /** Aborting this signal stops the wait. The move continues. */
+  signal: AbortSignal;
+  onProgress: (move: VolumeMove) => void;
+}
+
+const pauseMs = 250;
+
+/** Returns the finished move. Throws ApiError Conflict if it failed, and Timeout if the wait was interrupted. */
+export async function moveVolume(context: MoveContext, request: MoveRequest): Promise<VolumeMove> {
+  const { client, clock, signal, onProgress } = context;
+  const { namespace, claim } = request;
+  let move = await createMove(client, request);
+  while (!isMoveFinished(move)) {
+    onProgress(move);
+    await sleep(clock, pauseMs, signal);
+    const cancel = `gantry delete volumemove ${move.metadata.name} -n ${namespace}`;
+    if (signal.aborted) throw new ApiError('Timeout', `the move continues; to cancel it, run '${cancel}'`);
+    move = await refreshMove(client, move);
+  }
+  await deleteMove(client, move);
+  if (move.status.phase === 'Succeeded') return move;
+  throw new ApiError('Conflict', `the volume of claim ${claim} was not moved: ${move.status.message}`);
+}
+
+export function createMove(client: Client, { namespace, claim, node }: MoveRequest): Promise<VolumeMove> {
+  const metadata = { namespace, generateName: `${claim.slice(0, 50).replace(/[.-]+$/, '')}-` };
+  return client.create(VolumeMove, { metadata, spec: { claimName: claim, nodeName: node } });
+}
+
+/** Returns the unfinished move of one of the claims, given as `namespace/name`, if there is one. */
+export async function activeMove(
+  client: Client,
+  namespace: string,
+  claims: readonly string[],
+): Promise<VolumeMove | undefined> {
+  const { items } = await client.list(VolumeMove, { namespace });
+  return items.find(
+    (move) => !isMoveFinished(move) && claimKeysOfMove(move).some((key) => claims.includes(key)),
+  );
+}
+
+/** Returns the current state of a move. A deleted move has ended, and an unavailable API server changes nothing. */
+export async function refreshMove(client: Client, move: VolumeMove): Promise<VolumeMove> {
+  try {
+    return await client.get(VolumeMove, move.metadata);
+  } catch (error) {
+    if (hasReason(error, 'ServiceUnavailable', 'Timeout')) return move;
+    if (!hasReason(error, 'NotFound')) throw error;
+    const ending =
+      move.status.phase === 'Starting'
+        ? ({ phase: 'Succeeded', message: `moved to node ${move.status.targetNode}` } as const)
+        : ({ phase: 'Failed', message: `VolumeMove ${move.metadata.name} was deleted` } as const);
+    return { ...move, status: { ...move.status, ...ending } };
+  }
+}
+
+export async function deleteMove(client: Client, { metadata }: VolumeMove): Promise<void> {
+  await client.delete(VolumeMove, metadata).catch((error: unknown) => {
+    if (!hasReason(error, 'NotFound', 'Forbidden')) throw error;
+  });
+}
