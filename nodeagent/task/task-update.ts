@@ -24,5 +24,7 @@ export function applyTaskUpdate(
   // A label change can alter which network policies select the task.
   if (!isDeepStrictEqual(task.metadata.labels, before.metadata.labels)) policies?.wake();
   retryWithNewImages(record, before.spec);
-  if (!isDeepStrictEqual(spec, before.spec)) runner.wake();
+  // A task can wait for an annotation in a downward API volume, as the sender of a volume move does.
+  const isAnnotated = !isDeepStrictEqual(task.metadata.annotations, before.metadata.annotations);
+  if (isAnnotated || !isDeepStrictEqual(spec, before.spec)) runner.wake();
 }
