@@ -117,11 +117,11 @@ describe('failures', needs(onRequest('GANTRY_MOVE_FAILURES')), () => {
   async function moveUntil(phase: string): Promise<{ source: string; target: string }> {
     const source = await nodeOfTask();
     await cluster.succeed('delete', 'volumemove', 'move', '--ignore-not-found');
-    const watch = cluster.lines('get', 'volumemoves', '-w');
     const spec = { claimName: 'data-db-0' };
     await apply({ apiVersion: 'gantry.dev/v1', kind: 'VolumeMove', metadata: { name: 'move' }, spec });
-    await watch.until(new RegExp(phase));
-    await watch.end();
+    const condition =
+      phase === 'Copying' ? 'jsonpath={.status.phase}=Copying' : 'jsonpath={.status.stoppedTasks}=1';
+    await cluster.succeed('wait', 'volumemove/move', `--for=${condition}`, '--timeout=100s');
     return { source, target: otherNode(source) };
   }
   async function ended(): Promise<VolumeMove['status']> {
