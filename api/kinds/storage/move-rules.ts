@@ -3,10 +3,11 @@ import { controllerOf, keyOf } from '../../meta/object-meta.ts';
 import { isTerminal } from '../tasks/task-phase.ts';
 import { claimKeysOf } from '../tasks/task-references.ts';
 import type { Task } from '../tasks/task-schema.ts';
+import { isUnpopulated } from './data-source.ts';
 import type { PersistentVolume } from './persistent-volume.ts';
 import type { PersistentVolumeClaim } from './persistent-volume-claim.ts';
 import type { VolumeMove } from './volume-move.ts';
-import { isDataMissing, isProvisioned } from './volume-names.ts';
+import { holdsSnapshot, isDataMissing, isProvisioned } from './volume-names.ts';
 
 /** The condition in which the scheduler reports whether a move's tasks can run on its target node. */
 export const tasksFitCondition = 'TasksFit';
@@ -82,5 +83,7 @@ export function leavesOnScaleDown(volume: PersistentVolume, moves: readonly Volu
       metadata.name === scaleDownMoveName(volume),
   );
   const isMovable = isProvisioned(volume) && claimRef?.uid !== undefined && !isDataMissing(volume);
+  // A move needs a bound claim, which neither a snapshot nor a volume that is still being filled has.
+  if (holdsSnapshot(volume) || isUnpopulated(volume)) return false;
   return isMovable && persistentVolumeReclaimPolicy === 'Delete' && !hasFailed;
 }
