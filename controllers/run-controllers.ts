@@ -3,6 +3,7 @@
  * resource type is added or removed, because the garbage collector must watch every kind. The informer caches
  * are retained across these restarts, and from one leadership term to the next.
  */
+
 import { builtinResources, CustomResourceDefinition } from '../api/kinds/resources.ts';
 import type { Client } from '../client/client.ts';
 import type { ControllerDefinition } from '../client/controller.ts';
@@ -65,10 +66,12 @@ import { tokenCleaner } from './token-cleaner/reconcile.ts';
 import { verticalAutoscalerController } from './vertical-autoscaler/reconcile.ts';
 import { attachController, detachController } from './volume-attachment/reconcile.ts';
 import { claimAccessController } from './volumes/claim-access.ts';
+import { ephemeralVolumeController } from './volumes/ephemeral.ts';
 import { volumeMoveController } from './volumes/move/reconcile.ts';
 import { fillTaskController } from './volumes/populate/fill.ts';
 import { populateController } from './volumes/populate/reconcile.ts';
 import { claimController, volumeController } from './volumes/reconcile.ts';
+import { sharedDirectoryController } from './volumes/shared-directory/reconcile.ts';
 import { claimSizeController } from './volumes/size/reconcile.ts';
 import { localSnapshotController } from './volumes/snapshots/local-driver.ts';
 import { snapshotController, snapshotSourceController } from './volumes/snapshots/reconcile.ts';
@@ -127,6 +130,8 @@ const controllers = (
   tokenCleaner,
   certificateSigner(signing),
   taintEvictionController(),
+  ephemeralVolumeController,
+  sharedDirectoryController,
   claimController,
   claimSizeController,
   volumeController,

@@ -343,8 +343,10 @@ async function createRegistration(
           certificateCondition(serving.files, { address, nowMs: systemClock.now() }),
         ],
         images: await listImages(imageDirectory),
-        volumeTypes: facts.mounts?.types ?? [],
         volumeLimits: setup.csi?.drivers.volumeLimits() ?? [],
+        volumeTypes: facts.mounts
+          ? ['ephemeral', ...(setup.imageProblem === undefined ? ['image'] : []), ...facts.mounts.types]
+          : [],
         devices: { capacity, allocatable: allocatable(healthy, flags.reserves, []) },
         ...(flags.sharedGpus.length > 0 ? { sharedGpus: shared } : {}),
         ...(resources.overcommit ? { reclaimable: resources.overcommit.reclaimable } : {}),

@@ -2,7 +2,9 @@
  * Applies watch events for PersistentVolumeClaims, PersistentVolumes and StorageClasses to the cluster state,
  * and emits the events that may requeue pending tasks.
  */
+
 import type { PersistentVolume, PersistentVolumeClaim, StorageClass } from '../api/kinds/resources.ts';
+import { isAvailable } from '../api/kinds/storage/volume-matching.ts';
 import { nodeOfVolume } from '../api/kinds/storage/volume-names.ts';
 import { keyOf } from '../api/meta/object-meta.ts';
 import type { ClusterEvent } from './core/plugin.ts';
@@ -31,7 +33,9 @@ export class ClusterClaims {
 
   setVolume(volume: PersistentVolume, isDeleted = false): void {
     const claim = isDeleted ? this.table.removeVolume(volume) : this.table.setVolume(volume);
-    if (claim !== undefined) this.#listeners.onEvent({ type: 'ClaimChanged', claim });
+    // An available volume may match any claim.
+    if (claim !== undefined || (!isDeleted && isAvailable(volume)))
+      this.#listeners.onEvent({ type: 'ClaimChanged', claim });
     if (isDeleted) this.#listeners.onFree(nodeOfVolume(volume) ?? '');
   }
 

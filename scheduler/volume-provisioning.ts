@@ -7,7 +7,9 @@
  *
  * Invariant: the node is recorded on the claim, so a scheduler that takes over chooses the same node.
  */
+
 import { PersistentVolumeClaim, type Task } from '../api/kinds/resources.ts';
+import { accessModeOf, isSingleNode } from '../api/kinds/storage/volume-access.ts';
 import { selectedNodeAnnotation, selectedNodeOf } from '../api/kinds/storage/volume-names.ts';
 import { ApiError } from '../api/meta/api-error.ts';
 import { splitKey } from '../api/meta/object-meta.ts';
@@ -96,7 +98,10 @@ export class VolumeProvisioning {
   /** Writes the node to the claim. Throws ApiError Conflict if the claim has changed in the meantime. */
   async #select(key: string, node: string): Promise<Selection> {
     const claim = this.#options.claims.claim(key)!;
-    if (selectedNodeOf(claim) === node) return { key, node };
+    const selected = selectedNodeOf(claim);
+    // A volume that many nodes can mount is provisioned for the node of the first task.
+    if (selected === node || (selected !== undefined && !isSingleNode(accessModeOf(claim))))
+      return { key, node: selected };
     const { name, namespace, resourceVersion } = claim.metadata;
     const body = { metadata: { resourceVersion, annotations: { [selectedNodeAnnotation]: node } } };
     await this.#options.client.patch(PersistentVolumeClaim, { namespace, name }, { type: 'merge', body });

@@ -179,8 +179,8 @@ const ownerReferenceShape = closedObject({
   kind: Type.String(),
   name: Type.String(),
   uid: Type.String(),
-  controller: optional(Type.Boolean()),
-  blockOwnerDeletion: optional(Type.Boolean()),
+  controller: optional(flag('Whether this owner is the controller that manages the object.')),
+  blockOwnerDeletion: optional(flag('If true, a foreground deletion of the owner waits for this object.')),
 });
 
 /** The schema of a reference to another object, used in events and elsewhere. */

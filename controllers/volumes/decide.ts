@@ -1,20 +1,25 @@
 /**
  * Pure functions that make three decisions about PersistentVolumeClaims and PersistentVolumes:
  * - Which phase each object is in.
- * - Whether to bind a claim and a volume, if one refers to the other by name.
+ * - Whether to bind a claim and a volume, because one names the other or because they match.
  * - When each object can be deleted.
  *
  * Binding a claim while its task is being scheduled is handled in api/server/binding/bind-claims.ts.
  */
+
 import { isDeepStrictEqual } from 'node:util';
 import type { PersistentVolume, PersistentVolumeClaim } from '../../api/kinds/resources.ts';
 import { dataSourceOf, isUnpopulated } from '../../api/kinds/storage/data-source.ts';
+import { awaitsDirectory } from '../../api/kinds/storage/directory-volume.ts';
+import { reachOf, unmetCondition } from '../../api/kinds/storage/volume-access.ts';
+import { matchingVolumes } from '../../api/kinds/storage/volume-matching.ts';
 import {
   bindCompletedAnnotation,
   claimProtection,
   isBuiltInProvisioner,
   isDataMissing,
   isExternalProvisioner,
+  localProvisioner,
   localVolumeFinalizer,
   nodeOfVolume,
   provisionedByAnnotation,
@@ -29,7 +34,7 @@ export type ClaimAction =
   | { do: 'setStatus'; status: PersistentVolumeClaim['status'] }
   /**
    * The action that binds the claim to this available volume. It is chosen if the claim refers to the volume
-   * by name, or if the volume refers to the claim.
+   * by name, if the volume refers to the claim, or if it is the best match.
    */
   | { do: 'bind'; volume: PersistentVolume }
   | ProvisioningAction;
@@ -41,13 +46,15 @@ export interface ClaimFacts extends ProvisioningFacts {
   isNodeGone: boolean;
   /** The volumes whose claimRef names this claim. */
   reserved: readonly PersistentVolume[];
+  /** The volumes that have no claim. */
+  available?: readonly PersistentVolume[];
   /** Whether the claim is mounted by an active task that has been bound to a node. */
   isUsed: boolean;
 }
 
 export function decideClaim(
   claim: PersistentVolumeClaim,
-  { volume, isNodeGone, reserved, isUsed, ...provisioning }: ClaimFacts,
+  { volume, isNodeGone, reserved, available = [], isUsed, ...provisioning }: ClaimFacts,
 ): ClaimAction[] {
   const { metadata, spec } = claim;
   if (metadata.deletionTimestamp !== undefined && metadata.finalizers?.includes(claimProtection))
@@ -69,12 +76,34 @@ export function decideClaim(
       ? [{ do: 'annotate', annotations: { [bindCompletedAnnotation]: 'yes' } }]
       : [];
   const free = spec.volumeName === undefined ? reserved : volume ? [volume] : [];
-  const [candidate] = free.filter((one) => isFreeFor(one, claim) && !isUnpopulated(one));
+  const [candidate] = free.filter(
+    (one) => isFreeFor(one, claim) && !isUnpopulated(one) && !awaitsDirectory(one),
+  );
   if (candidate) return [{ do: 'bind', volume: candidate }];
   if (wanted.phase === 'Lost' || spec.volumeName !== undefined) return [];
+  const isProvided = reserved.some((one) => one.spec.claimRef?.uid === metadata.uid);
+  const match = isProvided ? undefined : bestMatch(claim, available, provisioning);
+  if (match) return [{ do: 'bind', volume: match }];
   // The populate controller provisions the volumes that Gantry fills from a data source.
   if (dataSourceOf(claim) && isBuiltInProvisioner(provisioning.storageClass?.provisioner)) return [];
   return metadata.deletionTimestamp === undefined ? decideProvisioning(claim, provisioning) : [];
+}
+
+/**
+ * Returns the existing volume that suits the claim best. With WaitForFirstConsumer, that is known only once a
+ * scheduler has selected a node. A class of local volumes always provisions, as it does when a task is bound.
+ */
+function bestMatch(
+  claim: PersistentVolumeClaim,
+  available: readonly PersistentVolume[],
+  { storageClass, selectedNode }: ProvisioningFacts,
+): PersistentVolume | undefined {
+  if (storageClass?.provisioner === localProvisioner || claim.metadata.deletionTimestamp) return undefined;
+  const matches = matchingVolumes(claim, available);
+  if (storageClass?.volumeBindingMode !== 'WaitForFirstConsumer') return matches[0];
+  if (!selectedNode) return undefined;
+  const node = { ...selectedNode.metadata, volumeTypes: selectedNode.status.volumeTypes };
+  return matches.find((volume) => !unmetCondition(reachOf(volume), node));
 }
 
 /**

@@ -4,8 +4,11 @@
  * node first, and a released volume is not deleted for them. Each therefore has a controller of its own that
  * deletes the data and then the PersistentVolume.
  */
+
 import type { Node, PersistentVolumeClaim, StorageClass } from '../../api/kinds/resources.ts';
+import { directoryProvisioner } from '../../api/kinds/storage/directory-volume.ts';
 import type { ProvisioningAction } from './provisioning-actions.ts';
+import { provisionInDirectory } from './shared-directory/provision.ts';
 
 /**
  * Decides the next step for a claim without a volume. Usually that is to provision a volume whose claimRef names
@@ -17,4 +20,6 @@ export type Provisioner = (
   node: Node | undefined,
 ) => ProvisioningAction[];
 
-export const builtInProvisioners = new Map<string, Provisioner>([]);
+export const builtInProvisioners = new Map<string, Provisioner>([
+  [directoryProvisioner, provisionInDirectory],
+]);

@@ -30,10 +30,12 @@ export function decideProvisioning(
   { storageClass, selectedNode }: ProvisioningFacts,
 ): ProvisioningAction[] {
   const { provisioner = '', volumeBindingMode } = storageClass ?? {};
-  if (!storageClass || (provisioner !== localProvisioner && !isExternalProvisioner(provisioner)))
-    return [noProvisionerEvent(claim)];
   const selected = selectedNodeOf(claim);
   if (selected === undefined && volumeBindingMode === 'WaitForFirstConsumer') return [waitsForTask];
+  if (!storageClass || (provisioner !== localProvisioner && !isExternalProvisioner(provisioner)))
+    return selected === undefined
+      ? [noProvisionerEvent(claim)]
+      : deselect(`no available PersistentVolume that node ${selected} can mount matches the claim`);
   if (selected !== undefined && !selectedNode) return deselect(`node ${selected} does not exist`);
   const builtIn = builtInProvisioners.get(provisioner);
   if (builtIn) return builtIn(claim, storageClass, selectedNode);
@@ -81,6 +83,6 @@ const waitsForTask: ProvisioningAction = {
 
 function noProvisionerEvent({ spec }: PersistentVolumeClaim): ProvisioningAction {
   const named = JSON.stringify(spec.storageClassName ?? '');
-  const message = `storage class ${named} does not provision volumes, and no PersistentVolume names this claim in spec.claimRef; to bind an existing volume, set its spec.claimRef or the claim's spec.volumeName`;
+  const message = `storage class ${named} does not provision volumes, and no available PersistentVolume of that class matches the size, access modes and selector of this claim`;
   return { do: 'tell', type: 'Normal', reason: 'FailedBinding', message };
 }

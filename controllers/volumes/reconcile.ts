@@ -3,6 +3,7 @@
  * that are in use, start provisioning, and reclaim volumes whose claims were deleted. Every release or deletion is confirmed with
  * a live read, not just the cache.
  */
+
 import { systemNamespace } from '../../api/kinds/names.ts';
 import {
   Node,
@@ -13,6 +14,7 @@ import {
   Task,
   VolumeSnapshotContent,
 } from '../../api/kinds/resources.ts';
+import { isAvailable } from '../../api/kinds/storage/volume-matching.ts';
 import {
   claimProtection,
   dataTaskLabel,
@@ -43,6 +45,10 @@ const whenItStopsUsing: Predicate<Task> = (change) =>
   claimKeysOf(change.object).length > 0 &&
   (change.type !== 'updated' || isUsing(change.old) !== isUsing(change.object));
 
+/** A claim that has lost a volume to another claim must choose again, so the end of availability counts too. */
+const whenAvailable: Predicate<PersistentVolume> = (change) =>
+  isAvailable(change.object) || (change.type === 'updated' && isAvailable(change.old));
+
 const whenItComesOrGoes: Predicate<Node> = ({ type }) => type !== 'updated';
 
 export const claimController = controller(PersistentVolumeClaim)
@@ -50,13 +56,8 @@ export const claimController = controller(PersistentVolumeClaim)
   .watches(Node, (node, caches) => volumesOn(node, caches).flatMap(claimKeyOf), whenItComesOrGoes)
   .watches(Node, claimsThatSelect, ({ type }) => type === 'deleted')
   .watches(Task, claimKeysOf, whenItStopsUsing)
-  .watches(StorageClass, (_class, caches) =>
-    caches
-      .cache(PersistentVolumeClaim)
-      .list()
-      .filter(({ status }) => status.phase === 'Pending')
-      .map(keyOf),
-  )
+  .watches(StorageClass, pendingClaims)
+  .watches(PersistentVolume, pendingClaims, whenAvailable)
   .options({ name: 'claims' })
   .reconcile(reconcileClaim);
 
@@ -68,6 +69,13 @@ export const volumeController = controller(PersistentVolume)
   .watches(Task, volumesMountedBy)
   .options({ name: 'volumes' })
   .reconcile(reconcileVolume);
+
+function pendingClaims(_changed: unknown, { cache }: Caches): string[] {
+  return cache(PersistentVolumeClaim)
+    .list()
+    .filter(({ status }) => status.phase === 'Pending')
+    .map(keyOf);
+}
 
 function claimKeyOf({ spec: { claimRef } }: PersistentVolume): string[] {
   return claimRef ? [`${claimRef.namespace}/${claimRef.name}`] : [];
@@ -113,6 +121,7 @@ async function reconcileClaim(claim: PersistentVolumeClaim, context: Context): P
     volume,
     isNodeGone: volume !== undefined && isProvisioned(volume) && !(await hasNode(volume, context)),
     reserved: volumeName === undefined ? volumes.list().filter(isKept) : [],
+    available: volumeName === undefined ? volumes.list().filter(isAvailable) : [],
     isUsed: claim.metadata.deletionTimestamp !== undefined && (await isUsed(key, claim, context)),
     storageClass: cache(StorageClass).get(storageClassName),
     selectedNode: volumeName === undefined ? await nodeNamed(selectedNodeOf(claim), context) : undefined,

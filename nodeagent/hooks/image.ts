@@ -43,7 +43,7 @@ export function imageOwner(uid: string, container: string): string {
  * Returns the credentials from the task's image pull secrets. As in the kubelet, a missing or invalid Secret
  * causes a warning event and is skipped.
  */
-async function loginsOf({ record, volumes, onEvent }: Start): Promise<Credential[]> {
+export async function loginsOf({ record, volumes, onEvent }: Start): Promise<Credential[]> {
   const { imagePullSecrets = [] }: TaskSpec = record.task.spec;
   const found = await Promise.all(
     imagePullSecrets.map(async ({ name }): Promise<Credential[]> => {

@@ -20,6 +20,7 @@ import { fenceHook } from './fence.ts';
 import { fetchHook } from './fetch.ts';
 import type { Postponement, Start, StartHook } from './hook.ts';
 import { imageHook } from './image.ts';
+import { imageVolumesHook } from './image-volumes.ts';
 import { ipcHook } from './ipc.ts';
 import { limitsHook } from './limits.ts';
 import { logHook } from './logs.ts';
@@ -43,6 +44,7 @@ export const startHooks: readonly StartHook[] = [
   allowedSysctlsHook,
   portsHook,
   devicesHook,
+  imageVolumesHook,
   imageHook,
   processHook,
   networkHook,

@@ -49,9 +49,9 @@ function awaitMounters(
   { record, container, containerRecord: { life }, volumes, wake, nowMs }: Start,
   mounts: readonly VolumeMount[],
 ): Postponement | undefined {
-  const { spec } = record.task;
-  const needed = (spec.volumes ?? []).filter(
-    (volume) => needsMounter(spec, volume) && mounts.some(({ name }) => name === volume.name),
+  const { task } = record;
+  const needed = (task.spec.volumes ?? []).filter(
+    (volume) => needsMounter(task, volume) && mounts.some(({ name }) => name === volume.name),
   );
   if (volumes.mounts.mount(container.name, needed, wake)) return undefined;
   const retryAtMs = nowMs() + mountCheckMs;

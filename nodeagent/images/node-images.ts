@@ -98,11 +98,14 @@ export class NodeImages {
 function usesOf(record: TaskRecord): ImageUse[] {
   if (record.cleaned) return [];
   const { name, namespace } = record.task.metadata;
-  return record.containers.flatMap((container) => {
-    const running = container.life.state === 'running' ? container.life.imageID : undefined;
-    const references = [containerSpec(record, container).image, running];
-    return references.flatMap((reference) =>
-      reference === undefined ? [] : [{ user: `${namespace}/${name}`, reference }],
-    );
-  });
+  const ofContainers = record.containers.flatMap((container) => [
+    containerSpec(record, container).image,
+    container.life.state === 'running' ? container.life.imageID : undefined,
+  ]);
+  const ofVolumes = (record.task.spec.volumes ?? []).map(
+    (volume) => volume.image && (record.volumeImages?.[volume.name] ?? volume.image.reference),
+  );
+  return [...ofContainers, ...ofVolumes].flatMap((reference) =>
+    reference === undefined ? [] : [{ user: `${namespace}/${name}`, reference }],
+  );
 }

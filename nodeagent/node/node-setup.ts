@@ -3,6 +3,7 @@
  * container driver, cgroups, devices and networking. It also covers fencing, which kills the tasks with
  * runPolicy AtMostOnce if the node's lease expires.
  */
+
 import { mkdir } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { type ResourceList, resourceAmounts } from '../../api/meta/quantity.ts';
@@ -34,6 +35,7 @@ import { ClaimDirectories } from '../volumes/claim-directories.ts';
 import { NodeCsi } from '../volumes/csi/node-csi.ts';
 import { FetchCaches } from '../volumes/fetch-caches.ts';
 import { createKubeletDirectories } from '../volumes/host-root.ts';
+import { nfsMounter } from '../volumes/nfs-mounter.ts';
 import { pathMounter } from '../volumes/path-mounter.ts';
 import { TaskCertificates } from '../volumes/task-certificates.ts';
 import { volumeDirectoryIn } from '../volumes/task-directory.ts';
@@ -214,7 +216,7 @@ async function factsOf(setup: Omit<NodeSetup, 'facts'>, context: AgentContext): 
             rootDirectory,
             client,
             clock,
-            mounters: [pathMounter, ...(setup.csi ? [setup.csi.mounter] : [])],
+            mounters: [pathMounter, nfsMounter, ...(setup.csi ? [setup.csi.mounter] : [])],
           }),
           podLogs: new PodLogs({ hostRoot, logDirectory, staysOnLogDisk, logger }),
         }),

@@ -29,7 +29,9 @@ const conditions = [{ type: 'Ready', status: 'True' }];
 /** Returns the status patch that the agent of a ready node would send. */
 const readyStatus = (resources: ResourceList): Patch => ({
   type: 'merge',
-  body: { status: { capacity: resources, allocatable: resources, conditions } },
+  body: {
+    status: { capacity: resources, allocatable: resources, conditions, volumeTypes: ['image', 'nfs'] },
+  },
 });
 
 /** Builds the Node object, without a status, for the simulated node with this number. Numbers start at 1. */

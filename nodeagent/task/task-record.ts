@@ -174,6 +174,8 @@ export interface TaskRecord {
   lost?: SandboxLoss;
   /** The host ID range of the task's user namespace, shared by all its containers and volumes. */
   userRange?: UserRange;
+  /** The digest that each `image` volume has resolved to, by the volume's name. */
+  volumeImages?: Record<string, string>;
   /**
    * The time at which the agent began to stop the task, and the task's grace period. Unset until the task
    * must stop, for example because it was deleted.

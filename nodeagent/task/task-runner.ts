@@ -3,6 +3,7 @@
  *
  *   observe running containers → decideTask(record, now) → act → save record → notify the status reporter
  */
+
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Task } from '../../api/kinds/resources.ts';
@@ -14,6 +15,7 @@ import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
 import { removeTaskCgroup } from '../hooks/cgroup.ts';
 import { imageOwner } from '../hooks/image.ts';
+import { volumeImageOwner } from '../hooks/image-volumes.ts';
 import type { ImagePuller } from '../images/image-puller.ts';
 import type { NodeFacts } from '../node/node-facts.ts';
 import type { Runtime } from '../runtime/runtime.ts';
@@ -296,6 +298,7 @@ export class TaskRunner {
     const { node, images } = this.#context;
     const { uid, containers } = this.record;
     for (const { name } of containers) images.forget(imageOwner(uid, name));
+    for (const { name } of this.record.task.spec.volumes ?? []) images.forget(volumeImageOwner(uid, name));
     const group = removeTaskCgroup(node, this.record);
     // Continue the cleanup even if one of the task's processes cannot be killed. In that case, keep the task
     // registered for fencing, which kills tasks with runPolicy AtMostOnce when the node's lease expires.

@@ -120,8 +120,11 @@ function needsHostUsers(
 ): boolean {
   if (hostPID || hostIPC) return true;
   // An idmapped mount has no submounts, and /proc, /sys, /dev and network file systems cannot be idmapped.
-  const isNodeMount = ({ hostPath, persistentVolumeClaim: claim }: Volume): boolean =>
-    hostPath !== undefined || (claim !== undefined && Object.hasOwn(claimVolumes, claim.claimName));
+  const isNodeMount = ({ name, hostPath, nfs, ephemeral, persistentVolumeClaim }: Volume): boolean =>
+    (hostPath ?? nfs) !== undefined ||
+    Object.keys(claimVolumes).some((claim) =>
+      ephemeral ? claim.endsWith(`-${name}`) : claim === persistentVolumeClaim?.claimName,
+    );
   const usesNodeMounts = volumeMounts.some(
     ({ name, mountPropagation = 'None' }) =>
       mountPropagation !== 'None' || volumes.some((volume) => volume.name === name && isNodeMount(volume)),

@@ -3,7 +3,9 @@
  * until they have stopped. Otherwise a recreated database could start while the old instance is still writing
  * to the same files. Pure functions.
  */
+
 import { isSingleNode } from '../../api/kinds/storage/volume-access.ts';
+import { claimSourceOf } from '../../api/kinds/tasks/task-claims.ts';
 import { allContainersTerminated, type TaskRecord } from '../task/task-record.ts';
 
 export interface ClaimUser {
@@ -45,8 +47,8 @@ function exclusiveClaims(record: TaskRecord): [claim: string, volume: string][] 
 /** Returns the name and volume path of each claim that the task may write to. */
 export function writtenClaims({ task }: Pick<TaskRecord, 'task'>): [claim: string, path: string][] {
   const { volumes = [], claimPaths = {} } = task.spec;
-  return volumes.flatMap(({ persistentVolumeClaim }): [string, string][] => {
-    const { claimName = '', readOnly = false } = persistentVolumeClaim ?? {};
+  return volumes.flatMap((volume): [string, string][] => {
+    const { claimName = '', readOnly = false } = claimSourceOf(task, volume) ?? {};
     const path = claimPaths[claimName];
     return path === undefined || readOnly ? [] : [[claimName, path]];
   });

@@ -30,6 +30,8 @@ export interface Mounted {
   path: string;
   /** If set, `path` is a host path of this type, which the node must allow. */
   hostPathType?: HostPathType;
+  /** Whether the volume itself is read-only. */
+  readOnly?: boolean;
   /** Whether the agent gives the files to the task's fsGroup. */
   appliesFsGroup?: boolean;
 }

@@ -91,11 +91,20 @@ export async function unmountBelow(directory: string): Promise<void> {
 
 /** Unmounts whatever is mounted on a directory, without accessing that file system from this process. */
 export async function unmountAt(directory: string): Promise<void> {
-  const real = join(await realpath(dirname(directory)).catch(() => dirname(directory)), basename(directory));
-  for (let rounds = 0; (await mountPoints()).includes(real); rounds++) {
+  const real = await withRealParent(directory);
+  for (let rounds = 0; await isMountPoint(real); rounds++) {
     if (rounds === unmountRounds) throw new Error(`failed to unmount ${real}`);
     await detach(real);
   }
+}
+
+/** Like `isMounted`, but does not access the mounted file system, whose server may be unresponsive. */
+export async function isMountPoint(directory: string): Promise<boolean> {
+  return (await mountPoints()).includes(await withRealParent(directory));
+}
+
+async function withRealParent(path: string): Promise<string> {
+  return join(await realpath(dirname(path)).catch(() => dirname(path)), basename(path));
 }
 
 async function detach(path: string): Promise<void> {

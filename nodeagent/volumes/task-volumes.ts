@@ -12,8 +12,10 @@ import { chmod, chown, type FileHandle, mkdir, readlink } from 'node:fs/promises
 import { dirname, join } from 'node:path';
 import { rootCertificates } from '../../api/kinds/names.ts';
 import { parseConfigPins } from '../../api/kinds/tasks/config-pins.ts';
+import { claimSourceOf } from '../../api/kinds/tasks/task-claims.ts';
 import type { Volume, VolumeMount } from '../../api/kinds/tasks/task-volumes.ts';
 import { resourceAmounts } from '../../api/meta/quantity.ts';
+import { imageAt } from '../images/image-store.ts';
 import type { NodeFacts } from '../node/node-facts.ts';
 import { isAtOrBelow } from '../runtime/oci/node-files.ts';
 import type { BindMount, Propagation } from '../runtime/runtime.ts';
@@ -108,6 +110,7 @@ export class TaskVolumes {
       const readOnly =
         mount.readOnly ||
         isWrittenByAgent(volume) ||
+        volume.image !== undefined ||
         this.mounts.get(mount.name)?.readOnly ||
         ((volume.persistentVolumeClaim ?? volume.persistentVolume)?.readOnly ?? false);
       const propagation = await checkPropagation(mount, origin, warn);
@@ -144,6 +147,7 @@ export class TaskVolumes {
       const source = subPath ? bindOpened(handle, target) : this.#wholeHostPath(handle, target.propagation);
       return { ...(await source), volume: 'hostPath' };
     }
+    if (volume.image) return bindOpened(await this.#openImage(name, subPath), target);
     if (mounted?.hostPathType !== undefined)
       return bindOpened(await fromNode({ path: mounted.path, type: mounted.hostPathType }), target);
     if (mounted) {
@@ -168,6 +172,13 @@ export class TaskVolumes {
     return { ...(await source), volume: 'directory' };
   }
 
+  async #openImage(volume: string, subPath = ''): Promise<FileHandle> {
+    const digest = this.#record.volumeImages?.[volume];
+    const image = digest === undefined ? undefined : await imageAt(this.#node.imageDirectory, digest);
+    if (!image) throw new Error(`volume ${volume}: its image is no longer on the node`);
+    return openBelow(image.rootfs, subPath);
+  }
+
   /** Returns the real path of an open hostPath, and closes the handle. */
   async #wholeHostPath(handle: FileHandle, propagation: Propagation | undefined): Promise<MountSource> {
     const source = await readlink(handlePath(handle)).finally(() => handle.close());
@@ -183,8 +194,10 @@ export class TaskVolumes {
   }
 
   /** Returns the path on the node of a persistent volume, or undefined for a volume that the task owns. */
-  async #persistentPath({ persistentVolumeClaim, persistentVolume }: Volume): Promise<string | undefined> {
-    if (persistentVolumeClaim) return this.#claimPath(persistentVolumeClaim.claimName);
+  async #persistentPath(volume: Volume): Promise<string | undefined> {
+    const claim = claimSourceOf(this.#record.task, volume);
+    if (claim) return this.#claimPath(claim.claimName);
+    const { persistentVolume } = volume;
     if (!persistentVolume) return undefined;
     if (!this.#node.claims) throw new Error('this node does not support persistent volumes');
     return this.#node.claims.pathOf(persistentVolume.name);

@@ -6,10 +6,12 @@
  *
  * Invariant: a use is on disk for as long as anything may be mounted for it.
  */
+
 import { PersistentVolume } from '../../api/kinds/resources.ts';
 import { accessModeOf, volumeTypeOf } from '../../api/kinds/storage/volume-access.ts';
 import { nodeThatMounts } from '../../api/kinds/storage/volume-names.ts';
 import type { Task } from '../../api/kinds/tasks/task.ts';
+import { claimSourceOf } from '../../api/kinds/tasks/task-claims.ts';
 import type { Volume } from '../../api/kinds/tasks/task-volumes.ts';
 import type { Client } from '../../client/client.ts';
 import type { Clock } from '../../lib/clock.ts';
@@ -43,12 +45,11 @@ export interface MountedVolume extends Mounted {
 const responseSeconds = 30;
 
 /** Reports whether a task's volume may need a mounter. */
-export function needsMounter(
-  { claimVolumes = {} }: Pick<Task['spec'], 'claimVolumes'>,
-  volume: Volume,
-): boolean {
-  const claim = volume.persistentVolumeClaim?.claimName;
-  return claim === undefined ? volume.persistentVolume !== undefined : Object.hasOwn(claimVolumes, claim);
+export function needsMounter(task: Task, volume: Volume): boolean {
+  const claim = claimSourceOf(task, volume);
+  return claim
+    ? Object.hasOwn(task.spec.claimVolumes ?? {}, claim.claimName)
+    : !!(volume.persistentVolume ?? volume.nfs);
 }
 
 export class VolumeMounts {
@@ -109,7 +110,7 @@ export class VolumeMounts {
       await this.#groupSlots.run(() => applyFsGroup(mounted.path, fsGroup, fsGroupChangePolicy));
       this.#grouped.add(use);
     }
-    return { ...mounted, readOnly: use.readOnly };
+    return { ...mounted, readOnly: use.readOnly || mounted.readOnly === true };
   }
 
   /** Unmounts the volumes of a task whose containers are gone. A volume stays mounted for its other users. */
@@ -134,18 +135,20 @@ export class VolumeMounts {
     this.#uses.delete(use);
   }
 
-  async #newUse({ metadata, spec }: Task, source: Volume): Promise<VolumeUse | undefined> {
+  async #newUse(task: Task, source: Volume): Promise<VolumeUse | undefined> {
     const { client, clock, rootDirectory } = this.#options;
-    const { persistentVolumeClaim: claim, persistentVolume: direct } = source;
+    const { metadata, spec } = task;
+    const [claim, direct] = [claimSourceOf(task, source), source.persistentVolume];
     const bound = claim && spec.claimVolumes?.[claim.claimName];
     const name = bound?.volumeName ?? direct?.name ?? '';
-    const volume = await withApiTimeout(clock, client.get(PersistentVolume, { name }));
+    const volume =
+      inlineVolume(task, source) ?? (await withApiTimeout(clock, client.get(PersistentVolume, { name })));
     if (nodeThatMounts(volume) !== undefined) return undefined;
     const accessMode = bound?.accessMode ?? accessModeOf(volume);
     // A task can list a claim twice. Both of its volumes then share one mount, which must suit either.
     const aliases = claim
       ? (spec.volumes ?? [])
-          .map((each) => each.persistentVolumeClaim)
+          .map((each) => claimSourceOf(task, each))
           .filter((each) => each?.claimName === claim.claimName)
       : [direct];
     const { uid = '', namespace = '' } = metadata;
@@ -162,7 +165,7 @@ export class VolumeMounts {
       volume,
       accessMode,
       readOnly: aliases.every((each) => each?.readOnly) || bound?.accessMode === 'ReadOnlyMany',
-      mountPoint: mountPointOf(rootDirectory, name),
+      mountPoint: mountPointOf(rootDirectory, volume.metadata.name),
     };
   }
 
@@ -199,6 +202,24 @@ export class VolumeMounts {
     this.#queues.set(mountPoint, settled);
     return result;
   }
+}
+
+/** Describes a task's own `nfs` volume as a PersistentVolume, with a name that no stored one can have. */
+function inlineVolume({ metadata }: Task, { name, nfs }: Volume): PersistentVolume | undefined {
+  if (!nfs) return undefined;
+  return {
+    apiVersion: PersistentVolume.apiVersion,
+    kind: PersistentVolume.kind,
+    metadata: { name: `${metadata.uid}_${name}` },
+    spec: {
+      nfs,
+      accessModes: ['ReadWriteMany'],
+      capacity: {},
+      persistentVolumeReclaimPolicy: 'Retain',
+      volumeMode: 'Filesystem',
+    },
+    status: { phase: 'Bound' },
+  };
 }
 
 /**

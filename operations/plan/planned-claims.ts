@@ -1,7 +1,9 @@
 /** Predicts the PersistentVolumeClaims that jobs would create for their planned tasks. */
+
 import { claimNameOf } from '../../api/kinds/jobs/claim-names.ts';
 import { type Job, PersistentVolumeClaim, type Task } from '../../api/kinds/resources.ts';
-import { keyOf } from '../../api/meta/object-meta.ts';
+import { claimSourceOf } from '../../api/kinds/tasks/task-claims.ts';
+import { keyOf, ownerReference } from '../../api/meta/object-meta.ts';
 import type { DryRuns } from './dry-runs.ts';
 
 /**
@@ -33,5 +35,25 @@ export async function plannedClaims(
       }
     }
   }
+  return [...planned, ...(await ephemeralClaims(dryRuns, tasks))];
+}
+
+/** Returns the claims of the tasks' ephemeral volumes, with one dry run for each distinct template. */
+async function ephemeralClaims(dryRuns: DryRuns, tasks: readonly Task[]): Promise<PersistentVolumeClaim[]> {
+  const models = new Map<string, PersistentVolumeClaim>();
+  const planned: PersistentVolumeClaim[] = [];
+  for (const task of tasks)
+    for (const volume of task.spec.volumes ?? []) {
+      const spec = volume.ephemeral?.volumeClaimTemplate.spec;
+      if (!spec) continue;
+      const { namespace = '' } = task.metadata;
+      const key = JSON.stringify([namespace, spec]);
+      const draft = { metadata: { namespace, generateName: 'plan-' }, spec };
+      const model = models.get(key) ?? (await dryRuns.create(PersistentVolumeClaim, draft));
+      models.set(key, model);
+      const name = claimSourceOf(task, volume)!.claimName;
+      const uid = `plan/${namespace}/${name}`;
+      planned.push({ ...model, metadata: { namespace, name, uid, ownerReferences: [ownerReference(task)] } });
+    }
   return planned;
 }

@@ -3,8 +3,10 @@
  * in the claim's namespace that mounts the claim, and deletes that task afterwards. The task runs as root where
  * the namespace allows it, and otherwise as the owner of the files.
  */
+
 import { posix } from 'node:path';
 import { PersistentVolumeClaim, Task } from '../../api/kinds/resources.ts';
+import { claimSourceOf } from '../../api/kinds/tasks/task-claims.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { claimKeysOf } from '../../api/kinds/tasks/task-references.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
@@ -138,9 +140,7 @@ function ownerOf({ spec }: Task): Owner | undefined {
 
 /** Only one task may mount a ReadWriteOncePod claim, so the copy goes through that task's container. */
 function wholeMountOf({ metadata, spec }: Task, claim: string): { container: string; mountPath: string } {
-  const volume = spec.volumes?.find(
-    ({ persistentVolumeClaim }) => persistentVolumeClaim?.claimName === claim,
-  );
+  const volume = spec.volumes?.find((each) => claimSourceOf({ metadata }, each)?.claimName === claim);
   for (const { name: container, volumeMounts = [] } of spec.containers)
     for (const { name, mountPath, subPath, subPathExpr } of volumeMounts)
       if (name === volume?.name && !subPath && !subPathExpr) return { container, mountPath };

@@ -22,6 +22,7 @@ export interface TestNodeOptions {
   /** The names of the node's GPUs. */
   devices?: string[];
   provisionsVolumes?: boolean;
+  volumeTypes?: string[];
   created?: string;
 }
 
@@ -47,6 +48,7 @@ export function nodeOf(name: string, words: TestNodeOptions = {}): Node {
     ready = true,
     devices,
     provisionsVolumes,
+    volumeTypes,
     created,
     images = {},
   } = words;
@@ -66,6 +68,7 @@ export function nodeOf(name: string, words: TestNodeOptions = {}): Node {
       images: Object.entries(images).map(([image, sizeBytes]) => ({ names: [image], sizeBytes })),
       ...(devices ? { devices: devices.map((one) => ({ name: one })) } : {}),
       ...(provisionsVolumes ? { volumeDirectory: '/volumes' } : {}),
+      ...(volumeTypes ? { volumeTypes } : {}),
     },
   };
 }

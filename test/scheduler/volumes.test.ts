@@ -148,7 +148,10 @@ describe('a task with claims', () => {
 
   it.each([
     ['not found', undefined],
-    ['is unbound and has no StorageClass that provisions local volumes', { storageClassName: 'fast' }],
+    [
+      'is unbound: no PersistentVolume matches it, and no StorageClass provisions one',
+      { storageClassName: 'fast' },
+    ],
     [
       'requests ReadWriteMany or ReadOnlyMany, which local volumes do not support',
       { accessModes: ['ReadWriteMany' as const] },

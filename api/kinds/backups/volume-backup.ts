@@ -20,7 +20,7 @@ import {
   time,
   withDefault,
 } from '../shapes.ts';
-import { accessModesShape } from '../storage/persistent-volume-claim.ts';
+import { accessModesShape } from '../tasks/claim-spec.ts';
 import {
   backupSettings,
   conditionColumn,

@@ -8,8 +8,9 @@ import type { Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
 import { dnsLabelError } from '../../meta/names.ts';
 import { closedObject, count, list, oneOf, optional, stringMap, text, withDefault } from '../shapes.ts';
-import { autoGrowCauses, claimSpecCauses, claimSpecShape } from '../storage/persistent-volume-claim.ts';
+import { autoGrowCauses } from '../storage/persistent-volume-claim.ts';
 import { withoutSizes } from '../storage/volume-size.ts';
+import { claimSpecCauses, claimSpecShape } from '../tasks/claim-spec.ts';
 import { orphanedWorkloads } from './orphaned-pods.ts';
 
 const retention = (when: string) =>

@@ -31,7 +31,7 @@ export const taskOnlyFields = [
 ] as const;
 
 /** The Pod volume types that Gantry's nodes do not support. */
-export const unsupportedPodVolumeTypes = [...unsupportedVolumeTypes, 'ephemeral', 'gitRepo', 'image'];
+export const unsupportedPodVolumeTypes = [...unsupportedVolumeTypes, 'gitRepo'];
 
 /** Converts a Task spec to a Pod spec. `podOnlyFields` is a result of `podOnlyFieldsOf`. */
 export function asPodSpec(spec: Json, podOnlyFields?: string): Json {
@@ -52,8 +52,8 @@ export function withoutTaskOnlyFields(spec: Json): Json {
   );
 }
 
-/** Returns the part of a Pod spec that a Task spec can represent. */
-export function asTaskSpec(spec: Json): Json {
+/** Returns the part of a Pod spec that a Task spec can represent. `before` is the spec of the stored task, if any. */
+export function asTaskSpec(spec: Json, before?: Json): Json {
   const {
     securityContext,
     dnsPolicy,
@@ -66,7 +66,7 @@ export function asTaskSpec(spec: Json): Json {
   const hasSecurityContext = Object.keys((securityContext ?? {}) as Json).length > 0;
   return {
     ...rest,
-    ...(volumes ? { volumes: (volumes as Json[]).map(asTaskVolume) } : {}),
+    ...(volumes ? { volumes: (volumes as Json[]).map((volume) => asTaskVolume(volume, before)) } : {}),
     ...(hasSecurityContext ? { securityContext } : {}),
     ...(dnsPolicy === undefined || dnsPolicy === 'ClusterFirst' ? {} : { dnsPolicy }),
   };
@@ -74,12 +74,15 @@ export function asTaskSpec(spec: Json): Json {
 
 /**
  * Replaces the source of a volume whose type Gantry does not support with the type's name, in the field
- * `foreign`. A volume without this marker would be treated as an emptyDir.
+ * `foreign`. A volume without this marker would be treated as an emptyDir. A stored task keeps
+ * its marker even if the type is supported by now, because its volumes cannot change.
  */
-function asTaskVolume(volume: Json): Json {
-  const foreign = unsupportedPodVolumeTypes.find((type) => volume[type] !== undefined);
+function asTaskVolume(volume: Json, before: Json | undefined): Json {
+  const stored = (before?.['volumes'] as Json[] | undefined)?.find(({ name }) => name === volume['name']);
+  const types = [...unsupportedPodVolumeTypes, ...(stored?.['foreign'] ? [String(stored['foreign'])] : [])];
+  const foreign = types.find((type) => volume[type] !== undefined);
   if (foreign === undefined) return volume;
-  const kept = Object.entries(volume).filter(([field]) => !unsupportedPodVolumeTypes.includes(field));
+  const kept = Object.entries(volume).filter(([field]) => !types.includes(field));
   return { ...Object.fromEntries(kept), foreign };
 }
 

@@ -44,7 +44,7 @@ export const podView: View = {
       return value === undefined ? [] : [[field, value]];
     });
     const taskSpec = {
-      ...asTaskSpec(withoutIgnoredFields(spec, before)),
+      ...asTaskSpec(withoutIgnoredFields(spec, before), before?.spec),
       ...Object.fromEntries(kept),
     } as Json;
     return {

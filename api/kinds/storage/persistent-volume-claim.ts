@@ -3,18 +3,16 @@
  *
  *   Pending ──▶ Bound ──▶ Lost (its volume no longer exists)
  */
+
 import { isDeepStrictEqual } from 'node:util';
 import type { Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
 import { keepFinalizer } from '../../meta/object-meta.ts';
-import { parseQuantity } from '../../meta/quantity.ts';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
 import {
   closedObject,
   conditionsShape,
-  labelSelectorShape,
-  list,
   objectShape,
   oneOf,
   opaqueObject,
@@ -22,9 +20,9 @@ import {
   quantities,
   stringMap,
   text,
-  unsetDiffersFromEmpty,
   withDefault,
 } from '../shapes.ts';
+import { type AccessMode, accessModesShape, claimSpecCauses, claimSpecShape } from '../tasks/claim-spec.ts';
 import { holderOf } from './claim-hold.ts';
 import { dataSourceCauses } from './data-source.ts';
 import { claimProtection } from './volume-names.ts';
@@ -35,64 +33,6 @@ import {
   usageText,
   withoutSize,
 } from './volume-size.ts';
-
-const modes = ['ReadWriteOnce', 'ReadOnlyMany', 'ReadWriteMany', 'ReadWriteOncePod'] as const;
-
-export const accessModesShape = list(
-  oneOf(
-    modes,
-    'An access mode. With ReadWriteOnce, only tasks on one node can mount the volume. With ReadWriteOncePod, only one task can mount it.',
-  ),
-  'The ways in which the volume can be mounted.',
-  { minItems: 1 },
-);
-export const volumeModeShape = withDefault(
-  oneOf(
-    ['Filesystem', 'Block'],
-    'Only Filesystem is supported. A claim for a Block volume is not provisioned.',
-  ),
-  'Filesystem',
-);
-
-/** The schema of a PersistentVolumeClaim's spec. */
-export const claimSpecShape = closedObject(
-  {
-    accessModes: accessModesShape,
-    resources: closedObject(
-      {
-        requests: quantities(
-          'The minimum size of the volume, under the key storage. Raise it on a bound claim to expand the volume.',
-        ),
-        limits: optional(quantities('The maximum size of the volume. Stored but not used by Gantry.')),
-      },
-      { description: 'The volume size that the claim requests.' },
-    ),
-    selector: optional(labelSelectorShape),
-    storageClassName: optional(
-      unsetDiffersFromEmpty(
-        text('The StorageClass of the volume. Defaults to the class that is marked as the default.'),
-      ),
-    ),
-    volumeMode: volumeModeShape,
-    volumeName: optional(text('The PersistentVolume that the claim is bound to.')),
-    dataSource: optional(
-      opaqueObject(
-        'The object in this namespace whose data fills the new volume, as apiGroup, kind and name: a PersistentVolumeClaim, a VolumeSnapshot or a VolumeBackup. The claim is Pending until the copy is complete.',
-      ),
-    ),
-    dataSourceRef: optional(
-      opaqueObject(
-        'A reference to an object to populate the volume from, as a more general form of dataSource.',
-      ),
-    ),
-    volumeAttributesClassName: optional(
-      text(
-        'The VolumeAttributesClass requested for the volume. Gantry stores this field for external provisioners and does not use it.',
-      ),
-    ),
-  },
-  { description: 'The storage that the claim requests.' },
-);
 
 export const claimStatusShape = withDefault(
   closedObject({
@@ -129,7 +69,7 @@ const claimShape = objectShape(
 );
 
 export type PersistentVolumeClaim = Static<typeof claimShape>;
-export type AccessMode = (typeof modes)[number];
+export type { AccessMode };
 
 export const persistentVolumeClaimKind = defineKind<PersistentVolumeClaim>({
   ...names.PersistentVolumeClaim,
@@ -207,16 +147,6 @@ export const persistentVolumeClaimKind = defineKind<PersistentVolumeClaim>({
 export function shortModes(all: readonly AccessMode[] = []): string {
   const short = { ReadWriteOnce: 'RWO', ReadOnlyMany: 'ROX', ReadWriteMany: 'RWX', ReadWriteOncePod: 'RWOP' };
   return all.map((mode) => short[mode]).join(',');
-}
-
-/** Validates a claim's spec. `path` is the spec's field path in its object. */
-export function claimSpecCauses(spec: PersistentVolumeClaim['spec'], path: string): Cause[] {
-  return storageCauses(spec.resources.requests['storage'], `${path}.resources.requests.storage`);
-}
-
-export function storageCauses(storage: string | undefined, field: string): Cause[] {
-  if (storage === undefined) return [{ field, message: 'Required value', reason: 'FieldValueRequired' }];
-  return parseQuantity(storage).nano > 0n ? [] : [{ field, message: 'must be greater than 0' }];
 }
 
 /** Validates the annotation for automatic growth. `path` is the field path of the metadata. */

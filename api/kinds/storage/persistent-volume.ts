@@ -3,6 +3,7 @@
  *
  *   Available ──▶ Bound ──▶ Released (claim deleted) ──▶ deleted, or retained (reclaim policy Retain)
  */
+
 import { isDeepStrictEqual } from 'node:util';
 import type { Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
@@ -24,11 +25,13 @@ import {
   time,
   withDefault,
 } from '../shapes.ts';
+import { accessModesShape, storageCauses, volumeModeShape } from '../tasks/claim-spec.ts';
+import { nfsCauses, nfsOptionCauses } from '../tasks/nfs-source.ts';
 import { nodeSelectorTermsShape } from '../tasks/task-affinity.ts';
 import { hostPathTypes } from '../tasks/task-volumes.ts';
 import { unsupportedVolumeTypes } from '../tasks/unsupported-volumes.ts';
 import { csiSourceCauses } from './csi-validation.ts';
-import { accessModesShape, shortModes, storageCauses, volumeModeShape } from './persistent-volume-claim.ts';
+import { shortModes } from './persistent-volume-claim.ts';
 import { nodeOfVolume, pathOfVolume, volumeProtection } from './volume-names.ts';
 
 export const reclaimPolicyShape = oneOf(
@@ -68,8 +71,13 @@ const volumeShape = objectShape(
           'A path on the node, with the fields path and type of a hostPath volume. Tasks can mount it on the nodes that nodeAffinity selects, if those nodes allow the path.',
         ),
       ),
+      nfs: optional(
+        opaqueObject('An NFS export, with the fields server, path and readOnly of an nfs volume.'),
+      ),
       ...foreignSources,
-      mountOptions: optional(list(text('A mount option.'), 'Mount options. Stored but not used by Gantry.')),
+      mountOptions: optional(
+        list(text('A mount option.'), 'The options with which nodes mount an nfs or csi volume.'),
+      ),
       volumeAttributesClassName: optional(
         text(
           'The VolumeAttributesClass of the volume. Gantry stores this field for external provisioners and does not use it.',
@@ -170,12 +178,16 @@ export const persistentVolumeKind = defineKind<PersistentVolume>({
     validate: (volume, old) => [
       ...validateVolume(volume),
       ...csiSourceCauses(volume, old),
+      ...nfsVolumeCauses(volume, old),
       ...(old ? fixedCauses(volume, old) : hostPathCauses(volume)),
     ],
     warnings: (volume) => [
       ...unsupportedVolumeTypes
-        .filter((source) => source in volume.spec && source !== 'csi' && source !== 'nfs')
+        .filter((source) => source in volume.spec && source !== 'csi')
         .map((source) => `spec.${source}: tasks cannot mount this volume, because its type is not supported`),
+      ...(volume.spec.mountOptions?.length && pathOfVolume(volume) !== undefined
+        ? ['spec.mountOptions: has no effect on a local or hostPath volume']
+        : []),
       ...(volume.spec.persistentVolumeReclaimPolicy === 'Recycle'
         ? ['spec.persistentVolumeReclaimPolicy: Recycle is not supported and is treated as Retain']
         : []),
@@ -192,7 +204,9 @@ function validateVolume(volume: PersistentVolume): Cause[] {
   const causes = storageCauses(spec.capacity['storage'], 'spec.capacity.storage');
   if (spec.local && spec.volumeMode === 'Block')
     causes.push(forbidden('spec.volumeMode', 'local volumes do not support Block mode'));
-  const sources = ['local', 'hostPath', ...Object.keys(foreignSources)].filter((source) => source in spec);
+  const sources = ['local', 'hostPath', 'nfs', ...Object.keys(foreignSources)].filter(
+    (source) => source in spec,
+  );
   if (sources.length !== 1)
     causes.push({
       field: 'spec',
@@ -225,6 +239,20 @@ function hostPathCauses(volume: PersistentVolume): Cause[] {
   if (volumeMode === 'Block')
     causes.push(forbidden('spec.volumeMode', 'hostPath volumes do not support Block mode'));
   return causes;
+}
+
+/** Checks only what has changed, so that an invalid volume from an earlier release can still be deleted. */
+function nfsVolumeCauses({ spec }: PersistentVolume, old: PersistentVolume | undefined): Cause[] {
+  const { nfs, mountOptions = [], volumeMode } = spec;
+  if (!nfs || (old && isDeepStrictEqual([nfs, mountOptions], [old.spec.nfs, old.spec.mountOptions ?? []])))
+    return [];
+  return [
+    ...nfsCauses(nfs, 'spec.nfs'),
+    ...nfsOptionCauses(mountOptions, 'spec.mountOptions'),
+    ...(volumeMode === 'Block'
+      ? [forbidden('spec.volumeMode', 'nfs volumes do not support Block mode')]
+      : []),
+  ];
 }
 
 function fixedCauses({ spec }: PersistentVolume, old: PersistentVolume): Cause[] {

@@ -1,4 +1,5 @@
 /** StorageClass (storage.k8s.io/v1): how and when volumes are provisioned for claims. */
+
 import { isDeepStrictEqual } from 'node:util';
 import type { Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
@@ -16,6 +17,7 @@ import {
   text,
   withDefault,
 } from '../shapes.ts';
+import { directoryClassCauses, directoryProvisioner } from './directory-volume.ts';
 import { reclaimPolicyShape } from './persistent-volume.ts';
 import { defaultClassAnnotation, localProvisioner } from './volume-names.ts';
 import { sizeLimitParameter, sizeLimits } from './volume-size.ts';
@@ -24,7 +26,7 @@ const storageClassShape = objectShape(
   names.StorageClass,
   {
     provisioner: text(
-      `The volume provisioner. ${localProvisioner} creates a directory on the node of the first task that uses the claim. Any other name needs an external provisioner that runs in the cluster.`,
+      `The volume provisioner. ${localProvisioner} creates a directory on the node of the first task that uses the claim. ${directoryProvisioner} creates a subdirectory in a directory that all nodes have mounted. kubernetes.io/no-provisioner binds only existing volumes. Other names need an external provisioner that runs in the cluster.`,
       { minLength: 1 },
     ),
     parameters: optional(
@@ -97,6 +99,7 @@ export const storageClassKind = defineKind<StorageClass>({
   strategy: {
     validate: (storageClass, old) => [
       ...bindingCauses(storageClass),
+      ...directoryClassCauses(storageClass),
       ...(old ? [] : parameterCauses(storageClass)),
       ...fixedCauses(storageClass, old),
     ],

@@ -5,9 +5,11 @@
  * A volume that is a path on exactly one node needs nothing else. Every other volume has a volume type, and a
  * node can mount it only if the node lists that type in `status.volumeTypes`.
  */
+
 import type { Labels } from '../../meta/label-selector.ts';
 import { matchesNodeTerms } from '../nodes/node-match.ts';
 import type { NodeSelectorTerm } from '../tasks/task-affinity.ts';
+import type { Volume } from '../tasks/task-volumes.ts';
 import { unsupportedVolumeTypes } from '../tasks/unsupported-volumes.ts';
 import type { PersistentVolume } from './persistent-volume.ts';
 import type { AccessMode, PersistentVolumeClaim } from './persistent-volume-claim.ts';
@@ -30,12 +32,47 @@ export interface MountingNode {
 /** Stands for all volume types, on a node that the cluster autoscaler has not created yet. */
 export const anyVolumeType = '*';
 
-const sources = ['local', 'hostPath', ...unsupportedVolumeTypes];
+const sources = ['local', 'hostPath', 'nfs', ...unsupportedVolumeTypes];
 
 /** Returns the name of the volume's source field, such as `nfs`. For a CSI volume, returns `csi/<driver>`. */
 export function volumeTypeOf({ spec }: Pick<PersistentVolume, 'spec'>): string {
   if (spec.csi) return `csi/${(spec.csi as { driver?: unknown }).driver}`;
   return sources.find((source) => source in spec) ?? '';
+}
+
+/** The types of a task's own volumes that a node must list. An earlier agent would mount an empty directory. */
+export const inlineVolumeTypes = ['ephemeral', 'image', 'nfs'] as const;
+
+export function inlineVolumeTypesOf({ volumes = [] }: { volumes?: readonly Volume[] }): string[] {
+  return inlineVolumeTypes.filter((type) => volumes.some((volume) => volume[type]));
+}
+
+/** Returns the first of the types that the node cannot mount. */
+export function missingVolumeType(
+  types: readonly string[],
+  node: Pick<MountingNode, 'volumeTypes'>,
+): string | undefined {
+  const { volumeTypes = [] } = node;
+  return volumeTypes.includes(anyVolumeType) ? undefined : types.find((type) => !volumeTypes.includes(type));
+}
+
+/** Converts the `allowedTopologies` of a StorageClass. Returns undefined if the class allows every node. */
+export function topologyTermsOf({
+  allowedTopologies = [],
+}: {
+  allowedTopologies?: object[];
+}): NodeSelectorTerm[] | undefined {
+  if (allowedTopologies.length === 0) return undefined;
+  return allowedTopologies.map((term) => {
+    // The API server stores the terms without checking their shape. A malformed one matches no node.
+    const { matchLabelExpressions: all } = term as { matchLabelExpressions?: unknown };
+    const matchExpressions = (Array.isArray(all) ? all : []).map((one) => ({
+      key: String(one?.key),
+      operator: 'In' as const,
+      values: Array.isArray(one?.values) ? one.values : [],
+    }));
+    return { matchExpressions };
+  });
 }
 
 export function reachOf(volume: PersistentVolume): VolumeReach {
@@ -48,13 +85,13 @@ export function reachOf(volume: PersistentVolume): VolumeReach {
 /** Returns the first condition that the node does not meet, or undefined if it can mount the volume. */
 export function unmetCondition(
   { node, affinity, volumeType }: VolumeReach,
-  { name, labels, volumeTypes = [] }: MountingNode,
+  { name, labels, volumeTypes }: MountingNode,
 ): keyof VolumeReach | undefined {
   if (node !== undefined && node !== name) return 'node';
   if (affinity && !matchesNodeTerms(affinity, name, labels)) return 'affinity';
-  const hasType =
-    volumeType === undefined || volumeTypes.includes(volumeType) || volumeTypes.includes(anyVolumeType);
-  return hasType ? undefined : 'volumeType';
+  return volumeType !== undefined && missingVolumeType([volumeType], { volumeTypes })
+    ? 'volumeType'
+    : undefined;
 }
 
 /**

@@ -3,6 +3,7 @@
  * agent uses the list to read the task's ConfigMaps and Secrets. The API server uses it to deny the node
  * access to all other ConfigMaps and Secrets.
  */
+import { claimSourceOf } from './task-claims.ts';
 import type { Task } from './task-schema.ts';
 import type { TemplateSpec } from './task-spec.ts';
 
@@ -47,7 +48,7 @@ export function taskReferences({
 /** Returns `namespace/name` of each PersistentVolumeClaim that the task mounts. */
 export function claimKeysOf({ metadata, spec }: Pick<Task, 'metadata' | 'spec'>): string[] {
   const claims = (spec.volumes ?? []).flatMap(
-    ({ persistentVolumeClaim }) => persistentVolumeClaim?.claimName ?? [],
+    (volume) => claimSourceOf({ metadata }, volume)?.claimName ?? [],
   );
   return [...new Set(claims)].map((name) => `${metadata.namespace}/${name}`);
 }

@@ -1,4 +1,5 @@
 /** Schemas and validation for a task's volumes, volume mounts and environment variables. */
+
 import type { Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
 import {
@@ -10,7 +11,21 @@ import {
 } from '../../meta/names.ts';
 import { parseQuantity } from '../../meta/quantity.ts';
 import { forbidden, requiredValue } from '../causes.ts';
-import { closedObject, count, flag, list, oneOf, optional, quantity, text, withDefault } from '../shapes.ts';
+import {
+  closedObject,
+  count,
+  flag,
+  list,
+  objectMetaShape,
+  oneOf,
+  optional,
+  quantity,
+  text,
+  withDefault,
+} from '../shapes.ts';
+import { claimSpecCauses, claimSpecShape } from './claim-spec.ts';
+import { parseReference } from './image-reference.ts';
+import { nfsCauses } from './nfs-source.ts';
 import { certificateFiles, credentialFields } from './projected-credentials.ts';
 import {
   type DownwardItem,
@@ -171,9 +186,50 @@ export const volumeShape = closedObject({
       },
     ),
   ),
+  ephemeral: optional(
+    closedObject(
+      {
+        volumeClaimTemplate: closedObject(
+          { metadata: optional(objectMetaShape), spec: claimSpecShape },
+          { description: 'The labels, annotations and spec of the claim, which is named <task>-<volume>.' },
+        ),
+      },
+      {
+        description:
+          'A volume from a PersistentVolumeClaim that is created for the task and deleted with it.',
+      },
+    ),
+  ),
+  nfs: optional(
+    closedObject(
+      {
+        server: text('The host name or IP address of the NFS server. The node resolves the name.'),
+        path: text('The path that the server exports.'),
+        readOnly: optional(flag('If true, the volume is read-only in all containers.')),
+      },
+      {
+        description:
+          'An NFS export that the node mounts. The namespace must have the Pod Security level privileged.',
+      },
+    ),
+  ),
+  image: optional(
+    closedObject(
+      {
+        reference: text("The image. It is pulled with the task's imagePullSecrets."),
+        pullPolicy: optional(
+          oneOf(
+            ['Always', 'IfNotPresent', 'Never'],
+            "When to pull the image, as with a container's imagePullPolicy.",
+          ),
+        ),
+      },
+      { description: 'A read-only volume with the files of a container image.' },
+    ),
+  ),
   foreign: optional(
     text(
-      "Set by Gantry when a Pod's volume has a Kubernetes volume type that Gantry does not support. Holds the name of that type, such as nfs. Containers that mount the volume do not start.",
+      "Set by Gantry when a Pod's volume has a Kubernetes volume type that Gantry does not support. Holds the name of that type, such as iscsi. Containers that mount the volume do not start.",
     ),
   ),
   projected: optional(
@@ -290,6 +346,11 @@ function validateSource({ name: _name, ...sources }: Volume, path: string): Caus
     return objectNameCauses(persistentVolumeClaim.claimName, `${path}.persistentVolumeClaim.claimName`);
   if (sources.persistentVolume)
     return objectNameCauses(sources.persistentVolume.name, `${path}.persistentVolume.name`);
+  if (sources.nfs) return nfsCauses(sources.nfs, `${path}.nfs`);
+  if (sources.ephemeral)
+    return claimTemplateCauses(sources.ephemeral, `${path}.ephemeral.volumeClaimTemplate`);
+  if (sources.image && parseReference(sources.image.reference) === undefined)
+    return [{ field: `${path}.image.reference`, message: 'must be a valid image reference' }];
   if (downwardAPI) return validateDownward(downwardAPI.items ?? [], `${path}.downwardAPI.items`);
   if (projected)
     return projected.sources.flatMap((source, index) =>
@@ -306,6 +367,23 @@ function validateSource({ name: _name, ...sources }: Volume, path: string): Caus
       { field: `${path}.hostPath.path`, message: "must be an absolute path and must not contain '..'" },
     ];
   return [];
+}
+
+function claimTemplateCauses(
+  { volumeClaimTemplate }: NonNullable<Volume['ephemeral']>,
+  path: string,
+): Cause[] {
+  // Go clients write an empty creationTimestamp into every template.
+  const allowed = ['labels', 'annotations', 'creationTimestamp'];
+  const others = Object.entries(volumeClaimTemplate.metadata ?? {}).filter(
+    ([field, value]) => value && !allowed.includes(field),
+  );
+  return [
+    ...others.map(([field]) =>
+      forbidden(`${path}.metadata.${field}`, 'only labels and annotations can be set'),
+    ),
+    ...claimSpecCauses(volumeClaimTemplate.spec, `${path}.spec`),
+  ];
 }
 
 function validateProjectedSource(source: ProjectedSource, path: string): Cause[] {

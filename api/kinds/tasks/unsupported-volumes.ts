@@ -12,7 +12,6 @@ export const unsupportedVolumeTypes = [
   'gcePersistentDisk',
   'glusterfs',
   'iscsi',
-  'nfs',
   'photonPersistentDisk',
   'portworxVolume',
   'quobyte',

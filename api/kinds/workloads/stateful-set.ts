@@ -26,8 +26,9 @@ import {
   text,
   withDefault,
 } from '../shapes.ts';
-import { claimSpecShape, claimStatusShape } from '../storage/persistent-volume-claim.ts';
+import { claimStatusShape } from '../storage/persistent-volume-claim.ts';
 import { withoutSizes } from '../storage/volume-size.ts';
+import { claimSpecShape } from '../tasks/claim-spec.ts';
 import { runPolicies } from '../tasks/run-policy.ts';
 import { availabilityFields, conditionsOfWorkload, podColumnsOf, updateTypeShape } from './columns.ts';
 import {

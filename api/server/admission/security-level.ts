@@ -2,10 +2,10 @@
  * The Kubernetes Pod Security Standards, applied to tasks. Reports the violations of each level with the
  * offending field. Pure functions.
  *
- * There are two differences from Kubernetes (docs/design/0007). First, tasks use the host network by default,
+ * There are three differences from Kubernetes (docs/design/0007). First, tasks use the host network by default,
  * so `baseline` allows it; only `restricted` or a namespace label forbids it. Second, `restricted` does not
  * require a task to explicitly disable privilege escalation or set a seccomp profile, because both are the
- * defaults in Gantry.
+ * defaults in Gantry. Third, `baseline` forbids `nfs` volumes (docs/design/0069).
  */
 import { capabilityName } from '../../kinds/tasks/capabilities-and-signals.ts';
 import { isSafeSysctl } from '../../kinds/tasks/sysctls.ts';
@@ -51,6 +51,17 @@ export function securityViolations(level: SecurityLevel, spec: Spec, path: strin
             violation(
               `${path}.volumes[${index}].hostPath`,
               "hostPath volumes are not allowed; use another volume type, such as persistentVolumeClaim. Directories shared with 'gantry up --mount' need no volume in containers that have no image and run programs from the host",
+            ),
+          ]
+        : [],
+    ),
+    // The node connects with its own address and as root, so a server would grant any export that it grants the node.
+    ...(spec.volumes ?? []).flatMap(({ nfs }, index) =>
+      nfs
+        ? [
+            violation(
+              `${path}.volumes[${index}].nfs`,
+              'nfs volumes are not allowed; ask an administrator for an nfs PersistentVolume, and use it through a persistentVolumeClaim',
             ),
           ]
         : [],

@@ -8,6 +8,7 @@
  * - `ClaimSnapshots` holds the last known state of claims and their volumes, from the cache or the store.
  * - `ClaimPlan` holds the changes that one attempt of the transaction makes to those claims and volumes.
  */
+
 import { names } from '../../kinds/names.ts';
 import { holdProblem } from '../../kinds/storage/claim-hold.ts';
 import { dataSourceOf, isUnpopulated, populationProblem } from '../../kinds/storage/data-source.ts';
@@ -30,9 +31,10 @@ import {
   unsupportedClaimReason,
 } from '../../kinds/storage/volume-names.ts';
 import type { Task } from '../../kinds/tasks/task.ts';
+import { ephemeralClaimsOf, foreignClaimProblem } from '../../kinds/tasks/task-claims.ts';
 import { claimKeysOf } from '../../kinds/tasks/task-references.ts';
 import type { ClaimVolume } from '../../kinds/tasks/task-schema.ts';
-import { keyOf } from '../../meta/object-meta.ts';
+import { controllerOf, keyOf } from '../../meta/object-meta.ts';
 import type { Compare, KeyValue, Operation } from '../../store/store.ts';
 import type { Backend } from '../call.ts';
 import { CachedObject } from '../objects/cached-object.ts';
@@ -165,6 +167,8 @@ export class ClaimPlan {
       const { claim, volume: bound } = this.#snapshots.of(key);
       const name = key.slice(key.indexOf('/') + 1);
       if (!claim) return `persistentvolumeclaim ${JSON.stringify(name)} not found`;
+      if (ephemeralClaimsOf(task).includes(name) && controllerOf(claim)?.uid !== task.metadata.uid)
+        return `persistentvolumeclaim ${JSON.stringify(name)} ${foreignClaimProblem}`;
       const hold = holdProblem(claim);
       if (hold !== undefined) return `persistentvolumeclaim ${JSON.stringify(name)} ${hold}`;
       const known = this.#newVolumes.get(key) ?? bound;

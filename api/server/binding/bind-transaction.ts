@@ -11,6 +11,7 @@
 import { names } from '../../kinds/names.ts';
 import type { Node } from '../../kinds/nodes/node.ts';
 import { mayBorrow, schedulableCapacity } from '../../kinds/scheduling/reclaimed-resources.ts';
+import { inlineVolumeTypesOf, missingVolumeType } from '../../kinds/storage/volume-access.ts';
 import type { Task } from '../../kinds/tasks/task.ts';
 import { isTerminal } from '../../kinds/tasks/task-phase.ts';
 import { ApiError } from '../../meta/api-error.ts';
@@ -340,6 +341,14 @@ export function nodeSupplyOf(node: AnyObject): Omit<NodeSpace, 'allocation' | 'u
   };
 }
 
+export function unsupportedVolumeReason(
+  { spec }: Task,
+  node: Pick<NodeSpace, 'volumeTypes'>,
+): string | undefined {
+  const type = missingVolumeType(inlineVolumeTypesOf(spec), node);
+  return type && `the node does not support ${type} volumes`;
+}
+
 function taskBindError(
   { name, uid, node, lent }: BindRequest,
   task: Task | undefined,
@@ -398,6 +407,8 @@ function fitOf(
 ): Fit | string {
   const placed = withAllocatedPorts(task, space.allocation, space.sharesPorts ? `/${node}` : undefined);
   if (!placed) return 'all host ports that can be assigned automatically are in use';
+  const unsupported = unsupportedVolumeReason(task, space);
+  if (unsupported !== undefined) return unsupported;
   const claimed = claims.resolveClaims(placed, node, space);
   if (typeof claimed === 'string') return claimed;
   const own = taskAllocation(placed);

@@ -102,8 +102,10 @@ async function bindAtOnce(
  * own batch, because it may write several additional objects.
  */
 function inBatches({ cache }: BindBackend, list: readonly BindRequest[]): BindRequest[][] {
-  const hasClaims = ({ namespace, name }: BindRequest): boolean =>
-    cache.kind(names.Task).get(`${namespace}/${name}`)?.bytes.includes('"persistentVolumeClaim"') ?? false;
+  const hasClaims = ({ namespace, name }: BindRequest): boolean => {
+    const bytes = cache.kind(names.Task).get(`${namespace}/${name}`)?.bytes;
+    return !!bytes && (bytes.includes('"persistentVolumeClaim"') || bytes.includes('"volumeClaimTemplate"'));
+  };
   const portions = list.filter(hasClaims).map((one) => [one]);
   const others = portions.length === 0 ? list : list.filter((one) => !hasClaims(one));
   for (let at = 0; at < others.length; at += tasksPerTransaction)

@@ -24,11 +24,13 @@ Volume: 1 name, 2 ...VolumeSource
 VolumeSource: 1 hostPath HostPathVolumeSource, 2 emptyDir EmptyDirVolumeSource, 6 secret SecretVolumeSource,
   7 nfs NFSVolumeSource, 10 persistentVolumeClaim PersistentVolumeClaimVolumeSource,
   16 downwardAPI DownwardAPIVolumeSource, 19 configMap ConfigMapVolumeSource,
-  26 projected ProjectedVolumeSource, 29 ephemeral EphemeralVolumeSource
+  26 projected ProjectedVolumeSource, 29 ephemeral EphemeralVolumeSource,
+  30 image ImageVolumeSource
 HostPathVolumeSource: 1 path, 2 type
 EmptyDirVolumeSource: 1 medium, 2 sizeLimit quantity
 SecretVolumeSource: 1 secretName, 2 items KeyToPath[], 3 defaultMode number, 4 optional flag
 KeyToPath: 1 key, 2 path, 3 mode number
+ImageVolumeSource: 1 reference, 2 pullPolicy
 NFSVolumeSource: 1 server, 2 path, 3 readOnly flag?
 LocalObjectReference: 1 name
 PersistentVolumeClaimVolumeSource: 1 claimName, 2 readOnly flag?

@@ -3,8 +3,10 @@
  * keeps further containers of such tasks from starting. The writers of one volume are frozen at a time, because a
  * task may write to several.
  */
+
 import type { PersistentVolume } from '../../../api/kinds/resources.ts';
 import { pathOfVolume } from '../../../api/kinds/storage/volume-names.ts';
+import { claimSourceOf } from '../../../api/kinds/tasks/task-claims.ts';
 import { type Clock, sleep } from '../../../lib/clock.ts';
 import type { Freezer } from '../../cgroup/control-groups.ts';
 import { liveCid, type TaskRecord } from '../../task/task-record.ts';
@@ -97,10 +99,12 @@ const isStarting = ({ containers }: TaskRecord): boolean =>
 const startsOf = ({ containers }: TaskRecord): number =>
   containers.reduce((sum, { starts }) => sum + starts, 0);
 
-function writesTo({ task: { metadata, spec } }: TaskRecord, volume: PersistentVolume): boolean {
+function writesTo({ task }: TaskRecord, volume: PersistentVolume): boolean {
+  const { metadata, spec } = task;
   const { claimRef } = volume.spec;
   const path = pathOfVolume(volume);
-  return (spec.volumes ?? []).some(({ persistentVolumeClaim: claim, persistentVolume: direct }) => {
+  return (spec.volumes ?? []).some((source) => {
+    const [claim, direct] = [claimSourceOf(task, source), source.persistentVolume];
     if (direct) return direct.name === volume.metadata.name && !direct.readOnly && !direct.pointInTime;
     if (!claim || claim.readOnly) return false;
     const isSamePath = path !== undefined && spec.claimPaths?.[claim.claimName] === path;

@@ -7,8 +7,13 @@
  */
 
 import { matchesNodeTerms } from '../../../api/kinds/nodes/node-match.ts';
-import { type MountingNode, unmetCondition } from '../../../api/kinds/storage/volume-access.ts';
+import {
+  type MountingNode,
+  missingVolumeType,
+  unmetCondition,
+} from '../../../api/kinds/storage/volume-access.ts';
 import type { NodeSelectorTerm } from '../../../api/kinds/tasks/task-affinity.ts';
+import { foreignClaimProblem } from '../../../api/kinds/tasks/task-claims.ts';
 import { feasible, type Plugin, type Rejection } from '../plugin.ts';
 import type { ClaimState } from '../snapshot/claim-table.ts';
 import type { SchedulingTask } from '../snapshot/scheduling-task.ts';
@@ -19,6 +24,8 @@ interface FilterState {
   problem: string | undefined;
   /** The state of each of the task's PersistentVolumeClaims, with the claim's name. */
   claims: readonly (ClaimState & { claim: string })[];
+  /** The types of the task's own volumes that the node must support. */
+  inlineTypes: readonly string[];
   /** The nodes on which external provisioners may create the volumes of the task's claims. */
   topologies: readonly { terms: readonly NodeSelectorTerm[]; claim: string }[];
   /** Whether any of the task's PersistentVolumeClaims needs a new local volume. */
@@ -54,16 +61,18 @@ export const volumeBinding = {
 
   explain: (state, snapshot, slot) => [rejectionOf(state, snapshot, slot) ?? { reason: '' }],
 
-  relax: (_task, snapshot, { claims = [] }) =>
-    claims.map((key) => ({
-      kind: 'claim',
-      text: `if it did not use ${described(key, snapshot)}`,
-      change: ({ volumes = [] }) => ({
-        volumes: volumes.filter(
-          ({ persistentVolumeClaim }) => persistentVolumeClaim?.claimName !== nameOf(key),
-        ),
-      }),
-    })),
+  relax: (_task, snapshot, { claims = [], ephemeralClaims = [] }) =>
+    claims
+      .filter((key) => !ephemeralClaims.includes(nameOf(key)))
+      .map((key) => ({
+        kind: 'claim',
+        text: `if it did not use ${described(key, snapshot)}`,
+        change: ({ volumes = [] }) => ({
+          volumes: volumes.filter(
+            ({ persistentVolumeClaim }) => persistentVolumeClaim?.claimName !== nameOf(key),
+          ),
+        }),
+      })),
 
   hint(event, task, snapshot) {
     const state = stateOf(task, snapshot);
@@ -75,13 +84,18 @@ export const volumeBinding = {
 } satisfies Plugin<FilterState>;
 
 function stateOf(task: SchedulingTask, snapshot: Snapshot): FilterState | undefined {
-  const { claims = [], requests } = task;
-  if (claims.length === 0) return undefined;
-  const states = claims.map((key) => ({ claim: nameOf(key), ...snapshot.claim(key) }));
+  const { claims = [], volumeTypes: inlineTypes = [], ephemeralClaims = [], requests } = task;
+  if (claims.length + inlineTypes.length === 0) return undefined;
+  const states = claims.map((key) => {
+    const state = { claim: nameOf(key), ...snapshot.claim(key) };
+    const isForeign = ephemeralClaims.includes(state.claim) && state.owner !== task.uid;
+    return isForeign ? { problem: foreignClaimProblem, ...state } : state;
+  });
   const [bad] = states.filter(({ problem }) => problem !== undefined);
   return {
     problem: bad && `PersistentVolumeClaim "${bad.claim}" ${bad.problem}`,
     claims: states,
+    inlineTypes,
     topologies: states.flatMap(({ claim, topologies: terms }) => (terms ? [{ claim, terms }] : [])),
     needsProvisioning: states.some((state) => state.bytes !== undefined),
     bytes: bytesToProvision(task, snapshot),
@@ -96,7 +110,7 @@ export function bytesToProvision({ claims = [] }: SchedulingTask, snapshot: Snap
 }
 
 function rejectionOf(
-  { problem, claims, topologies, needsProvisioning, bytes, requested, disk }: FilterState,
+  { problem, claims, inlineTypes, topologies, needsProvisioning, bytes, requested, disk }: FilterState,
   snapshot: Snapshot,
   slot: number,
 ): Rejection | undefined {
@@ -107,6 +121,11 @@ function rejectionOf(
     const reason = claimRejection(claim, node);
     if (reason !== undefined) return { reason };
   }
+  const missingType = missingVolumeType(inlineTypes, node);
+  if (missingType !== undefined) return { reason: `without support for ${missingType} volumes` };
+  const unmatched = unmatchedClaim(claims, node);
+  if (unmatched !== undefined)
+    return { reason: `without an available PersistentVolume for PersistentVolumeClaim "${unmatched}"` };
   const outside = topologies.find(({ terms }) => !matchesNodeTerms(terms, names[slot] ?? '', labels[slot]));
   if (outside) return { reason: `outside the allowedTopologies of PersistentVolumeClaim "${outside.claim}"` };
   const limit = exceededLimit(claims, snapshot, slot);
@@ -148,6 +167,18 @@ function claimRejection(state: FilterState['claims'][number], node: MountingNode
         ? undefined
         : `excluded (PersistentVolumeClaim "${claim}" is ReadWriteOnce and in use on ${usedOn})`;
   }
+}
+
+/** Gives each unbound claim an existing volume of its own on the node. Returns the first claim that gets none. */
+function unmatchedClaim(claims: FilterState['claims'], node: MountingNode): string | undefined {
+  const taken: string[] = [];
+  for (const { claim, candidates } of claims) {
+    if (!candidates) continue;
+    const volume = candidates.find((each) => !taken.includes(each.name) && !unmetCondition(each, node));
+    if (!volume) return claim;
+    taken.push(volume.name);
+  }
+  return undefined;
 }
 
 function described(key: string, snapshot: Snapshot): string {

@@ -20,9 +20,11 @@ import {
   accessModeOf,
   isSingleNode,
   reachOf,
+  topologyTermsOf,
   type VolumeReach,
   volumeTypeOf,
 } from '../../../api/kinds/storage/volume-access.ts';
+import { isAvailable, matchingVolumes } from '../../../api/kinds/storage/volume-matching.ts';
 import {
   isBuiltInProvisioner,
   isExternalProvisioner,
@@ -34,7 +36,7 @@ import {
 } from '../../../api/kinds/storage/volume-names.ts';
 import type { NodeSelectorTerm } from '../../../api/kinds/tasks/task-affinity.ts';
 import { conditionOf } from '../../../api/meta/conditions.ts';
-import { keyOf } from '../../../api/meta/object-meta.ts';
+import { controllerOf, keyOf } from '../../../api/meta/object-meta.ts';
 import { resourceAmounts } from '../../../api/meta/quantity.ts';
 
 /**
@@ -48,6 +50,10 @@ export interface ClaimState extends VolumeReach {
   usedOn?: string;
   /** The claim's key, if tasks use its volume already. It then counts against no limit on their nodes. */
   usedKey?: string;
+  /** The existing volumes that could be bound to the claim, best first. The node must be able to mount one. */
+  candidates?: (VolumeReach & { name: string })[];
+  /** The UID of the task that owns the claim, which is set for the claim of an ephemeral volume. */
+  owner?: string;
   /** The disk space, in bytes, needed to provision a volume for the claim. */
   bytes?: number;
   /** The `allowedTopologies` of an external provisioner's class. The node must match one of them. */
@@ -85,6 +91,7 @@ export class ClaimTable {
    * claim's name.
    */
   readonly #bound = new Map<string, PersistentVolume>();
+  readonly #available = new Map<string, PersistentVolume>();
   readonly #classes = new Map<string, StorageClass>();
   /**
    * The PersistentVolumeClaims that placed tasks mount, keyed by `namespace/name`. Each value records the
@@ -127,6 +134,12 @@ export class ClaimTable {
   #placeOf(key: string): ClaimState {
     const claim = this.#claims.get(key);
     if (!claim) return { problem: 'not found' };
+    const owner = controllerOf(claim);
+    const state = this.#stateOf(key, claim);
+    return owner?.kind === 'Task' ? { ...state, owner: owner.uid } : state;
+  }
+
+  #stateOf(key: string, claim: PersistentVolumeClaim): ClaimState {
     const { metadata, spec } = claim;
     if (metadata.deletionTimestamp !== undefined) return { problem: 'is being deleted' };
     const hold = holdProblem(claim);
@@ -137,25 +150,33 @@ export class ClaimTable {
     const volume = this.volumeOf(key);
     const storageClass = this.#classOf(claim);
     if (this.#waitsForData(claim, volume)) return { problem: populationProblem(claim) };
-    const isExternal = isExternalProvisioner(storageClass?.provisioner);
+    const isExternal = isExternalProvisioner(storageClass?.provisioner) || bindsExistingLater(storageClass);
     const selected = spec.volumeName === undefined ? selectedNodeOf(claim) : undefined;
     // The API server binds a task only once the claim names its volume, which the volume controller does next.
     if (volume && isExternal && spec.volumeName === undefined)
       return { problem: 'is being bound to its volume' };
     if (volume) return boundState(claim, volume, use);
     const node = (isExternal ? selected : undefined) ?? use?.node;
-    if (node !== undefined) return { node };
+    // The tasks of a claim that many nodes can mount need not follow the first one.
+    if (node !== undefined && isSingleNode(accessModeOf(claim))) return { node };
     if (spec.volumeName !== undefined)
       return { problem: 'is waiting to be bound to the volume in spec.volumeName' };
+    if (bindsExistingLater(storageClass)) return this.#candidatesFor(claim);
     if (storageClass && isExternal) return externalState(storageClass);
     if (selected !== undefined) return { problem: 'is being provisioned for the task of another scheduler' };
     const more = unsupportedClaimReason(claim);
     if (more !== undefined) return { problem: more };
     if (storageClass?.provisioner !== localProvisioner)
-      return { problem: 'is unbound and has no StorageClass that provisions local volumes' };
+      return { problem: 'is unbound: no PersistentVolume matches it, and no StorageClass provisions one' };
     if (spec.accessModes.some((mode) => mode === 'ReadWriteMany' || mode === 'ReadOnlyMany'))
       return { problem: 'requests ReadWriteMany or ReadOnlyMany, which local volumes do not support' };
     return { bytes: bytesOf(spec.resources.requests) };
+  }
+
+  #candidatesFor(claim: PersistentVolumeClaim): ClaimState {
+    const volumes = matchingVolumes(claim, this.#available.values());
+    if (volumes.length === 0) return { problem: 'is unbound, and no available PersistentVolume matches it' };
+    return { candidates: volumes.map((volume) => ({ name: volume.metadata.name, ...reachOf(volume) })) };
   }
 
   /** Returns the volume that is bound to the claim, or that names the claim and is about to be bound. */
@@ -178,7 +199,9 @@ export class ClaimTable {
     return (
       !!claim &&
       claim.spec.volumeName === undefined &&
-      (isExternalProvisioner(this.#classOf(claim)?.provisioner) || dataSourceOf(claim) !== undefined)
+      (isExternalProvisioner(this.#classOf(claim)?.provisioner) ||
+        bindsExistingLater(this.#classOf(claim)) ||
+        dataSourceOf(claim) !== undefined)
     );
   }
 
@@ -219,6 +242,7 @@ export class ClaimTable {
     if (before) this.removeVolume(before);
     this.#volumes.set(volume.metadata.name, volume);
     this.#chargeFor(volume, 1);
+    if (isAvailable(volume)) this.#available.set(volume.metadata.name, volume);
     const key = claimKeyOf(volume);
     if (key === undefined) return undefined;
     const uid = volume.spec.claimRef?.uid;
@@ -230,6 +254,7 @@ export class ClaimTable {
 
   removeVolume(volume: PersistentVolume): string | undefined {
     const { name } = volume.metadata;
+    this.#available.delete(name);
     if (this.#volumes.delete(name)) this.#chargeFor(volume, -1);
     const key = claimKeyOf(volume);
     if (key === undefined) return undefined;
@@ -298,6 +323,14 @@ function boundState(
   return { ...reach, isExclusive: true, ...(usedOn === undefined ? {} : { usedOn }) };
 }
 
+/** Reports whether the class has no provisioner, and binds an existing volume once a node is selected. */
+function bindsExistingLater(storageClass: StorageClass | undefined): boolean {
+  return (
+    storageClass?.volumeBindingMode === 'WaitForFirstConsumer' &&
+    storageClass.provisioner.startsWith('kubernetes.io/')
+  );
+}
+
 function claimKeyOf({ spec: { claimRef } }: PersistentVolume): string | undefined {
   return claimRef?.uid === undefined ? undefined : `${claimRef.namespace}/${claimRef.name}`;
 }
@@ -307,21 +340,13 @@ function boundKey(claim: string, uid: string | undefined): string {
 }
 
 /** Returns the state of a claim for which an external provisioner has not been given a node. */
-function externalState({ provisioner, volumeBindingMode, allowedTopologies = [] }: StorageClass): ClaimState {
+function externalState(storageClass: StorageClass): ClaimState {
+  const { provisioner, volumeBindingMode } = storageClass;
+  const kind = isBuiltInProvisioner(provisioner) ? 'provisioner' : 'external provisioner';
   if (volumeBindingMode === 'Immediate')
-    return { problem: `is waiting for the external provisioner ${provisioner} to create its volume` };
-  if (allowedTopologies.length === 0) return {};
-  const topologies = allowedTopologies.map((term) => {
-    // The API server stores the terms without checking their shape. A malformed one matches no node.
-    const { matchLabelExpressions: all } = term as { matchLabelExpressions?: unknown };
-    const matchExpressions = (Array.isArray(all) ? all : []).map((one) => ({
-      key: String(one?.key),
-      operator: 'In' as const,
-      values: Array.isArray(one?.values) ? one.values : [],
-    }));
-    return { matchExpressions };
-  });
-  return { topologies };
+    return { problem: `is waiting for the ${kind} ${provisioner} to create its volume` };
+  const topologies = topologyTermsOf(storageClass);
+  return topologies ? { topologies } : {};
 }
 
 function bytesOf(list: Record<string, string>): number {

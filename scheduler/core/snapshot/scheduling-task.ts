@@ -10,11 +10,13 @@ import {
 } from '../../../api/kinds/reservations/reservation-units.ts';
 import { effectivePriority } from '../../../api/kinds/scheduling/priority-bands.ts';
 import { asReclaimedRequests } from '../../../api/kinds/scheduling/reclaimed-resources.ts';
+import { inlineVolumeTypesOf } from '../../../api/kinds/storage/volume-access.ts';
 import { type DeviceShares, gpuMilli } from '../../../api/kinds/tasks/devices.ts';
 import type { Gang } from '../../../api/kinds/tasks/gang.ts';
 import { normalReference } from '../../../api/kinds/tasks/image-reference.ts';
 import type { Task } from '../../../api/kinds/tasks/task.ts';
 import { commonSpec } from '../../../api/kinds/tasks/task-changes.ts';
+import { ephemeralClaimsOf } from '../../../api/kinds/tasks/task-claims.ts';
 import { claimKeysOf } from '../../../api/kinds/tasks/task-references.ts';
 import { taskHostPorts, taskRequests } from '../../../api/kinds/tasks/task-request.ts';
 import { admittedSpec, isAdmitted } from '../../../api/kinds/tasks/task-resize.ts';
@@ -92,6 +94,10 @@ export interface SchedulingTask extends Footprint {
   lentRoom?: 'Allowed' | 'Never';
   /** The normalized names of the task's container images. */
   images: readonly string[];
+  /** The types of the task's own volumes that its node must support. */
+  volumeTypes?: readonly string[];
+  /** The names of the claims that the task may use only if it owns them. */
+  ephemeralClaims?: readonly string[];
   /** The `namespace/name` of the reservation whose capacity the task may use. */
   reservation?: string;
   /** Whether the task never preempts, regardless of its priority class. */
@@ -135,7 +141,8 @@ const commonParts = new JsonMemo<CommonPart>(1000);
 
 function commonPart(task: Task): CommonPart {
   const { metadata, spec } = task;
-  if (!isAdmitted(task)) return commonPartOf(task);
+  // The claim of an ephemeral volume has the task's name, so no other task has the same requirements.
+  if (!isAdmitted(task) || spec.volumes?.some(({ ephemeral }) => ephemeral)) return commonPartOf(task);
   // Cache the scheduling requirements, so that they are computed once per job and not once per task. Leave
   // the task's labels out of the cache key, because one label differs for each task of a job. The exception
   // is a task with pod affinity or topology spread rules. Those rules depend on its labels, so all of its
@@ -161,8 +168,11 @@ function commonPartOf(task: Task): CommonPart {
     ...footprint
   } = footprintOf(task, relations);
   const reservation = reservationFor(task);
+  const [volumeTypes, ephemeralClaims] = [inlineVolumeTypesOf(spec), ephemeralClaimsOf(task)];
   const signedFields = {
     ...footprint,
+    ...(volumeTypes.length > 0 ? { volumeTypes } : {}),
+    ...(ephemeralClaims.length > 0 ? { ephemeralClaims } : {}),
     relations,
     images: spec.containers.flatMap(({ image = '' }) => normalReference(image) ?? []),
     ...(spec.schedulingGates?.length ? { gates: spec.schedulingGates.map(({ name }) => name) } : {}),

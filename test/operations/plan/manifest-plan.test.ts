@@ -9,7 +9,12 @@ beforeEach(async () => {
   line = await commandLine();
   const cell = new SchedulerCluster(line.cluster);
   const allocatable = { cpu: '4', memory: '8Gi', pods: '10', 'ephemeral-storage': '10Gi' };
-  await cell.createNode('n1', { allocatable, labels: { disk: 'ssd' }, provisionsVolumes: true });
+  await cell.createNode('n1', {
+    allocatable,
+    labels: { disk: 'ssd' },
+    provisionsVolumes: true,
+    volumeTypes: ['ephemeral'],
+  });
 });
 afterEach(() => line.stop());
 
@@ -267,4 +272,15 @@ spec: {type: Service, ${spec}, template: {spec: {containers: ${containers}}}}
   });
   const misspelt = await line.gantry('plan -f -', { user, stdin: job('replica: 2') });
   expect(misspelt).toMatchObject({ code: 1, err: expect.stringContaining('replica') });
+});
+
+test('the claims of ephemeral volumes are planned with their tasks', async () => {
+  const claim = '{accessModes: [ReadWriteOnce], resources: {requests: {storage: 6Gi}}}';
+  const volumes = `[{name: scratch, ephemeral: {volumeClaimTemplate: {spec: ${claim}}}}]`;
+  const template = `{spec: {containers: ${containers}, volumes: ${volumes}}}`;
+  const { tasks } = await planned(
+    `{apiVersion: gantry.dev/v1, kind: Job, metadata: {name: cache}, spec: {type: Service, replicas: 2, template: ${template}}}`,
+  );
+  expect(tasks.map(({ node }) => node)).toEqual(['n1', null]);
+  expect(tasks[1]?.explanation?.message).toContain('insufficient ephemeral-storage for volumes');
 });

@@ -32,6 +32,8 @@ interface Field {
  * versions: this one, and `userAnnotations` of a `podCertificate`, which Gantry accepts with a warning.
  */
 const newerFields = ['schedulingGroup'];
+/** The fields of an ephemeral volume's claim template that hold any object. */
+const opaqueFields = ['managedFields', 'dataSource', 'dataSourceRef'];
 const models = kubernetes as unknown as Record<
   string,
   { attributeTypeMap?: { baseName: string; type: string }[] }
@@ -45,7 +47,7 @@ function fieldsOf(
     if (newerFields.includes(name)) return [];
     const [ofPod, ofTask] = [pod.properties?.[name], task.properties?.[name]];
     const field = { path: prefix + name, name, inPods: ofPod !== undefined, inTasks: ofTask !== undefined };
-    if (!ofPod || !ofTask) return [field];
+    if (!ofPod || !ofTask || opaqueFields.includes(name)) return [field];
     const [, item] = /^Array<(.*)>$/.exec(type) ?? [];
     const inner = { pod: ofPod.items ?? ofPod, task: ofTask.items ?? ofTask };
     return [field, ...fieldsOf(item ?? type, { ...inner, prefix: `${field.path}${item ? '[0]' : ''}.` })];
@@ -232,8 +234,8 @@ test('an ephemeral container gets the same warnings, and no template may have on
 
 describe('the job of a workload', () => {
   test('marks a volume of an unsupported type, so that it does not become an emptyDir', async () => {
-    const { job } = await runAsWorkload(specWith('volumes[0].nfs', { server: 'files', path: '/' }));
-    expect(job.spec.template.spec.volumes).toEqual([{ name: 'data', foreign: 'nfs' }]);
+    const { job } = await runAsWorkload(specWith('volumes[0].iscsi', { targetPortal: 'files', lun: 0 }));
+    expect(job.spec.template.spec.volumes).toEqual([{ name: 'data', foreign: 'iscsi' }]);
   });
 
   test('has the same template hash with and without Pod-only fields', async () => {

@@ -80,8 +80,8 @@ const rows: [string, Partial<AnyObject>, RegExp?][] = [
   ['further addresses of a service', service({ externalIPs: ['192.0.2.1'], ports: [{ port: 80 }] })],
   [
     'a volume that nodes do not have: who mounts it waits',
-    pod({}, { volumes: [{ name: 'v', nfs: { server: 'x', path: '/' } }] }),
-    /volumes\[0\]\.nfs: this volume type is not supported/,
+    pod({}, { volumes: [{ name: 'v', iscsi: { targetPortal: 'x', lun: 0 } }] }),
+    /volumes\[0\]\.iscsi: this volume type is not supported/,
   ],
   ['the priority of add-ons', pod({}, { priorityClassName: 'system-cluster-critical' })],
   ['capabilities in any case', pod({ securityContext: { capabilities: { drop: ['all', 'Cap_Net_Raw'] } } })],
@@ -126,13 +126,13 @@ describe('a pod', () => {
   });
 
   test('keeps an unsupported volume, and its task does not treat it as an emptyDir', async () => {
-    const volumes = [{ name: 'v', nfs: { server: 'x', path: '/' } }];
+    const volumes = [{ name: 'v', iscsi: { targetPortal: 'x', lun: 0 } }];
     const { metadata, ...fields } = pod({}, { volumes });
     const pods = '/api/v1/namespaces/default/pods';
     await server.post(pods, { ...fields, metadata: { ...metadata, name: 'far' } });
     expect((await server.get(`${pods}/far`)).body.spec.volumes).toMatchObject([...volumes, {}]);
     const task = await server.get('/apis/gantry.dev/v1/namespaces/default/tasks/far');
-    expect(task.body.spec.volumes).toEqual([{ name: 'v', foreign: 'nfs' }]);
+    expect(task.body.spec.volumes).toEqual([{ name: 'v', foreign: 'iscsi' }]);
   });
 
   test('has its service account in both serviceAccount and serviceAccountName', async () => {

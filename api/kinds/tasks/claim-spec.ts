@@ -1,0 +1,85 @@
+/** The spec of a PersistentVolumeClaim, which claims share with the claim templates of jobs and ephemeral volumes. */
+import type { Static } from 'typebox';
+import type { Cause } from '../../meta/api-error.ts';
+import { parseQuantity } from '../../meta/quantity.ts';
+import {
+  closedObject,
+  labelSelectorShape,
+  list,
+  oneOf,
+  opaqueObject,
+  optional,
+  quantities,
+  text,
+  unsetDiffersFromEmpty,
+  withDefault,
+} from '../shapes.ts';
+
+const modes = ['ReadWriteOnce', 'ReadOnlyMany', 'ReadWriteMany', 'ReadWriteOncePod'] as const;
+export type AccessMode = (typeof modes)[number];
+
+export const accessModesShape = list(
+  oneOf(
+    modes,
+    'An access mode. With ReadWriteOnce, only tasks on one node can mount the volume. With ReadWriteOncePod, only one task can mount it.',
+  ),
+  'The ways in which the volume can be mounted.',
+  { minItems: 1 },
+);
+export const volumeModeShape = withDefault(
+  oneOf(
+    ['Filesystem', 'Block'],
+    'Only Filesystem is supported. A claim for a Block volume is not provisioned.',
+  ),
+  'Filesystem',
+);
+
+/** The schema of a PersistentVolumeClaim's spec. */
+export const claimSpecShape = closedObject(
+  {
+    accessModes: accessModesShape,
+    resources: closedObject(
+      {
+        requests: quantities(
+          'The minimum size of the volume, under the key storage. Raise it on a bound claim to expand the volume.',
+        ),
+        limits: optional(quantities('The maximum size of the volume. Stored but not used by Gantry.')),
+      },
+      { description: 'The volume size that the claim requests.' },
+    ),
+    selector: optional(labelSelectorShape),
+    storageClassName: optional(
+      unsetDiffersFromEmpty(
+        text('The StorageClass of the volume. Defaults to the class that is marked as the default.'),
+      ),
+    ),
+    volumeMode: volumeModeShape,
+    volumeName: optional(text('The PersistentVolume that the claim is bound to.')),
+    dataSource: optional(
+      opaqueObject(
+        'The object in this namespace whose data fills the new volume, as apiGroup, kind and name: a PersistentVolumeClaim, a VolumeSnapshot or a VolumeBackup. The claim is Pending until the copy is complete.',
+      ),
+    ),
+    dataSourceRef: optional(
+      opaqueObject(
+        'A reference to an object to populate the volume from, as a more general form of dataSource.',
+      ),
+    ),
+    volumeAttributesClassName: optional(
+      text(
+        'The VolumeAttributesClass requested for the volume. Gantry stores this field for external provisioners and does not use it.',
+      ),
+    ),
+  },
+  { description: 'The storage that the claim requests.' },
+);
+
+/** Validates a claim's spec. `path` is the spec's field path in its object. */
+export function claimSpecCauses(spec: Static<typeof claimSpecShape>, path: string): Cause[] {
+  return storageCauses(spec.resources.requests['storage'], `${path}.resources.requests.storage`);
+}
+
+export function storageCauses(storage: string | undefined, field: string): Cause[] {
+  if (storage === undefined) return [{ field, message: 'Required value', reason: 'FieldValueRequired' }];
+  return parseQuantity(storage).nano > 0n ? [] : [{ field, message: 'must be greater than 0' }];
+}
