@@ -99,3 +99,9 @@ export function generatedName(prefix: string, random: { next(): number }): strin
   for (let i = 0; i < 5; i++) suffix += suffixAlphabet[Math.floor(random.next() * suffixAlphabet.length)];
   return prefix.slice(0, 248) + suffix;
 }
+
+export function csiDriverNameError(name: unknown): string | undefined {
+  return typeof name === 'string' && /^[a-z0-9]([-a-z0-9.]{0,61}[a-z0-9])?$/i.test(name)
+    ? undefined
+    : "must have 1 to 63 letters, digits, '-' or '.', and start and end with a letter or a digit";
+}

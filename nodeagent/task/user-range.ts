@@ -120,8 +120,8 @@ function needsHostUsers(
 ): boolean {
   if (hostPID || hostIPC) return true;
   // An idmapped mount has no submounts, and /proc, /sys, /dev and network file systems cannot be idmapped.
-  const isNodeMount = ({ name, hostPath, nfs, ephemeral, persistentVolumeClaim }: Volume): boolean =>
-    (hostPath ?? nfs) !== undefined ||
+  const isNodeMount = ({ name, hostPath, nfs, csi, ephemeral, persistentVolumeClaim }: Volume): boolean =>
+    (hostPath ?? nfs ?? csi) !== undefined ||
     Object.keys(claimVolumes).some((claim) =>
       ephemeral ? claim.endsWith(`-${name}`) : claim === persistentVolumeClaim?.claimName,
     );

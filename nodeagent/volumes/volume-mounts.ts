@@ -8,6 +8,7 @@
  */
 
 import { PersistentVolume } from '../../api/kinds/resources.ts';
+import { inlineCsiSource } from '../../api/kinds/storage/csi-volumes.ts';
 import { accessModeOf, volumeTypeOf } from '../../api/kinds/storage/volume-access.ts';
 import { nodeThatMounts } from '../../api/kinds/storage/volume-names.ts';
 import type { Task } from '../../api/kinds/tasks/task.ts';
@@ -49,7 +50,7 @@ export function needsMounter(task: Task, volume: Volume): boolean {
   const claim = claimSourceOf(task, volume);
   return claim
     ? Object.hasOwn(task.spec.claimVolumes ?? {}, claim.claimName)
-    : !!(volume.persistentVolume ?? volume.nfs);
+    : !!(volume.persistentVolume ?? volume.nfs ?? volume.csi);
 }
 
 export class VolumeMounts {
@@ -163,6 +164,7 @@ export class VolumeMounts {
       },
       name: source.name,
       volume,
+      ...(source.csi ? { isInline: true } : {}),
       accessMode,
       readOnly: aliases.every((each) => each?.readOnly) || bound?.accessMode === 'ReadOnlyMany',
       mountPoint: mountPointOf(rootDirectory, volume.metadata.name),
@@ -204,16 +206,19 @@ export class VolumeMounts {
   }
 }
 
-/** Describes a task's own `nfs` volume as a PersistentVolume, with a name that no stored one can have. */
-function inlineVolume({ metadata }: Task, { name, nfs }: Volume): PersistentVolume | undefined {
-  if (!nfs) return undefined;
+/** Describes a task's own `nfs` or `csi` volume as a PersistentVolume, with a name that no stored one can have. */
+function inlineVolume({ metadata }: Task, { name, nfs, csi }: Volume): PersistentVolume | undefined {
+  const source: Pick<PersistentVolume['spec'], 'csi' | 'nfs'> | undefined = csi
+    ? { csi: { ...inlineCsiSource(metadata, name, csi) } }
+    : nfs && { nfs };
+  if (!source) return undefined;
   return {
     apiVersion: PersistentVolume.apiVersion,
     kind: PersistentVolume.kind,
     metadata: { name: `${metadata.uid}_${name}` },
     spec: {
-      nfs,
-      accessModes: ['ReadWriteMany'],
+      ...source,
+      accessModes: [csi ? 'ReadWriteOnce' : 'ReadWriteMany'],
       capacity: {},
       persistentVolumeReclaimPolicy: 'Retain',
       volumeMode: 'Filesystem',

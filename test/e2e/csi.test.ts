@@ -174,6 +174,15 @@ describe('a CSI driver', () => {
     expect(readdirSync(join(cluster.directory, 'nodes/n1/host/var/lib/kubelet/pods'))).toEqual([]);
   });
 
+  it('mounts an inline volume', async () => {
+    await apply(pod('inline', { csi: { driver, fsType: 'ext4' } }));
+    const handle = await eventually('the driver has the volume', () =>
+      readdirSync(backend).find((name) => name.startsWith('csi-')),
+    );
+    await untilLogged(handle, 'inline\n');
+    expect(await attachments()).toBe(0);
+  });
+
   it('keeps the files of a mounted volume when the cluster is removed', async () => {
     await apply(pod('three'));
     await untilLogged(volume, 'one\ntwo\nthree\n');

@@ -5,9 +5,8 @@
 import { isDeepStrictEqual } from 'node:util';
 import { isJsonObject, type JsonObject } from '../../../lib/json.ts';
 import { type Cause, causeIf } from '../../meta/api-error.ts';
-import { dnsLabelError, dnsSubdomainError } from '../../meta/names.ts';
+import { csiDriverNameError, dnsLabelError, dnsSubdomainError } from '../../meta/names.ts';
 import { forbidden, requiredValue } from '../causes.ts';
-import { csiDriverNameError } from './csi-volumes.ts';
 
 const path = 'spec.csi';
 /** The fields that can be added to an existing volume, so that a volume can be expanded later. */

@@ -4,6 +4,9 @@
  */
 import { createHash } from 'node:crypto';
 import { isJsonObject } from '../../../lib/json.ts';
+import { csiDriverNameError } from '../../meta/names.ts';
+import type { ObjectMeta } from '../../meta/object-meta.ts';
+import type { Volume } from '../tasks/task-volumes.ts';
 
 export interface SecretReference {
   namespace: string;
@@ -35,12 +38,6 @@ export function csiSourceOf({ spec: { csi } }: { spec: { csi?: unknown } }): Csi
   return isUsable ? (csi as unknown as CsiSource) : undefined;
 }
 
-export function csiDriverNameError(name: unknown): string | undefined {
-  return typeof name === 'string' && /^[a-z0-9]([-a-z0-9.]{0,61}[a-z0-9])?$/i.test(name)
-    ? undefined
-    : "must have 1 to 63 letters, digits, '-' or '.', and start and end with a letter or a digit";
-}
-
 /** Returns the name of a driver's volumes in a Node's `status.volumeTypes`. */
 export function csiVolumeType(driver: string): string {
   return `csi/${driver}`;
@@ -65,9 +62,17 @@ export function attachmentName({ driver, volumeHandle }: CsiVolumeId, node: stri
   return `csi-${sha256(`${volumeHandle}${driver}${node}`)}`;
 }
 
-/** Returns the handle of a `csi` volume in a task's spec. */
-export function inlineVolumeHandle(taskUid: string, volume: string): string {
-  return `csi-${sha256(`${taskUid}${volume}`)}`;
+/** Converts a `csi` volume in a task's spec to the source of a PersistentVolume. */
+export function inlineCsiSource(
+  { uid, namespace = '' }: ObjectMeta,
+  volume: string,
+  { nodePublishSecretRef: secret, ...source }: NonNullable<Volume['csi']>,
+): CsiSource {
+  return {
+    ...source,
+    volumeHandle: `csi-${sha256(`${uid}${volume}`)}`,
+    ...(secret ? { nodePublishSecretRef: { namespace, name: secret.name } } : {}),
+  };
 }
 
 export function sha256(text: string): string {

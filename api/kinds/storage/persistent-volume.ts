@@ -74,6 +74,11 @@ const volumeShape = objectShape(
       nfs: optional(
         opaqueObject('An NFS export, with the fields server, path and readOnly of an nfs volume.'),
       ),
+      csi: optional(
+        opaqueObject(
+          'A volume of a CSI driver, with the fields driver, volumeHandle, fsType, readOnly and volumeAttributes, and references to Secrets as in Kubernetes.',
+        ),
+      ),
       ...foreignSources,
       mountOptions: optional(
         list(text('A mount option.'), 'The options with which nodes mount an nfs or csi volume.'),
@@ -183,7 +188,7 @@ export const persistentVolumeKind = defineKind<PersistentVolume>({
     ],
     warnings: (volume) => [
       ...unsupportedVolumeTypes
-        .filter((source) => source in volume.spec && source !== 'csi')
+        .filter((source) => source in volume.spec)
         .map((source) => `spec.${source}: tasks cannot mount this volume, because its type is not supported`),
       ...(volume.spec.mountOptions?.length && pathOfVolume(volume) !== undefined
         ? ['spec.mountOptions: has no effect on a local or hostPath volume']
@@ -204,7 +209,7 @@ function validateVolume(volume: PersistentVolume): Cause[] {
   const causes = storageCauses(spec.capacity['storage'], 'spec.capacity.storage');
   if (spec.local && spec.volumeMode === 'Block')
     causes.push(forbidden('spec.volumeMode', 'local volumes do not support Block mode'));
-  const sources = ['local', 'hostPath', 'nfs', ...Object.keys(foreignSources)].filter(
+  const sources = ['local', 'hostPath', 'nfs', 'csi', ...Object.keys(foreignSources)].filter(
     (source) => source in spec,
   );
   if (sources.length !== 1)

@@ -44,7 +44,10 @@ export function volumeTypeOf({ spec }: Pick<PersistentVolume, 'spec'>): string {
 export const inlineVolumeTypes = ['ephemeral', 'image', 'nfs'] as const;
 
 export function inlineVolumeTypesOf({ volumes = [] }: { volumes?: readonly Volume[] }): string[] {
-  return inlineVolumeTypes.filter((type) => volumes.some((volume) => volume[type]));
+  return [
+    ...inlineVolumeTypes.filter((type) => volumes.some((volume) => volume[type])),
+    ...volumes.flatMap(({ csi }) => (csi ? [`csi/${csi.driver}`] : [])),
+  ];
 }
 
 /** Returns the first of the types that the node cannot mount. */

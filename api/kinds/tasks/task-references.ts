@@ -23,7 +23,7 @@ export function taskReferences({
 }): TaskReferences {
   const configMaps: (string | undefined)[] = volumes.map(({ configMap }) => configMap?.name);
   const secrets: (string | undefined)[] = [
-    ...volumes.map(({ secret }) => secret?.secretName),
+    ...volumes.map(({ secret, csi }) => secret?.secretName ?? csi?.nodePublishSecretRef?.name),
     ...imagePullSecrets.map(({ name }) => name),
   ];
   for (const { configMap, secret } of volumes.flatMap(({ projected }) => projected?.sources ?? [])) {

@@ -1,9 +1,10 @@
 /** Schemas and validation for a task's volumes, volume mounts and environment variables. */
 
 import type { Static } from 'typebox';
-import type { Cause } from '../../meta/api-error.ts';
+import { type Cause, causeIf } from '../../meta/api-error.ts';
 import {
   configKeyError,
+  csiDriverNameError,
   dnsLabelError,
   dnsSubdomainError,
   isPlainPath,
@@ -20,6 +21,7 @@ import {
   oneOf,
   optional,
   quantity,
+  stringMap,
   text,
   withDefault,
 } from '../shapes.ts';
@@ -227,6 +229,25 @@ export const volumeShape = closedObject({
       { description: 'A read-only volume with the files of a container image.' },
     ),
   ),
+  csi: optional(
+    closedObject(
+      {
+        driver: text(
+          'The name of the driver. Its CSIDriver object must list Ephemeral in volumeLifecycleModes.',
+        ),
+        readOnly: optional(flag('If true, the volume is read-only in all containers.')),
+        fsType: optional(text('The type of file system to mount, such as ext4.')),
+        volumeAttributes: optional(stringMap('Settings that the agent passes to the driver.')),
+        nodePublishSecretRef: optional(
+          closedObject(
+            { name: text('The name of a Secret in the same namespace.') },
+            { description: 'A Secret whose data the agent passes to the driver.' },
+          ),
+        ),
+      },
+      { description: 'A volume that a CSI driver provides for the life of the task.' },
+    ),
+  ),
   foreign: optional(
     text(
       "Set by Gantry when a Pod's volume has a Kubernetes volume type that Gantry does not support. Holds the name of that type, such as iscsi. Containers that mount the volume do not start.",
@@ -346,6 +367,7 @@ function validateSource({ name: _name, ...sources }: Volume, path: string): Caus
     return objectNameCauses(persistentVolumeClaim.claimName, `${path}.persistentVolumeClaim.claimName`);
   if (sources.persistentVolume)
     return objectNameCauses(sources.persistentVolume.name, `${path}.persistentVolume.name`);
+  if (sources.csi) return csiCauses(sources.csi, `${path}.csi`);
   if (sources.nfs) return nfsCauses(sources.nfs, `${path}.nfs`);
   if (sources.ephemeral)
     return claimTemplateCauses(sources.ephemeral, `${path}.ephemeral.volumeClaimTemplate`);
@@ -367,6 +389,16 @@ function validateSource({ name: _name, ...sources }: Volume, path: string): Caus
       { field: `${path}.hostPath.path`, message: "must be an absolute path and must not contain '..'" },
     ];
   return [];
+}
+
+function csiCauses(
+  { driver, nodePublishSecretRef: secret }: NonNullable<Volume['csi']>,
+  path: string,
+): Cause[] {
+  return [
+    ...causeIf(`${path}.driver`, csiDriverNameError(driver)),
+    ...(secret ? objectNameCauses(secret.name, `${path}.nodePublishSecretRef.name`) : []),
+  ];
 }
 
 function claimTemplateCauses(

@@ -5,7 +5,6 @@ export const unsupportedVolumeTypes = [
   'azureFile',
   'cephfs',
   'cinder',
-  'csi',
   'fc',
   'flexVolume',
   'flocker',

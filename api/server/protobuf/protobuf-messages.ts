@@ -25,7 +25,9 @@ VolumeSource: 1 hostPath HostPathVolumeSource, 2 emptyDir EmptyDirVolumeSource, 
   7 nfs NFSVolumeSource, 10 persistentVolumeClaim PersistentVolumeClaimVolumeSource,
   16 downwardAPI DownwardAPIVolumeSource, 19 configMap ConfigMapVolumeSource,
   26 projected ProjectedVolumeSource, 29 ephemeral EphemeralVolumeSource,
-  30 image ImageVolumeSource
+  28 csi CSIVolumeSource, 30 image ImageVolumeSource
+CSIVolumeSource: 1 driver, 2 readOnly flag, 3 fsType, 4 volumeAttributes {text},
+  5 nodePublishSecretRef LocalObjectReference
 HostPathVolumeSource: 1 path, 2 type
 EmptyDirVolumeSource: 1 medium, 2 sizeLimit quantity
 SecretVolumeSource: 1 secretName, 2 items KeyToPath[], 3 defaultMode number, 4 optional flag

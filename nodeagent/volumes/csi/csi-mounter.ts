@@ -88,7 +88,7 @@ export class CsiMounter implements Mounter {
     const target = targetPathOf(use);
     const publication =
       (await paths.publication(target)) ?? (await ofDriver(use, this.#publish(use, signal)));
-    return { path: paths.onMachine(target), ...publication };
+    return { path: paths.onMachine(target), readOnly: isReadOnly(use), ...publication };
   }
 
   async unmount(use: VolumeUse): Promise<void> {

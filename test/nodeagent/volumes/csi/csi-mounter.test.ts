@@ -3,6 +3,7 @@ import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from '
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import {
+  CSIDriver,
   Node,
   PersistentVolume,
   PersistentVolumeClaim,
@@ -196,6 +197,26 @@ describe('a CSI volume', needs(linux, root), () => {
     await node.untilRegistered();
     writeFileSync(join(await node.mount(task), 'file'), 'again');
     expect(stored('file')).toBe('again');
+  });
+
+  it("can be inline if the driver allows that, with a Secret of the task's namespace", async () => {
+    await install({ attachRequired: true, podInfoOnMount: true });
+    await cluster.client.create(Secret, {
+      metadata: { namespace: 'default', name: 'login' },
+      stringData: { key: 'own' },
+    });
+    const csi = { driver: driverName, readOnly: true, nodePublishSecretRef: { name: 'login' } };
+    const task = await cluster.addTask('one', 'n1', { volumes: [{ name: 'scratch', csi }] });
+    await expect(node.mount(task)).rejects.toThrow('lists Ephemeral in spec.volumeLifecycleModes');
+    const body = { spec: { volumeLifecycleModes: ['Ephemeral'] } };
+    await cluster.client.patch(CSIDriver, { name: driverName }, { type: 'merge', body });
+    await node.mount(task);
+    expect(driver.requests('NodePublishVolume')).toMatchObject([
+      { volumeId: `csi-${sha256(`${task.metadata.uid}scratch`)}`, readonly: true, secrets: { key: 'own' } },
+    ]);
+    await node.unmount(task);
+    expect(steps()).toEqual(['NodePublishVolume', 'NodeUnpublishVolume']);
+    await expectNothingLeft();
   });
 
   it('needs no driver to end a task that never got it', async () => {
