@@ -11,6 +11,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { claimNameOf } from '../../api/kinds/jobs/claim-names.ts';
 import { desiredTaskCount, firstIndex } from '../../api/kinds/jobs/job-state.ts';
 import { type Job, PersistentVolumeClaim, Task } from '../../api/kinds/resources.ts';
+import { withoutHold } from '../../api/kinds/storage/claim-hold.ts';
 import { storageBytes } from '../../api/kinds/storage/volume-size.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { type KubeObject, type OwnerReference, ownerReference } from '../../api/meta/object-meta.ts';
@@ -34,7 +35,8 @@ export async function createClaims(job: Job, tasks: readonly CreateTask[], clien
     await Promise.all(
       tasks.map(async ({ index, attempt }) => {
         const name = claimNameOf(metadata.name, taskName(job, index, attempt));
-        const draft = { metadata: { ...metadata, name, namespace, ownerReferences }, spec };
+        const annotations = withoutHold(metadata.annotations);
+        const draft = { metadata: { ...metadata, annotations, name, namespace, ownerReferences }, spec };
         try {
           await client.create(PersistentVolumeClaim, draft);
         } catch (error) {

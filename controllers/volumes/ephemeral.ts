@@ -5,7 +5,7 @@
  * Invariant: an existing claim is never adopted, because it would then be deleted with its data.
  */
 import { PersistentVolumeClaim, Task } from '../../api/kinds/resources.ts';
-import { heldByAnnotation } from '../../api/kinds/storage/claim-hold.ts';
+import { withoutHold } from '../../api/kinds/storage/claim-hold.ts';
 import { claimSourceOf, ephemeralClaimsOf, foreignClaimProblem } from '../../api/kinds/tasks/task-claims.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import type { Volume } from '../../api/kinds/tasks/task-volumes.ts';
@@ -71,14 +71,12 @@ async function create(
 function ephemeralClaim(task: Task, volume: Volume): Draft<PersistentVolumeClaim> | undefined {
   if (!volume.ephemeral) return undefined;
   const { metadata: template, spec } = volume.ephemeral.volumeClaimTemplate;
-  // Only the controllers may set this annotation, so the task's author must not set it through them.
-  const { [heldByAnnotation]: _holder, ...annotations } = template?.annotations ?? {};
   return {
     metadata: {
       name: claimSourceOf(task, volume)!.claimName,
       namespace: task.metadata.namespace ?? '',
       labels: template?.labels ?? {},
-      annotations,
+      annotations: withoutHold(template?.annotations),
       ownerReferences: [ownerReference(task)],
     },
     spec,

@@ -7,6 +7,14 @@ import type { ObjectMeta } from '../../meta/object-meta.ts';
 /** The annotation on a held claim. Its value names the holder, such as `VolumeMove/data`. */
 export const heldByAnnotation = 'gantry.dev/held-by';
 
+/** Returns a claim template's annotations without a hold, which its author must not set through a controller. */
+export function withoutHold({
+  [heldByAnnotation]: _holder,
+  ...annotations
+}: Record<string, string> = {}): Record<string, string> {
+  return annotations;
+}
+
 export function holderOf({ metadata }: { metadata: ObjectMeta }): string | undefined {
   return metadata.annotations?.[heldByAnnotation];
 }

@@ -16,6 +16,7 @@ import {
   StatefulSet,
   StorageClass,
 } from '../../../api/kinds/resources.ts';
+import { heldByAnnotation } from '../../../api/kinds/storage/claim-hold.ts';
 import { localVolume } from '../../../api/kinds/storage/local-volume.ts';
 import {
   autoGrowAnnotation,
@@ -215,6 +216,21 @@ describe('a claim template', () => {
     await expect(resize('1Gi')).rejects.toThrow(
       /volumeClaimTemplates\[0\].*claim data-db-0: .*cannot shrink/,
     );
+  });
+
+  it('cannot make the controller hold a claim for its author', async () => {
+    const annotations = { [heldByAnnotation]: 'VolumeMove/data', team: 'a' };
+    const volumeClaimTemplates = [{ metadata: { name: 'data', annotations }, spec: sized('1Gi') }];
+    const spec = {
+      type: 'Service' as const,
+      template: { spec: { containers } },
+      identity: { volumeClaimTemplates },
+    };
+    await client.create(Job, { metadata: { namespace, name: 'db' }, spec });
+    const { metadata } = await eventually('the claim exists', () =>
+      client.get(PersistentVolumeClaim, { namespace, name: 'data-db-0' }),
+    );
+    expect(metadata.annotations).toEqual({ team: 'a' });
   });
 
   it('of a job reports on the job that a quota prevents the expansion', async () => {
