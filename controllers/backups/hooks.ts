@@ -1,5 +1,6 @@
 /** Runs the hooks of a VolumeBackup in a task's container, through the API server's exec subresource. */
 import { Task, type VolumeBackup } from '../../api/kinds/resources.ts';
+import { claimSourceOf } from '../../api/kinds/tasks/task-claims.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import { channel, exitCodeOf } from '../../api/meta/streams/stream-channels.ts';
 import { execQuery } from '../../api/meta/streams/stream-requests.ts';
@@ -64,8 +65,9 @@ function execPath({ backup, task }: HookCall, command: string[]): string {
   return `${objectPath(Task, task.metadata, 'exec')}?${query}`;
 }
 
-function containerThatMounts({ spec }: Task, claimName: string): string {
-  const volume = spec.volumes?.find((one) => one.persistentVolumeClaim?.claimName === claimName);
+function containerThatMounts(task: Task, claimName: string): string {
+  const { spec } = task;
+  const volume = spec.volumes?.find((one) => claimSourceOf(task, one)?.claimName === claimName);
   const container = spec.containers.find(({ volumeMounts }) =>
     volumeMounts?.some(({ name }) => name === volume?.name),
   );

@@ -27,7 +27,7 @@ const perPeriod = (periods: string) =>
 
 const retentionShape = closedObject(
   {
-    last: withDefault(count('The number of newest backups to keep.', { minimum: 1 }), 7),
+    last: withDefault(count('The number of newest backups to keep; at least 1.'), 7),
     daily: perPeriod('days'),
     weekly: perPeriod('weeks (Monday to Sunday)'),
     monthly: perPeriod('months'),
@@ -102,6 +102,7 @@ function scheduleCauses({ spec }: VolumeBackupSchedule): Cause[] {
     ...causeIf('spec.schedule', scheduleProblem(spec.schedule)),
     ...causeIf('spec.timeZone', spec.timeZone !== undefined && timeZoneProblem(spec.timeZone)),
     ...validateSelector(spec.claimSelector, 'spec.claimSelector'),
+    ...causeIf('spec.retention.last', spec.retention.last === 0 && 'must be at least 1'),
     ...settingsCauses(spec),
     ...notifyCauses(spec.notify, 'spec.notify'),
   ];

@@ -27,6 +27,10 @@ describe('a schedule', () => {
     for (let period = 0; period < count; period++) await world.pass(periodMs);
   }
 
+  it('that would keep no backup is refused', async () => {
+    await expect(create({ retention: { last: 0 } })).rejects.toThrow(/spec.retention.last.*at least 1/);
+  });
+
   it('expires only its own backups, never because of failures, and alerts until one succeeds', async () => {
     await world.createBackup('manual');
     await create({ retention: { last: 2 } });
