@@ -105,7 +105,8 @@ export const infrastructureNames = {
     kind: 'VolumeSnapshot',
     plural: 'volumesnapshots',
     singular: 'volumesnapshot',
-    shortNames: ['vs'],
+    // Not `vs`, which would take the name from the VirtualServices of clusters that run Istio.
+    shortNames: [],
     namespaced: true,
   },
   VolumeSnapshotContent: {
