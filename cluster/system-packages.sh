@@ -65,7 +65,7 @@ for set in "$@"; do
       need zstd zstd
       need xz xz-utils
       need haproxy haproxy haproxy
-      need rsync rsync
+      prefer rsync rsync
       prefer mkfs.xfs xfsprogs
       prefer restic restic
       ;;
