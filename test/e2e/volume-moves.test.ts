@@ -144,7 +144,9 @@ describe('failures', needs(onRequest('GANTRY_MOVE_FAILURES')), () => {
     const { source, target } = await moveUntil('Copying');
     const namespace = `gantry-${cluster.machineName}-${target}`;
     const nft = (rules: string) => execa('ip', ['netns', 'exec', namespace, 'nft', rules]);
-    await nft('table inet cut { chain all { type filter hook prerouting priority -500; iif != lo drop; }; }');
+    await nft(
+      'table inet cut { chain incoming { type filter hook prerouting priority -500; iif != lo drop; }; }',
+    );
     const status = await ended();
     await nft('delete table inet cut');
     expect(status).toMatchObject({ phase: 'Failed' });
