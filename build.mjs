@@ -32,6 +32,7 @@ const entries = {
   'controllers/main': 'controllers/main.ts',
   'controllers/ingress/proxy/main': 'controllers/ingress/proxy/main.ts',
   'controllers/ingress/proxy/password-worker': 'controllers/ingress/proxy/auth/password-worker.ts',
+  'controllers/shared-storage/main': 'controllers/shared-storage/operator/main.ts',
   'scheduler/main': 'scheduler/main.ts',
   'nodeagent/main': 'nodeagent/main.ts',
   'nodeagent/fetch/main': 'nodeagent/fetch/main.ts',

@@ -27,6 +27,7 @@ import { topRows } from './tasks/top-rows.ts';
 import { volumeBackupRows } from './volumes/backup-rows.ts';
 import { moveRows } from './volumes/move-rows.ts';
 import { snapshotRows } from './volumes/snapshot-rows.ts';
+import { storageRows } from './volumes/storage-rows.ts';
 
 const readRows: readonly CommandRow[] = [
   {
@@ -419,7 +420,7 @@ const sections: Record<string, readonly CommandRow[]> = {
   'Change objects': writeRows,
   'Work with running tasks': taskRows,
   'Nodes and images': [...nodeRows, ...tokenRows, ...imageRows],
-  Volumes: [...snapshotRows, ...volumeBackupRows, ...moveRows],
+  Volumes: [...snapshotRows, ...volumeBackupRows, ...moveRows, ...storageRows],
   Scheduling: schedulingRows,
   'Backups and access': administrationRows,
   'API and settings': [...serverRows, mesosRow, ...programRows],

@@ -1,11 +1,12 @@
 #!/bin/sh
 # Installs the system packages that Gantry's components need. Without root or apt-get, names what is missing.
 #
-#   system-packages.sh [--list] [node] [cri] [etcd] [test]      default: all of them
+#   system-packages.sh [--list] [node] [cri] [etcd] [storage] [test]      default: all of them
 #
 #   node  the container runtime: runc, conmon, and the tools for images, networking and cgroups
 #   cri   containerd, for `gantry up --driver cri`
 #   etcd  the etcd server, for `gantry up --etcd`
+#   storage  Ceph, for `gantry storage enable`
 #   test  test dependencies: kubectl (any installed version is accepted), user-mode Linux (for cgroup v2
 #         and systemd), an image registry, curl, a browser, a Java runtime, an ACME server, Redis
 #
@@ -16,7 +17,7 @@
 set -eu
 list=""
 if [ "${1:-}" = --list ]; then list=1; shift; fi
-[ $# -gt 0 ] || set -- node cri etcd test
+[ $# -gt 0 ] || set -- node cri etcd storage test
 
 # Keep the CNI directories in step with nodeagent/network/cni-plugins.ts.
 installed() {
@@ -72,6 +73,16 @@ for set in "$@"; do
     # containerd.service stays as the package sets it up: it takes no port, and Docker depends on it.
     cri) need containerd containerd ;;
     etcd) need etcd etcd-server etcd ;;
+    # Ceph's daemons have template units, which start nothing. Its crash reporter and smartd would start.
+    storage)
+      need ceph-crash ceph-base ceph-crash
+      need smartctl smartmontools smartmontools
+      need ceph-mon ceph-mon
+      need ceph-mgr ceph-mgr
+      need ceph-mds ceph-mds
+      need ceph-osd ceph-osd
+      need ceph-fuse ceph-fuse
+      ;;
     test)
       need kubectl kubernetes-client
       need linux.uml user-mode-linux
@@ -84,7 +95,7 @@ for set in "$@"; do
       need modprobe kmod
       need systemctl systemd
       ;;
-    *) echo "system-packages.sh: unknown set '$set' (known: node, cri, etcd, test)" >&2; exit 2 ;;
+    *) echo "system-packages.sh: unknown set '$set' (known: node, cri, etcd, storage, test)" >&2; exit 2 ;;
   esac
 done
 [ -n "$packages" ] || exit 0

@@ -60,6 +60,7 @@ import { replicaSetController, replicationControllerController } from './replica
 import { reservationController } from './reservation/reconcile.ts';
 import { type RootCertificates, rootCertificatesController } from './root-certificates/root-certificates.ts';
 import { serviceAccountController } from './service-account/service-account.ts';
+import { sharedStorageController } from './shared-storage/reconcile.ts';
 import { statefulSetController } from './stateful-set/reconcile.ts';
 import { taintEvictionController } from './taint-eviction/reconcile.ts';
 import { tokenCleaner } from './token-cleaner/reconcile.ts';
@@ -149,6 +150,7 @@ const controllers = (
   backupAlertController,
   restoreController,
   volumeMoveController,
+  sharedStorageController,
   autoscalerController(),
   jobSizeController(),
   scaleFromZeroController,

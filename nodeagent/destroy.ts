@@ -17,6 +17,7 @@ import { OciRuntime } from './runtime/oci/oci-runtime.ts';
 import type { Runtime } from './runtime/runtime.ts';
 import { UnconfinedRuntime } from './runtime/unconfined-runtime.ts';
 import { TaskRecords } from './task/task-records.ts';
+import { abortCephMounts } from './volumes/cephfs-clients.ts';
 import { removeStrayDirectories, unmountBelow, volumeDirectoryIn } from './volumes/task-directory.ts';
 import { removeMountPoints } from './volumes/volume-uses.ts';
 
@@ -41,7 +42,7 @@ export async function destroyNode({
   const options = { rootDirectory, runDirectory, logger: silentLogger };
   await destroyEngine({ rootDirectory, runDirectory, graceMs });
   for (const runtime of [new OciRuntime(options), new UnconfinedRuntime(options)])
-    await deleteAll(runtime, graceMs);
+    await deleteAll(runtime, { rootDirectory, graceMs });
   await recordStop(rootDirectory);
   await withdrawLogs(join(rootDirectory, 'logs'));
   await endGuard(fenceDirectory(runDirectory));
@@ -76,7 +77,7 @@ async function destroyEngine({
   if (!cgroups || !knownContainerd(place)) return;
   const { CriRuntime } = await import('./runtime/cri/cri-runtime.ts');
   const runtime = new CriRuntime({ ...place, imageDirectory: '', cgroups, logger: silentLogger });
-  await deleteAll(runtime, graceMs);
+  await deleteAll(runtime, { rootDirectory: place.rootDirectory, graceMs });
   await runtime.end();
 }
 
@@ -89,9 +90,13 @@ async function recordStop(rootDirectory: string): Promise<void> {
   for (const record of await records.load()) if (!record.cleaned) await records.save({ ...record, lost });
 }
 
-async function deleteAll(runtime: Runtime, graceMs: number): Promise<void> {
+async function deleteAll(
+  runtime: Runtime,
+  { rootDirectory, graceMs }: { rootDirectory: string; graceMs: number },
+): Promise<void> {
   const cids = await runtime.list();
   if (graceMs > 0) await terminateGracefully(runtime, cids, graceMs);
+  await abortCephMounts(rootDirectory);
   await Promise.all(cids.map((cid) => runtime.delete(cid)));
   await runtime.close();
 }

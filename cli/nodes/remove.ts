@@ -4,11 +4,14 @@
  */
 import { serverPath } from '../../api/kinds/control-plane/control-plane.ts';
 import { Node, PersistentVolume } from '../../api/kinds/resources.ts';
+import { isSharedStore } from '../../api/kinds/storage/shared-storage.ts';
 import { nodeWithDataOf, volumeWithClaim } from '../../api/kinds/storage/volume-names.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';
 import type { Client } from '../../client/client.ts';
 import { objectPath } from '../../client/resource-path.ts';
+import { parseTimeout } from '../../lib/terminal/age.ts';
+import { waitUntilSpare } from '../../operations/volumes/shared-storage-health.ts';
 import type { CommandFunction } from '../command.ts';
 import { eachReported, exitCodes } from '../output/failure.ts';
 import { nodeNames } from './cordon.ts';
@@ -34,9 +37,13 @@ export const remove: CommandFunction<DrainOptions> = async (context, args, optio
       !isConditionTrue(status.conditions, 'Ready') ||
       (await drainNodes(context, [name], { ...options, volumes: 'all', avoid: nodeNames(args) })) === 0;
     if (!isDrained) return void failed.push(name);
+    // A node that is down was not drained, and may hold the last copy of shared data.
+    const { clock, signal, io } = context;
+    const timeoutMs = parseTimeout(options.timeout);
+    await waitUntilSpare(name, { client, clock, signal, timeoutMs, onWait: (text) => io.err(`${text}\n`) });
     // Ignore a Forbidden error here. A user may have permission to remove nodes but not to list volumes.
     const volumes = await client.list(PersistentVolume, { fieldSelector: `spec.nodeName=${name}` }).then(
-      ({ items }) => items.filter((volume) => nodeWithDataOf(volume) !== undefined),
+      ({ items }) => items.filter((volume) => nodeWithDataOf(volume) !== undefined && !isSharedStore(volume)),
       (error: unknown) => {
         if (!hasReason(error, 'Forbidden')) throw error;
         return [];

@@ -19,6 +19,7 @@ import { messageOf } from '../../lib/errors.ts';
 import { parseDuration } from '../../lib/terminal/age.ts';
 import { destroyNode } from '../../nodeagent/destroy.ts';
 import {
+  holdsSharedData,
   persistentDirectoryIn,
   recordDirectoryIn,
   storedVolumes,
@@ -91,7 +92,13 @@ export async function leaveCluster(flags: LeaveFlags, context: MachineContext): 
       'Conflict',
       `this machine is the only server of cluster ${machine.cluster}, so leaving destroys the cluster and deletes its data; pass --force to proceed`,
     );
-  if (volumes.length > 0 && !flags.force && !flags.keepVolumes && !flags.deleteVolumes)
+  const isDecided = flags.force || flags.keepVolumes || flags.deleteVolumes;
+  if (!isDecided && volumes.some(holdsSharedData))
+    throw new ApiError(
+      'Conflict',
+      `this machine holds this data:\n${volumeLines(volumes)}first run 'gantry remove node/${machine.name}', which waits until shared storage has enough other copies; then pass --keep-volumes to leave the data on this disk, or --delete-volumes to delete it`,
+    );
+  if (!isDecided && volumes.length > 0)
     throw new ApiError(
       'Conflict',
       `this machine holds the only copy of these volumes, and their claims become Lost when it leaves:\n${volumeLines(volumes)}pass --keep-volumes to leave the data on this disk, or --delete-volumes to delete it; the claims become Lost either way`,

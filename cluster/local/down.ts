@@ -12,6 +12,7 @@ import { ApiError } from '../../api/meta/api-error.ts';
 import { removeContext } from '../../client/access/kubeconfig-file.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { destroyNode, removeCgroup } from '../../nodeagent/destroy.ts';
+import { holdsSharedData } from '../../nodeagent/volumes/stored-volumes.ts';
 import type { Output } from '../output.ts';
 import { Steps } from '../steps.ts';
 import { stopComponents } from '../stop-components.ts';
@@ -63,6 +64,11 @@ async function removeCluster(
     output.out(`${await noSuchCluster(home)}; there is nothing to remove\n`);
     return 0;
   }
+  if (!keepData && !deleteVolumes && (await clusterVolumes(home)).some(holdsSharedData))
+    throw new ApiError(
+      'Conflict',
+      "shared volumes cannot be read without their cluster; pass --keep-data to keep the cluster, or copy out what you need with 'gantry cp' and pass --delete-volumes",
+    );
   const steps = new Steps(4, output, clock);
   await steps.run('stop the components', async (note) => note(await stopComponents(home, clock)));
   await steps.run('remove containers', async () => {

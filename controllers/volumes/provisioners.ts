@@ -7,6 +7,7 @@
 
 import type { Node, PersistentVolumeClaim, StorageClass } from '../../api/kinds/resources.ts';
 import { directoryProvisioner } from '../../api/kinds/storage/directory-volume.ts';
+import { sharedProvisioner } from '../../api/kinds/storage/shared-storage.ts';
 import type { ProvisioningAction } from './provisioning-actions.ts';
 import { provisionInDirectory } from './shared-directory/provision.ts';
 
@@ -22,4 +23,16 @@ export type Provisioner = (
 
 export const builtInProvisioners = new Map<string, Provisioner>([
   [directoryProvisioner, provisionInDirectory],
+  // The operator of shared storage creates these volumes, because only its nodes have Ceph's programs.
+  [
+    sharedProvisioner,
+    () => [
+      {
+        do: 'tell',
+        type: 'Normal',
+        reason: 'Provisioning',
+        message: "waiting for shared storage to create a volume; if this lasts, see 'gantry storage status'",
+      },
+    ],
+  ],
 ]);

@@ -79,6 +79,14 @@ export function programs(): Program[] {
       blocks: commandBlocks(simulatedNodesCommand(), '`gantry up --sim COUNT` starts it.'),
     },
     {
+      title: 'Shared storage operator',
+      entry: 'controllers/shared-storage/main',
+      blocks: [
+        paragraph(`\`gantry-storage\` runs beside each Ceph monitor. It creates shared volumes and reports their
+          health. The controllers start it, and it has no flags.`),
+      ],
+    },
+    {
       title: 'Ingress proxy',
       entry: 'controllers/ingress/proxy/main',
       blocks: [

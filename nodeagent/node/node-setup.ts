@@ -31,6 +31,7 @@ import { openRuntime } from '../runtime/open-runtime.ts';
 import type { DriverName, Runtime } from '../runtime/runtime.ts';
 import type { TaskRecord } from '../task/task-record.ts';
 import { ApiAccess } from '../volumes/api-access.ts';
+import { cephfsMounter } from '../volumes/cephfs-mounter.ts';
 import { ClaimDirectories } from '../volumes/claim-directories.ts';
 import { NodeCsi } from '../volumes/csi/node-csi.ts';
 import { FetchCaches } from '../volumes/fetch-caches.ts';
@@ -216,7 +217,12 @@ async function factsOf(setup: Omit<NodeSetup, 'facts'>, context: AgentContext): 
             rootDirectory,
             client,
             clock,
-            mounters: [pathMounter, nfsMounter, ...(setup.csi ? [setup.csi.mounter] : [])],
+            mounters: [
+              pathMounter,
+              nfsMounter,
+              cephfsMounter({ node: name, client, clock }),
+              ...(setup.csi ? [setup.csi.mounter] : []),
+            ],
           }),
           podLogs: new PodLogs({ hostRoot, logDirectory, staysOnLogDisk, logger }),
         }),

@@ -10,6 +10,7 @@
 import { mkdir, opendir, readdir, readFile, readlink, rename, rm, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import type { PersistentVolume } from '../../api/kinds/resources.ts';
+import { storePrefix } from '../../api/kinds/storage/shared-storage.ts';
 import { holdsSnapshot } from '../../api/kinds/storage/volume-names.ts';
 import { hasCode } from './system-errors.ts';
 import { dataOfImage, hasImage, imageFileOf, imageSuffix, withImage } from './volume-image.ts';
@@ -121,7 +122,13 @@ async function isForeignLink(path: string): Promise<boolean> {
 
 /** Formats one indented line per volume, with its claim and the path of its data. */
 export function volumeLines(volumes: readonly StoredVolume[]): string {
-  const line = ({ name, path, image, spec }: StoredVolume): string =>
-    `  ${spec?.claimRef ? `claim ${spec.claimRef.namespace}/${spec.claimRef.name}` : `volume ${name}`}: ${image ?? path}\n`;
-  return volumes.map(line).join('');
+  const subject = (volume: StoredVolume): string => {
+    const claimRef = volume.spec?.claimRef;
+    if (holdsSharedData(volume)) return 'part of shared storage';
+    return claimRef ? `claim ${claimRef.namespace}/${claimRef.name}` : `volume ${volume.name}`;
+  };
+  return volumes.map((volume) => `  ${subject(volume)}: ${volume.image ?? volume.path}\n`).join('');
 }
+
+/** Reports whether the directory is a node's part of shared storage, which only Ceph can read. */
+export const holdsSharedData = ({ name }: StoredVolume): boolean => name.startsWith(storePrefix);

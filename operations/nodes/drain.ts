@@ -9,7 +9,8 @@
  * Local volumes move to other nodes with their tasks (drain-moves.ts). The drain waits for data tasks, such as
  * those of moves and backups, instead of evicting them.
  *
- * PerNode jobs are like DaemonSets. Their tasks are not evicted, because they serve the node itself.
+ * PerNode jobs are like DaemonSets. Their tasks are not evicted, because they serve the node itself. If
+ * the node holds shared data, the drain ends only when the node can be stopped safely.
  */
 import { Job, Node, Task } from '../../api/kinds/resources.ts';
 import { effectivePriority, nextBandToEvict } from '../../api/kinds/scheduling/priority-bands.ts';
@@ -23,6 +24,7 @@ import type { Clock } from '../../lib/clock.ts';
 import { sleep } from '../../lib/clock.ts';
 import { type DrainForecast, forecastDrain } from '../plan/loss-plan.ts';
 import { claimsText, type VolumeScope } from '../plan/volume-moves.ts';
+import { waitUntilSpare } from '../volumes/shared-storage-health.ts';
 import { type CordonResult, setUnschedulable } from './cordon.ts';
 import { DrainMoves, type MoveEvent } from './drain-moves.ts';
 import { replacementProblem } from './replacements.ts';
@@ -96,6 +98,7 @@ export async function drainNode(
   }: DrainRequest,
 ): Promise<DrainResult> {
   const { client, onEvent } = context;
+  const startMs = context.clock.monotonicMs();
   await client.get(Node, { name });
   const tasks = await tasksOn(client, name);
   if (!force) refuseBareTasks(tasks);
@@ -112,6 +115,11 @@ export async function drainNode(
     deadlineMs,
     timeoutMs: Math.min(timeoutMs, deadlineMs + lateMs),
   }).run();
+  await waitUntilSpare(name, {
+    ...context,
+    timeoutMs: startMs + Math.min(timeoutMs, deadlineMs) - context.clock.monotonicMs(),
+    onWait: (message) => onEvent({ type: 'warning', message }),
+  });
   const remaining = tasks.filter(
     (task) => staying.has(jobOf(task)) && task.metadata.deletionTimestamp === undefined,
   );

@@ -132,6 +132,16 @@ export class SeparateMachine {
     for (const { pid } of [supervisor, ...Object.values(parts)]) process.kill(pid, 'SIGKILL');
   }
 
+  /** Disconnects the machine without notice, and kills everything on it, including its containers. */
+  async cutPower(): Promise<void> {
+    await this.plug('down');
+    const { stdout } = await execa('ip', ['netns', 'pids', this.#namespace]);
+    const inContainers = readdirSync('/proc').filter((pid) =>
+      readIfThere(`/proc/${pid}/cgroup`).includes(`/gantry/${this.name}/`),
+    );
+    await execa('kill', ['-KILL', ...stdout.split('\n'), ...inContainers], { reject: false });
+  }
+
   /** Kills the machine and deletes its disk. */
   async lose(): Promise<void> {
     await this.kill();

@@ -83,6 +83,11 @@ const volumeShape = objectShape(
       mountOptions: optional(
         list(text('A mount option.'), 'The options with which nodes mount an nfs or csi volume.'),
       ),
+      cephfs: optional(
+        opaqueObject(
+          "A directory of a Ceph file system, with the fields monitors, path, user, readOnly and secretRef. The Secret holds the user's key under key. Nodes need ceph-fuse to mount it.",
+        ),
+      ),
       volumeAttributesClassName: optional(
         text(
           'The VolumeAttributesClass of the volume. Gantry stores this field for external provisioners and does not use it.',
@@ -188,7 +193,7 @@ export const persistentVolumeKind = defineKind<PersistentVolume>({
     ],
     warnings: (volume) => [
       ...unsupportedVolumeTypes
-        .filter((source) => source in volume.spec)
+        .filter((source) => source in volume.spec && source !== 'cephfs')
         .map((source) => `spec.${source}: tasks cannot mount this volume, because its type is not supported`),
       ...(volume.spec.mountOptions?.length && pathOfVolume(volume) !== undefined
         ? ['spec.mountOptions: has no effect on a local or hostPath volume']

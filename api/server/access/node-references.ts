@@ -1,7 +1,7 @@
 /**
  * Determines which namespaces, ConfigMaps, Secrets and PersistentVolumes a node may read. A node may read an
  * object if a task on that node references the object and has not terminated. A task also references the
- * claims of its CSI volumes, and the Secrets that those volumes name for node operations.
+ * claims of its CSI volumes, and the Secrets that its CSI and CephFS volumes name for node operations.
  *
  * A task can be pinned to an older revision of a ConfigMap or Secret. The node may read an older revision
  * only if one of its unterminated tasks is pinned to that revision.
@@ -82,6 +82,12 @@ export function isReferencedFrom(
 const nodeSecretFields = ['nodeStageSecretRef', 'nodePublishSecretRef', 'nodeExpandSecretRef'];
 
 function namesNodeSecret(volume: CachedObject, { namespace, name }: Omit<Reference, 'plural'>): boolean {
+  if (volume.bytes.includes('"cephfs"')) {
+    const { secretRef } = (volume.parse<PersistentVolume>().spec.cephfs ?? {}) as {
+      secretRef?: Partial<Reference>;
+    };
+    if (secretRef?.name === name && secretRef.namespace === namespace) return true;
+  }
   if (!volume.bytes.includes('SecretRef"')) return false;
   const csi = (volume.parse<PersistentVolume>().spec.csi ?? {}) as Record<
     string,

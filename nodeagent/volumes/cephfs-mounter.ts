@@ -1,0 +1,117 @@
+/**
+ * The mounter of `cephfs` PersistentVolumes, which include those of shared storage. It runs one `ceph-fuse`
+ * for each volume. That process detaches from the agent, so the mount survives a restart of the agent.
+ */
+import { existsSync } from 'node:fs';
+import { realpath } from 'node:fs/promises';
+import { basename, dirname, join } from 'node:path';
+import { Secret } from '../../api/kinds/resources.ts';
+import {
+  monitorsSecretKey,
+  sessionNodeKey,
+  sharedVolumeType,
+} from '../../api/kinds/storage/shared-storage.ts';
+import type { Client } from '../../client/client.ts';
+import type { Clock } from '../../lib/clock.ts';
+import { toolEnvironment, tryCommand } from '../command.ts';
+import { mountPoints } from '../mounts.ts';
+import { withApiTimeout } from './api-timeout.ts';
+import { cephFuse, stopClients } from './cephfs-clients.ts';
+import type { Mounter, VolumeUse } from './mounter.ts';
+import { unmountAt } from './task-directory.ts';
+
+interface CephfsSource {
+  monitors?: string[];
+  path?: string;
+  user?: string;
+  readOnly?: boolean;
+  secretRef?: { name?: string; namespace?: string };
+}
+
+export interface CephfsOptions {
+  node: string;
+  client: Pick<Client, 'get'>;
+  clock: Clock;
+}
+
+const timeoutMs = 45_000;
+
+export function cephfsMounter(options: CephfsOptions): Mounter {
+  const { clock } = options;
+  const directories = toolEnvironment.PATH.split(':');
+  return {
+    types: () => (directories.some((each) => existsSync(join(each, cephFuse))) ? [sharedVolumeType] : []),
+
+    async mount(use, signal) {
+      const path = await realMountPoint(use);
+      if (!(await isAlive(path, signal))) {
+        await stopClients(path, { signal: 'SIGKILL', timeoutMs, clock });
+        await unmountAt(path);
+        await startClient({ ...use, mountPoint: path }, options, signal);
+      }
+      // As in Kubernetes, a task does not change the group of files that tasks on other nodes may be using.
+      return { path, appliesFsGroup: use.accessMode !== 'ReadWriteMany' };
+    },
+
+    // The task ends only after its writes have reached Ceph, so that the volume's next user finds them.
+    async unmount(use, { isLast }) {
+      if (!isLast) return;
+      const path = await realMountPoint(use);
+      await unmountAt(path);
+      if (!(await stopClients(path, { signal: 'SIGTERM', timeoutMs, clock })))
+        throw new Error('Ceph has not accepted the remaining writes yet');
+    },
+  };
+}
+
+async function realMountPoint({ mountPoint }: VolumeUse): Promise<string> {
+  return join(await realpath(dirname(mountPoint)), basename(mountPoint));
+}
+
+/** A mount fails for good if its process has died or Ceph has evicted it. One that only waits will recover. */
+async function isAlive(path: string, signal: AbortSignal): Promise<boolean> {
+  if (!(await mountPoints()).includes(path)) return false;
+  // An evicted mount may still answer one of these from its cache.
+  for (const option of ['--cached=never', '--file-system']) {
+    const { exitCode } = await tryCommand('stat', [option, path], { signal, timeoutMs });
+    if (exitCode === undefined) throw new Error(`Ceph did not respond within ${timeoutMs / 1000} s`);
+    if (exitCode !== 0) return false;
+  }
+  return true;
+}
+
+async function startClient(
+  { volume, mountPoint }: VolumeUse,
+  { node, client, clock }: CephfsOptions,
+  signal: AbortSignal,
+): Promise<void> {
+  const { monitors = [], path = '/', user = 'admin', ...source } = volume.spec.cephfs as CephfsSource;
+  const { name, namespace } = source.secretRef ?? {};
+  if (!name || !namespace) throw new Error('spec.cephfs.secretRef needs a name and a namespace');
+  const { data = {} } = await withApiTimeout(clock, client.get(Secret, { namespace, name }));
+  const secret = (key: string): string =>
+    Buffer.from(data[key] ?? '', 'base64')
+      .toString()
+      .trim();
+  if (!/^[\w+/=]+$/.test(secret('key'))) throw new Error(`Secret ${name} has no Ceph key under "key"`);
+  const args = [
+    '--conf=/dev/null',
+    '--keyring=/dev/null',
+    '--admin-socket=',
+    '--log-file=',
+    `--name=client.${user}`,
+    `--mon-host=${secret(monitorsSecretKey) || monitors.join()}`,
+    `--client-mountpoint=${path}`,
+    `--client-metadata=${sessionNodeKey}=${node}`,
+    '--client-mount-timeout=30',
+    // The kernel knows the groups and capabilities of a process, and Ceph's own check does not.
+    '--fuse-default-permissions=true',
+    '--client-permissions=false',
+    ...(source.readOnly ? ['-o', 'ro'] : []),
+    mountPoint,
+  ];
+  // Every user of the node can read a process's arguments.
+  const env = { ...toolEnvironment, CEPH_ARGS: `--key=${secret('key')}` };
+  const { exitCode, stderr } = await tryCommand(cephFuse, args, { env, signal, timeoutMs });
+  if (exitCode !== 0) throw new Error(`${cephFuse}: ${stderr.trim().split('\n').slice(-2).join('; ')}`);
+}

@@ -1,0 +1,134 @@
+/**
+ * Enables shared storage by creating its settings, keys, permissions and StorageClass. The shared storage
+ * controller then starts Ceph.
+ *
+ * Invariant: existing keys and the identity of an existing Ceph cluster are never replaced.
+ */
+import { randomUUID } from 'node:crypto';
+import {
+  ClusterRole,
+  ClusterRoleBinding,
+  ConfigMap,
+  Node,
+  type Resource,
+  Role,
+  RoleBinding,
+  Secret,
+  ServiceAccount,
+  StorageClass,
+} from '../../api/kinds/resources.ts';
+import {
+  copies,
+  settingsOf,
+  sharedClassName,
+  sharedProvisioner,
+  sharedStorage,
+} from '../../api/kinds/storage/shared-storage.ts';
+import { ApiError, hasReason } from '../../api/meta/api-error.ts';
+import type { KubeObject } from '../../api/meta/object-meta.ts';
+import { isQuantity, wholeUnits } from '../../api/meta/quantity.ts';
+import type { Client, Draft } from '../../client/client.ts';
+import { found } from '../../controllers/found.ts';
+import { configData, newKeyrings } from '../../controllers/shared-storage/ceph-config.ts';
+import { joinSecret } from '../../controllers/shared-storage/jobs.ts';
+import { exclusionReason, firstMonitors } from '../../controllers/shared-storage/members.ts';
+import { clusterRules, namespaceRules } from '../../controllers/shared-storage/operator/permissions.ts';
+
+const defaultNodeSize = '20Gi';
+const smallestNodeSize = '2Gi';
+
+/** Throws ApiError BadRequest unless a node can contribute this much. */
+export function checkNodeSize(size: string): void {
+  if (isQuantity(size) && wholeUnits(size) >= wholeUnits(smallestNodeSize)) return;
+  throw new ApiError(
+    'BadRequest',
+    `--node-size: ${JSON.stringify(size)} must be a quantity of at least ${smallestNodeSize}, such as 100Gi`,
+  );
+}
+
+/** Returns why these nodes are too few for shared storage, or undefined if they suffice. */
+function shortageOf(nodes: readonly Node[]): string | undefined {
+  const count = firstMonitors(nodes).length;
+  if (count === copies) return undefined;
+  const reasons = nodes.flatMap((node) => {
+    const reason = exclusionReason(node);
+    return reason === undefined ? [] : [`\n  ${node.metadata.name} ${reason}`];
+  });
+  return `shared storage needs ${copies} nodes that can hold data, but the cluster has ${count}${reasons.slice(0, 10).join('')}`;
+}
+
+/** Can be repeated. Throws ApiError Conflict, before changing anything, if the cluster does not qualify. */
+export async function enableSharedStorage(
+  client: Client,
+  { nodeSize }: { nodeSize?: string | undefined },
+): Promise<void> {
+  if (nodeSize !== undefined) checkNodeSize(nodeSize);
+  const storageClass = await found(() => client.get(StorageClass, { name: sharedClassName }));
+  if (storageClass && storageClass.provisioner !== sharedProvisioner)
+    throw new ApiError(
+      'Conflict',
+      `StorageClass ${sharedClassName} already exists with the provisioner ${storageClass.provisioner}; delete it first`,
+    );
+  const config = await found(() => client.get(ConfigMap, sharedStorage));
+  const settings = config && settingsOf(config);
+  if (!settings) await createCluster(client, nodeSize ?? defaultNodeSize);
+  else if (nodeSize !== undefined)
+    await client.update(ConfigMap, { ...config, data: configData({ ...settings, nodeSize }) });
+  await grantPermissions(client);
+  await ensure(client, StorageClass, {
+    metadata: { name: sharedClassName },
+    provisioner: sharedProvisioner,
+    allowVolumeExpansion: true,
+  });
+}
+
+async function createCluster(client: Client, nodeSize: string): Promise<void> {
+  if (await found(() => client.get(Secret, sharedStorage)))
+    throw new ApiError(
+      'Conflict',
+      `Secret ${sharedStorage.namespace}/${sharedStorage.name} exists, but the ConfigMap of that name is missing; restore the ConfigMap, because it identifies the existing data`,
+    );
+  const { items: nodes } = await client.list(Node);
+  const shortage = shortageOf(nodes);
+  if (shortage !== undefined) throw new ApiError('Conflict', shortage);
+  const data = configData({ fsid: randomUUID(), nodeSize, monitors: firstMonitors(nodes), isNew: true });
+  const { admin, join } = newKeyrings();
+  const secrets: Draft<Secret>[] = [
+    { metadata: sharedStorage, stringData: { keyring: admin } },
+    { metadata: joinSecret, stringData: { keyring: join } },
+  ];
+  const config: Draft<ConfigMap> = { metadata: sharedStorage, data };
+  await ensure(client, ServiceAccount, { metadata: sharedStorage });
+  await client.transact([
+    ...secrets.map((draft) => ({ verb: 'create' as const, resource: Secret, draft })),
+    { verb: 'create', resource: ConfigMap, draft: config },
+  ]);
+}
+
+async function grantPermissions(client: Client): Promise<void> {
+  const name = `gantry:${sharedStorage.name}`;
+  const { namespace } = sharedStorage;
+  const subjects = [{ kind: 'ServiceAccount' as const, ...sharedStorage }];
+  await ensure(client, ClusterRole, { metadata: { name }, rules: clusterRules });
+  await ensure(client, Role, { metadata: { name, namespace }, rules: namespaceRules });
+  await ensure(client, ClusterRoleBinding, {
+    metadata: { name },
+    subjects,
+    roleRef: { kind: 'ClusterRole', name },
+  });
+  await ensure(client, RoleBinding, {
+    metadata: { name, namespace },
+    subjects,
+    roleRef: { kind: 'Role', name },
+  });
+}
+
+async function ensure<T extends KubeObject>(
+  client: Client,
+  resource: Resource<T>,
+  draft: Draft<T>,
+): Promise<void> {
+  await client.create(resource, draft).catch((error: unknown) => {
+    if (!hasReason(error, 'AlreadyExists')) throw error;
+  });
+}

@@ -1,0 +1,137 @@
+/** Reads the health of shared storage, and decides whether a node can be stopped without endangering it. */
+import { ConfigMap, Lease, Node, PersistentVolume, Task } from '../../api/kinds/resources.ts';
+import { bytesOf } from '../../api/kinds/storage/local-volume.ts';
+import {
+  currentStatus,
+  isSharedVolume,
+  roleLabel,
+  type SharedSettings,
+  type SharedStatus,
+  settingsOf,
+  sharedStorage,
+  statusLease,
+} from '../../api/kinds/storage/shared-storage.ts';
+import { ApiError } from '../../api/meta/api-error.ts';
+import { isConditionTrue } from '../../api/meta/conditions.ts';
+import type { Client } from '../../client/client.ts';
+import { found } from '../../controllers/found.ts';
+import { exclusionReason } from '../../controllers/shared-storage/members.ts';
+import { type Clock, sleep } from '../../lib/clock.ts';
+
+export interface SharedHealth {
+  settings: SharedSettings;
+  /** Undefined if the operator has not reported lately: Ceph is starting, or its monitors have no quorum. */
+  status: SharedStatus | undefined;
+  nodes: Node[];
+}
+
+const pauseMs = 1000;
+
+/** Returns undefined if shared storage is not enabled. */
+export async function readSharedHealth(client: Client, clock: Clock): Promise<SharedHealth | undefined> {
+  const config = await found(() => client.get(ConfigMap, sharedStorage));
+  const settings = config && settingsOf(config);
+  if (!settings) return undefined;
+  const status = currentStatus(await found(() => client.get(Lease, statusLease)), clock.now());
+  return { settings, status, nodes: (await client.list(Node)).items };
+}
+
+export function healthSummary({ settings, status }: SharedHealth): { isHealthy: boolean; text: string } {
+  const unhealthy = (text: string) => ({ isHealthy: false, text });
+  if (!status)
+    return unhealthy(settings.isNew ? 'Starting' : 'Unknown: two of the three monitors must be running');
+  if (!status.isAvailable) return unhealthy('Unavailable: reads and writes wait');
+  if (status.isDegraded)
+    return unhealthy(
+      `Degraded: some data has fewer than three copies${status.isMoving ? '; rebuilding' : ''}`,
+    );
+  if (settings.monitors.some(({ id }) => !status.quorum.includes(id)))
+    return unhealthy('Degraded: a monitor is down');
+  return { isHealthy: true, text: status.isMoving ? 'Healthy; rebalancing' : 'Healthy' };
+}
+
+/** Says why nodes hold no shared data, in one line for each reason. */
+export function unusedNodes({ status, nodes }: SharedHealth): string[] {
+  const members = new Set(status?.nodes.map(({ name }) => name));
+  const byReason = new Map<string, string[]>();
+  for (const node of status ? nodes : []) {
+    const reason = members.has(node.metadata.name) ? undefined : exclusionReason(node);
+    if (reason !== undefined) byReason.set(reason, [...(byReason.get(reason) ?? []), node.metadata.name]);
+  }
+  return [...byReason].map(([reason, [first, ...more]]) => {
+    const others = more.length > 0 ? ` (and ${more.length} more)` : '';
+    return `node ${first}${others} holds no data, because it ${reason}`;
+  });
+}
+
+export async function claimedBytes(client: Client): Promise<number> {
+  const { items } = await client.list(PersistentVolume);
+  return items.filter(isSharedVolume).reduce((sum, volume) => sum + bytesOf(volume), 0);
+}
+
+/** Describes the containers of shared storage that cannot start, one in each line. */
+export async function failingDaemons(client: Client): Promise<string[]> {
+  const { items } = await client.list(Task, { namespace: sharedStorage.namespace, labelSelector: roleLabel });
+  return items.flatMap(({ metadata, status }) =>
+    (status.containerStatuses ?? []).flatMap(({ name, state, lastState }) => {
+      const message = state?.waiting && (lastState?.terminated?.message ?? state.waiting.message);
+      return message
+        ? [`task ${metadata.name}, container ${name}: ${message.trim().split('\n').at(-1)}`]
+        : [];
+    }),
+  );
+}
+
+/**
+ * Returns why the node must keep running, or undefined if two copies of all data and two monitors remain
+ * without it. A cordoned node counts as stopped, because it may be stopped at any time.
+ */
+export function reasonToKeep(name: string, { settings, status, nodes }: SharedHealth): string | undefined {
+  if (!status) return 'its health is unknown';
+  if (!status.isAvailable) return 'some of its data is unavailable';
+  const absence = (other: string): string | undefined => {
+    const node = nodes.find(({ metadata }) => metadata.name === other);
+    if (!node || !isConditionTrue(node.status.conditions, 'Ready')) return `node ${other} is not ready`;
+    return node.spec.unschedulable ? `node ${other} is cordoned too` : undefined;
+  };
+  const reasons: (string | undefined)[] = [];
+  const holders = status.nodes.filter(({ state }) => state === 'Up' || state === 'Leaving');
+  if (holders.some((holder) => holder.name === name)) {
+    if (status.isDegraded) return 'some of its data has fewer than three copies';
+    reasons.push(...holders.filter((holder) => holder.name !== name).map((holder) => absence(holder.name)));
+  }
+  if (settings.monitors.some(({ id, node }) => node === name && status.quorum.includes(id)))
+    for (const { id, node } of settings.monitors.filter((monitor) => monitor.node !== name))
+      reasons.push(status.quorum.includes(id) ? absence(node) : `the monitor on node ${node} is down`);
+  return reasons.find((reason) => reason !== undefined);
+}
+
+export interface SpareWait {
+  client: Client;
+  clock: Clock;
+  signal: AbortSignal;
+  timeoutMs: number;
+  /** Called with a message whenever the reason for waiting changes. */
+  onWait: (message: string) => void;
+}
+
+/** Waits until shared storage can do without the node. Throws ApiError Timeout otherwise. */
+export async function waitUntilSpare(
+  node: string,
+  { client, clock, signal, timeoutMs, onWait }: SpareWait,
+): Promise<void> {
+  const { namespace } = sharedStorage;
+  const fieldSelector = `spec.nodeName=${node}`;
+  const { items } = await client.list(Task, { namespace, labelSelector: roleLabel, fieldSelector });
+  if (items.length === 0) return;
+  const endMs = clock.monotonicMs() + timeoutMs;
+  for (let previous = ''; ; await sleep(clock, pauseMs, signal)) {
+    const health = await readSharedHealth(client, clock);
+    const reason = health && reasonToKeep(node, health);
+    if (reason === undefined) return;
+    const message = `shared storage still needs node ${node}, because ${reason}; see 'gantry storage status'`;
+    if (signal.aborted || clock.monotonicMs() >= endMs) throw new ApiError('Timeout', message);
+    if (reason !== previous) onWait(`waiting: ${message}`);
+    previous = reason;
+  }
+}
