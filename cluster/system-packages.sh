@@ -1,7 +1,7 @@
 #!/bin/sh
 # Installs the system packages that Gantry's components need. Without root or apt-get, names what is missing.
 #
-#   system-packages.sh [--list] [node] [cri] [etcd] [storage] [test]      default: all of them
+#   system-packages.sh [--list] [node] [cri] [etcd] [storage] [test]      default: all but storage
 #
 #   node  the container runtime: runc, conmon, and the tools for images, networking and cgroups
 #   cri   containerd, for `gantry up --driver cri`
@@ -17,7 +17,7 @@
 set -eu
 list=""
 if [ "${1:-}" = --list ]; then list=1; shift; fi
-[ $# -gt 0 ] || set -- node cri etcd storage test
+[ $# -gt 0 ] || set -- node cri etcd test
 
 # Keep the CNI directories in step with nodeagent/network/cni-plugins.ts.
 installed() {

@@ -5,11 +5,11 @@ import type { PersistentVolume, PersistentVolumeClaim, Secret } from '../../../a
 import { isConditionTrue } from '../../../api/meta/conditions.ts';
 import { signal } from '../../../cluster/host/process-identity.ts';
 import { eventually } from '../../kit/eventually.ts';
-import { needs, program } from '../../kit/prerequisites.ts';
+import { needs, onRequest } from '../../kit/prerequisites.ts';
 import { LocalCluster } from '../local-cluster.ts';
 import { listOf, podWithClaim, sharedClaim } from './objects.ts';
 
-describe('shared storage', needs(program('ceph-fuse'), program('ceph-osd')), () => {
+describe('shared storage', needs(onRequest('GANTRY_SHARED_STORAGE')), () => {
   const cluster = new LocalCluster('shared');
   const apply = (...items: object[]): Promise<unknown> =>
     cluster.gantry(['apply', '-f', '-'], { input: JSON.stringify(listOf(...items)), reject: true });
