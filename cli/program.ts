@@ -34,6 +34,7 @@ export const groups: Record<string, string> = {
   store: "move a cluster's data to another storage backend (embedded or etcd)",
   key: 'manage the encryption keys for Secrets',
   volume: 'snapshot, back up, restore and move the volumes of claims',
+  storage: 'set up and inspect replicated storage that all nodes share',
 };
 
 const firstSteps = `

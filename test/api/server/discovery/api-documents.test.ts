@@ -105,6 +105,8 @@ describe('legacy discovery', () => {
       'volumebackupschedules/status',
       'volumerestores',
       'volumerestores/status',
+      'volumemoves',
+      'volumemoves/status',
       'frameworks',
       'frameworks/status',
       'offers',

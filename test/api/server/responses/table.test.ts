@@ -92,6 +92,7 @@ describe('tables', () => {
         drivers: [],
         source: {},
         pool: {},
+        volumeSnapshotRef: {},
         priorityLevelConfiguration: {},
         roles: [],
         resources: {},
