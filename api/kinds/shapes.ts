@@ -175,10 +175,10 @@ export const opaqueObject = (description: string) =>
 export const time = (description: string) => Type.String({ format: 'date-time', description });
 
 const ownerReferenceShape = closedObject({
-  apiVersion: Type.String(),
-  kind: Type.String(),
-  name: Type.String(),
-  uid: Type.String(),
+  apiVersion: text('The API version of the owner.'),
+  kind: text('The kind of the owner.'),
+  name: text('The name of the owner.'),
+  uid: text('The UID of the owner.'),
   controller: optional(flag('Whether this owner is the controller that manages the object.')),
   blockOwnerDeletion: optional(flag('If true, a foreground deletion of the owner waits for this object.')),
 });
