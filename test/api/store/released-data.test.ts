@@ -36,7 +36,7 @@ it.each(readdirSync(archives))('the objects in %s are unchanged', async (archive
       expect(
         items.filter(({ metadata }) => known.has(metadata.uid)),
         path,
-      ).toMatchObject(before);
+      ).toMatchObject(before.map(migrated));
     }
   } finally {
     await cluster.stop();
@@ -44,6 +44,13 @@ it.each(readdirSync(archives))('the objects in %s are unchanged', async (archive
     rmSync(directory, { recursive: true, force: true });
   }
 });
+
+/** The only migration: the StorageClass `local` allows its volumes to be expanded. */
+function migrated(object: AnyObject): object {
+  if (object.metadata.name !== 'local' || object['provisioner'] === undefined) return object;
+  const { resourceVersion: _version, ...metadata } = object.metadata;
+  return { ...object, metadata, allowVolumeExpansion: true };
+}
 
 /** Returns the resource for an API path such as `/apis/gantry.dev/v1/jobs`. */
 function resourceAt(path: string): Resource<AnyObject> {

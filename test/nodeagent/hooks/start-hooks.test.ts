@@ -31,10 +31,12 @@ describe('subPathExpr', () => {
       }),
       node,
       record: record(),
+      containerRecord: record().containers[0],
       cid: 'c',
       tasks: () => [],
       spec: { env: ['POD=web-0', 'UP=..'] },
       volumes: {
+        mounts: { mount: () => true },
         mount: async (_cid: string, mounts: unknown[]) => {
           given.push(...mounts);
           return [];
