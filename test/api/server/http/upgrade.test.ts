@@ -337,7 +337,12 @@ describe('a response over a WebSocket', () => {
 describe('a stream is rejected with an HTTP error and a closed connection', () => {
   it.each<[string, string, number, Asking?]>([
     ['for an unauthenticated client', exec, 401, { as: 'nobody' }],
-    ['for the controllers, which may only exec', `${tasks}/t1/attach?stdout=true`, 403, { as: 'controllers' }],
+    [
+      'for the controllers, which may only exec',
+      `${tasks}/t1/attach?stdout=true`,
+      403,
+      { as: 'controllers' },
+    ],
     ['for the node itself', exec, 403, { as: 'node' }],
     ['for a page of another origin', exec, 403, { headers: { origin: 'https://evil.example' } }],
     ['with impersonation', exec, 403, { headers: { 'impersonate-user': 'x' } }],
