@@ -108,7 +108,7 @@ describe('a volume that several nodes can mount', () => {
     expect(await bind('reader', 'disk', 'n1')).toBe('bound');
     expect(await readBy('n1')).toEqual([200, 200, 403]);
     expect(await readBy('n2')).toEqual([403, 403, 403]);
-    const change = { metadata: { finalizers: [] } };
+    const change = { metadata: { finalizers: ['example.com/kept'] } };
     expect((await server.mergePatch(`${volumes}/disk`, change, { user: nodeUser('n1') })).status).toBe(403);
     await setPhase('reader', 'Succeeded');
     expect(await readBy('n1')).toEqual([403, 403, 403]);
