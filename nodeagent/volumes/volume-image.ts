@@ -20,8 +20,8 @@
  */
 import { lstat, mkdir, open, rename, stat, statfs, symlink, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { formatMebibytes } from '../../api/meta/quantity.ts';
 import { runCommand, tryCommand } from '../command.ts';
+import { checkSpareBytes } from './disk-reserve.ts';
 import { fileSystemBytes, newImageLayout, reservedBytes, xfsBlockBytes } from './image-layout.ts';
 import { hasCode } from './system-errors.ts';
 import { isMounted, removeTaskDirectory, unmountBelow } from './task-directory.ts';
@@ -33,8 +33,6 @@ export const imageFileOf = (path: string): string => join(imageDirectoryOf(path)
 export const mountOfImage = (path: string): string => join(imageDirectoryOf(path), 'mount');
 export const dataOfImage = (path: string): string => join(mountOfImage(path), 'data');
 
-/** The share of the node's disk that an image leaves free. It keeps the node clear of disk pressure. */
-const freeShare = 0.1;
 const tmpfsMagic = 0x01021994;
 /** Describes the contents of a new file system to mkfs.xfs: a world-writable directory `data`. */
 const prototype = '/dev/null\n0 0\nd--711 0 0\ndata d--777 0 0\n$\n$\n';
@@ -116,15 +114,8 @@ export function removeImage(path: string): Promise<void> {
 
 /** Allocates the file's blocks now, so that a full disk of the node cannot make the volume's writes fail. */
 async function allocate(file: string, bytes: number): Promise<void> {
-  const [{ size, blocks: allocated }, { bsize, blocks, bavail }] = await Promise.all([
-    stat(file),
-    statfs(file),
-  ]);
-  const [needed, spare] = [bytes - allocated * 512, Math.max(0, (bavail - blocks * freeShare) * bsize)];
-  if (needed > spare)
-    throw new Error(
-      `it needs ${formatMebibytes(needed)} of the node's disk, which can spare only ${formatMebibytes(spare)}`,
-    );
+  const { size, blocks } = await stat(file);
+  await checkSpareBytes(file, bytes - blocks * 512);
   await runCommand('fallocate', ['--length', String(Math.max(size, bytes)), file]);
 }
 

@@ -7,13 +7,13 @@
 import { existsSync } from 'node:fs';
 import { mkdir, rename } from 'node:fs/promises';
 import { join, relative } from 'node:path';
-import { formatMebibytes } from '../../../api/meta/quantity.ts';
 import { diskUsage } from '../../stats/disk-usage.ts';
+import { checkSpareBytes, spaceOf } from '../disk-reserve.ts';
 import { removeFiles } from '../task-directory.ts';
 import { runConfined } from './confined-script.ts';
 import { type CopyMethod, reflinkCopy, twoPassCopy } from './copy-methods.ts';
-import { imageRootOf, spaceOf, viewsIn } from './view-places.ts';
-import { fitsInVolume, spareBytes } from './view-space.ts';
+import { imageRootOf, viewsIn } from './view-places.ts';
+import { fitsInVolume } from './view-space.ts';
 
 export interface ViewOrder {
   rootDirectory: string;
@@ -44,11 +44,7 @@ export async function makeView(order: ViewOrder): Promise<string> {
   const [needed = 0] = [...(await diskUsage([`${source}/`], signal)).values()].map(
     ({ usedBytes }) => usedBytes,
   );
-  const spare = spareBytes(await spaceOf(rootDirectory));
-  if (needed > spare)
-    throw new Error(
-      `it needs ${formatMebibytes(needed)} of the node's disk, which can spare only ${formatMebibytes(spare)}`,
-    );
+  await checkSpareBytes(rootDirectory, needed);
   const view = viewAt(rootDirectory);
   return copy(order, { view, method: twoPassCopy, work: partOf(view) });
 }

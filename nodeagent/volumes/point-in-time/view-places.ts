@@ -4,11 +4,10 @@
  *   <root>/views/<task uid>/<view>/data                                  a full copy
  *   <root>/persistent/<volume>.image/mount/views/<task uid>/<view>/data  a reflink copy inside a volume's image
  */
-import { readdir, realpath, statfs } from 'node:fs/promises';
+import { readdir, realpath } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { persistentDirectoryIn } from '../stored-volumes.ts';
 import { dataOfImage, imageSuffix, mountOfImage } from '../volume-image.ts';
-import type { Space } from './view-space.ts';
 
 export const viewsIn = (directory: string): string => join(directory, 'views');
 
@@ -36,11 +35,6 @@ export async function storedViews(rootDirectory: string): Promise<StoredViews[]>
     for (const uid of await namesIn(viewsIn(place)))
       stored.push({ uid, directory: join(viewsIn(place), uid), isInImage: place !== rootDirectory });
   return stored;
-}
-
-export async function spaceOf(path: string): Promise<Space> {
-  const { bsize, blocks, bavail } = await statfs(path);
-  return { sizeBytes: blocks * bsize, freeBytes: bavail * bsize };
 }
 
 const namesIn = (directory: string): Promise<string[]> => readdir(directory).catch(() => []);

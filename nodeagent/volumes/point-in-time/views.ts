@@ -14,10 +14,11 @@ import type { Logger } from '../../../lib/logger.ts';
 import { Loop } from '../../../lib/loop.ts';
 import type { Eviction, TaskRecord } from '../../task/task-record.ts';
 import { withApiTimeout } from '../api-timeout.ts';
+import { spaceOf, spareBytes } from '../disk-reserve.ts';
 import { removeFiles } from '../task-directory.ts';
 import { makeView } from './make-view.ts';
-import { spaceOf, storedViews } from './view-places.ts';
-import { isNearlyFull, spareBytes } from './view-space.ts';
+import { storedViews } from './view-places.ts';
+import { isNearlyFull } from './view-space.ts';
 import { WriterPauses, type WriterPausesOptions } from './writer-pauses.ts';
 
 export interface ViewsOptions extends WriterPausesOptions {
