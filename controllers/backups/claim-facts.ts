@@ -40,7 +40,7 @@ export interface BackupSource extends TaskPlace {
   volume: PersistentVolume;
 }
 
-/** Why a backup cannot start. It waits if the cause passes by itself, and fails otherwise. */
+/** Why a backup cannot start. It waits if the cause is temporary, and fails otherwise. */
 export interface Obstacle extends Explanation {
   passes?: boolean;
 }

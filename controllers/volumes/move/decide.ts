@@ -1,8 +1,8 @@
 /**
  * Decides the next step of a VolumeMove. Pure functions.
  *
- * Invariants: the claims are held exactly while the phase is Stopping. The sender is told to finish only when no
- * task has them mounted, and they are switched only after the sender has succeeded.
+ * Invariants: the claims are held exactly while the phase is Stopping. The controller tells the sender to finish
+ * only when no task has them mounted, and switches them only after the sender has succeeded.
  */
 import type {
   Node,
