@@ -8,6 +8,8 @@
  * To avoid this, the timeout grows once a probe to every server has timed out. Each further timed-out probe
  * doubles it, with jitter, until it is long enough for a server to respond. A prompt response from any server
  * resets the timeout.
+ *
+ * A client that knows only one server has nowhere to fail over to, so it always uses the longest timeout.
  */
 import type { Random } from '../../lib/random.ts';
 
@@ -35,7 +37,9 @@ export class ProbeTimeout {
   }
 
   nextMs(): number {
-    const doublings = this.#misses - this.#serverCount() + 1;
+    const servers = this.#serverCount();
+    if (servers === 1) return longestMs;
+    const doublings = this.#misses - servers + 1;
     if (doublings <= 0) return shortestMs;
     return Math.min(longestMs, shortestMs * 2 ** doublings) * (1 - this.#random.next() / 4);
   }

@@ -150,6 +150,19 @@ test('the client waits for a slow server that still passes liveness probes', asy
   expect(second.seen).toEqual([]);
 });
 
+test('the client waits for its only server through a stall', async () => {
+  client.close();
+  client = await connected([first.url]);
+  const stalled: (() => void)[] = [];
+  first.handler = (request, response) => stalled.push(() => answers(request, response));
+  const answer = client.create(ConfigMap, map);
+  await vi.waitFor(() => expect(first.seen).toHaveLength(1), patience);
+  await expireLivenessProbe(first);
+  await clock.advance(20_000);
+  for (const finish of stalled) finish();
+  await expect(answer).resolves.toHaveProperty('by');
+});
+
 test('the client fails over from a server that cannot reach its store', async () => {
   first.handler = (_request, response) => response.writeHead(503).end('no store');
   await client.get(ConfigMap, map.metadata);
