@@ -4,6 +4,7 @@
  * rule that the value breaks.
  */
 import { type Cause, causeIf } from '../meta/api-error.ts';
+import { dnsSubdomainError } from '../meta/names.ts';
 
 export const requiredValue = (field: string, rule?: string): Cause => ({
   field,
@@ -27,4 +28,9 @@ export const unsupported = (field: string, value: string, words: readonly string
 export function caBundleCauses(caBundle: string | undefined, path: string): Cause[] {
   const isBase64 = /^[A-Za-z0-9+/\s]*={0,2}\s*$/.test(caBundle ?? '');
   return causeIf(path, !isBase64 && 'Invalid value: must be base64');
+}
+
+/** Checks the name by which a field refers to another object. */
+export function objectNameCauses(name: string, field: string): Cause[] {
+  return causeIf(field, dnsSubdomainError(name));
 }

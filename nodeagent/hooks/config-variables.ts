@@ -1,7 +1,7 @@
 /** Resolves environment variables whose values come from ConfigMaps and Secrets. */
 
+import type { EnvVariable } from '../../api/kinds/tasks/task-environment.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
-import type { EnvVariable } from '../../api/kinds/tasks/task-volumes.ts';
 import { environmentNameError } from '../../api/meta/names.ts';
 import { formatConfigRef } from '../volumes/config-source.ts';
 import type { TaskVolumes } from '../volumes/task-volumes.ts';

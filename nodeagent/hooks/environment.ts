@@ -3,9 +3,9 @@
  * task's identity and node, and finally the container's `envFrom` and `env`.
  */
 
+import type { EnvVariable } from '../../api/kinds/tasks/task-environment.ts';
 import { listeningPort } from '../../api/kinds/tasks/task-request.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
-import type { EnvVariable } from '../../api/kinds/tasks/task-volumes.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { containerHostName } from '../dns/container-host-name.ts';
 import { executorVariables } from '../executors/executor-environment.ts';

@@ -4,7 +4,7 @@
  */
 import { rm, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { VolumeMount } from '../../api/kinds/tasks/task-volumes.ts';
+import type { VolumeMount } from '../../api/kinds/tasks/task-volume-mounts.ts';
 import { isRelativePath } from '../../api/meta/names.ts';
 import { sandboxPath } from '../../client/mesos/sandbox-path.ts';
 import { messageOf } from '../../lib/errors.ts';

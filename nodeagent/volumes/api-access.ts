@@ -12,7 +12,8 @@ import {
 } from '../../api/kinds/names.ts';
 import type { TaskSpec } from '../../api/kinds/tasks/task.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
-import type { Volume, VolumeMount } from '../../api/kinds/tasks/task-volumes.ts';
+import type { VolumeMount } from '../../api/kinds/tasks/task-volume-mounts.ts';
+import type { Volume } from '../../api/kinds/tasks/task-volumes.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import type { Client } from '../../client/client.ts';
 import type { Clock } from '../../lib/clock.ts';

@@ -7,7 +7,7 @@
 import { readFile, realpath } from 'node:fs/promises';
 import { release } from 'node:os';
 import type { VolumeMountStatus } from '../../api/kinds/tasks/task-schema.ts';
-import type { VolumeMount } from '../../api/kinds/tasks/task-volumes.ts';
+import type { VolumeMount } from '../../api/kinds/tasks/task-volume-mounts.ts';
 import { InFlightLimit } from '../../lib/in-flight-limit.ts';
 import { type MountSharing, mountHolding } from '../mounts.ts';
 import type { Propagation } from '../runtime/runtime.ts';

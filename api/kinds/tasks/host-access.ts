@@ -8,7 +8,7 @@ import { forbidden, unsupported } from '../causes.ts';
 import type { TaskSecurity } from './security-context.ts';
 import { validateSysctls } from './sysctls.ts';
 import type { Container } from './task-container.ts';
-import type { VolumeMount } from './task-volumes.ts';
+import type { VolumeMount } from './task-volume-mounts.ts';
 
 const propagationModes = ['None', 'HostToContainer', 'Bidirectional'];
 const recursiveReadOnlyModes = ['Disabled', 'IfPossible', 'Enabled'];

@@ -20,8 +20,9 @@ import {
   withDefault,
 } from '../shapes.ts';
 import { containerSecurityShape, validateContainerSecurity } from './security-context.ts';
+import { envFromShape, envShape } from './task-environment.ts';
 import { lifecycleField, probeFields, probeKinds, validateProbes } from './task-probes.ts';
-import { envFromShape, envShape, volumeMountShape } from './task-volumes.ts';
+import { volumeMountShape } from './task-volume-mounts.ts';
 
 const portShape = closedObject(
   {

@@ -9,8 +9,9 @@ import type { Cause } from '../../meta/api-error.ts';
 import { closedObject, optional, text } from '../shapes.ts';
 import { validateMountModes } from './host-access.ts';
 import { containerShape, duplicates, validateContainer } from './task-container.ts';
+import { validateEnvironment } from './task-environment.ts';
 import type { TemplateSpec } from './task-spec.ts';
-import { validateContainerFiles } from './task-volumes.ts';
+import { validateVolumeMounts } from './task-volume-mounts.ts';
 
 export const ephemeralContainerShape = closedObject({
   ...containerShape.properties,
@@ -49,7 +50,8 @@ export function validateEphemeral(spec: DebuggedSpec): Cause[] {
       const at = `${path}[${index}]`;
       return [
         ...validateContainer(container, at),
-        ...validateContainerFiles(container, volumes, at),
+        ...validateVolumeMounts(container, volumes, at),
+        ...validateEnvironment(container, at),
         ...validateMountModes(container, at),
         ...forbiddenFieldCauses(container, at),
         ...nameCauses(container, others, at),

@@ -37,6 +37,7 @@ import {
 } from './task-container.ts';
 import { taskNameFields, validateTaskNames } from './task-dns.ts';
 import type { ResourceFieldRef } from './task-downward.ts';
+import { validateEnvironment } from './task-environment.ts';
 import {
   hostPortKey,
   hostPortsConflict,
@@ -44,7 +45,8 @@ import {
   requestsDynamicPort,
   taskRequests,
 } from './task-request.ts';
-import { validateContainerFiles, validateVolumes, volumeShape } from './task-volumes.ts';
+import { validateVolumeMounts } from './task-volume-mounts.ts';
+import { validateVolumes, volumeShape } from './task-volumes.ts';
 import { type SpreadConstraint, spreadConstraintsShape, validateSpread } from './topology-spread.ts';
 
 export {
@@ -319,7 +321,8 @@ function validateFiles(spec: TemplateSpec, path: string): Cause[] {
   const { volumes = [], containers, initContainers = [] } = spec;
   const of = (list: readonly Container[], field: string): Cause[] =>
     list.flatMap((container, index) => [
-      ...validateContainerFiles(container, volumes, `${path}.${field}[${index}]`),
+      ...validateVolumeMounts(container, volumes, `${path}.${field}[${index}]`),
+      ...validateEnvironment(container, `${path}.${field}[${index}]`),
       ...validateMountModes(container, `${path}.${field}[${index}]`),
     ]);
   return [

@@ -1,4 +1,4 @@
-/** Schemas and validation for a task's volumes, volume mounts and environment variables. */
+/** Schemas and validation for a task's volumes. */
 
 import type { Static } from 'typebox';
 import { type Cause, causeIf } from '../../meta/api-error.ts';
@@ -11,7 +11,7 @@ import {
   isRelativePath,
 } from '../../meta/names.ts';
 import { parseQuantity } from '../../meta/quantity.ts';
-import { forbidden, requiredValue } from '../causes.ts';
+import { forbidden, objectNameCauses, requiredValue } from '../causes.ts';
 import {
   closedObject,
   count,
@@ -29,15 +29,7 @@ import { claimSpecCauses, claimSpecShape } from './claim-spec.ts';
 import { parseReference } from './image-reference.ts';
 import { nfsCauses } from './nfs-source.ts';
 import { certificateFiles, credentialFields } from './projected-credentials.ts';
-import {
-  type DownwardItem,
-  downwardItemsShape,
-  fieldRefShape,
-  resourceFieldRefShape,
-  validateDownwardItems,
-  validateFieldRef,
-  validateResourceFieldRef,
-} from './task-downward.ts';
+import { type DownwardItem, downwardItemsShape, validateDownwardItems } from './task-downward.ts';
 
 const fileMode = (description: string) => count(description, { maximum: 0o777 });
 
@@ -271,77 +263,9 @@ export const volumeShape = closedObject({
   ),
 });
 
-export const volumeMountShape = closedObject({
-  name: text('The name of a volume of the task.'),
-  mountPath: text('The absolute path in the container at which the volume is mounted.'),
-  readOnly: withDefault(flag('If true, the volume is mounted read-only.'), false),
-  subPath: optional(
-    text('A path within the volume to mount instead of its root. It must not contain symbolic links.'),
-  ),
-  subPathExpr: optional(
-    text(
-      "Like subPath, but each $(NAME) is replaced with the value of the container's environment variable NAME.",
-    ),
-  ),
-  mountPropagation: optional(
-    text(
-      "Whether later mounts below the volume propagate: None (the default), HostToContainer (the container sees the node's mounts) or Bidirectional (the node also sees the container's mounts). Bidirectional requires a privileged container.",
-    ),
-  ),
-  recursiveReadOnly: optional(
-    text(
-      'Whether readOnly also applies to the file systems that are mounted below the volume: Disabled (the default), IfPossible or Enabled. With Enabled, the container does not start on a node that lacks support.',
-    ),
-  ),
-});
-
-const keyRefShape = (description: string) =>
-  closedObject(
-    {
-      name: text('The name of the ConfigMap or Secret.'),
-      key: text('The key of the ConfigMap or Secret whose value is used.'),
-      optional: optional(flag('If true, the task starts even if the object or the key does not exist.')),
-    },
-    { description },
-  );
-
-const objectRefShape = (description: string) =>
-  closedObject(
-    {
-      name: text('The name of the ConfigMap or Secret.'),
-      optional: optional(flag('If true, the task starts even if the ConfigMap or Secret does not exist.')),
-    },
-    { description },
-  );
-
-export const envFromShape = closedObject({
-  prefix: optional(text('A prefix to add to the name of each environment variable.')),
-  configMapRef: optional(objectRefShape('A ConfigMap whose keys all become environment variables.')),
-  secretRef: optional(objectRefShape('A Secret whose keys all become environment variables.')),
-});
-
-export const envShape = closedObject({
-  name: text('The name of the environment variable.'),
-  value: withDefault(text('The value of the environment variable.'), ''),
-  valueFrom: optional(
-    closedObject(
-      {
-        fieldRef: optional(fieldRefShape),
-        configMapKeyRef: optional(keyRefShape('Selects a key of a ConfigMap.')),
-        secretKeyRef: optional(keyRefShape('Selects a key of a Secret.')),
-        resourceFieldRef: optional(resourceFieldRefShape),
-      },
-      { description: 'The source of the value. Cannot be used if value is not empty.' },
-    ),
-  ),
-});
-
 export type Volume = Static<typeof volumeShape>;
 export type ProjectedSource = Static<typeof projectedSourceShape>;
-export type VolumeMount = Static<typeof volumeMountShape>;
-export type EnvSource = Static<typeof envFromShape>;
 export type Projection = Omit<NonNullable<Volume['configMap']>, 'name'>;
-export type EnvVariable = Static<typeof envShape>;
 
 export function validateVolumes(volumes: readonly Volume[], path: string): Cause[] {
   const seen = new Set<string>();
@@ -471,123 +395,4 @@ function validateProjection(
     taken.add(item.path);
   }
   return causes;
-}
-
-interface MountingContainer {
-  envFrom?: EnvSource[];
-  volumeMounts?: VolumeMount[];
-  env?: EnvVariable[];
-}
-
-/**
- * Validates the volume mounts and environment variables of one container. `volumes` are the volumes of its
- * task.
- */
-export function validateContainerFiles(
-  { volumeMounts = [], env = [], envFrom = [] }: MountingContainer,
-  volumes: readonly Volume[],
-  path: string,
-): Cause[] {
-  const taken = new Set<string>();
-  const causes = volumeMounts.flatMap((mount, index) => {
-    const found = validateMount(mount, volumes, `${path}.volumeMounts[${index}]`);
-    if (taken.has(mount.mountPath))
-      found.push({ field: `${path}.volumeMounts[${index}].mountPath`, message: 'must be unique' });
-    taken.add(mount.mountPath);
-    return found;
-  });
-  return [
-    ...causes,
-    ...envFrom.flatMap((source, index) => validateEnvSource(source, `${path}.envFrom[${index}]`)),
-    ...env.flatMap((variable, index) => validateVariable(variable, `${path}.env[${index}]`)),
-  ];
-}
-
-function validateMount(
-  { name, mountPath, subPath, subPathExpr }: VolumeMount,
-  volumes: readonly Volume[],
-  path: string,
-): Cause[] {
-  const causes: Cause[] = [];
-  const volume = volumes.find((each) => each.name === name);
-  if (!volume)
-    causes.push({
-      field: `${path}.name`,
-      message: `Not found: ${JSON.stringify(name)}`,
-      reason: 'FieldValueNotFound',
-    });
-  if (!isPlainPath(mountPath))
-    causes.push({
-      field: `${path}.mountPath`,
-      message: "must be an absolute path other than '/', and must not contain '..'",
-    });
-  else if (/^\/(proc|sys)(\/|$)/.test(mountPath) && !volume?.hostPath)
-    causes.push({
-      field: `${path}.mountPath`,
-      message: 'must not be /proc, /sys or a path below them, unless the volume is a hostPath',
-    });
-  for (const [field, within] of Object.entries({ subPath, subPathExpr }))
-    if (within !== undefined && !isRelativePath(within))
-      causes.push({
-        field: `${path}.${field}`,
-        message: "must be a relative path and must not contain '..'",
-      });
-  if (subPath !== undefined && subPathExpr !== undefined)
-    causes.push({ field: `${path}.subPathExpr`, message: 'cannot be set together with subPath' });
-  return causes;
-}
-
-function validateEnvSource({ prefix = '', configMapRef, secretRef }: EnvSource, path: string): Cause[] {
-  const given = [configMapRef, secretRef].filter((ref) => ref !== undefined);
-  if (given.length !== 1)
-    return [
-      {
-        field: path,
-        message: `must specify exactly one of configMapRef and secretRef, but has ${given.length}`,
-      },
-    ];
-  if (prefix !== '' && !/^[A-Za-z_.-][A-Za-z0-9_.-]*$/.test(prefix))
-    return [
-      {
-        field: `${path}.prefix`,
-        message: "must consist of alphanumeric characters, '_', '-' or '.', and must not start with a digit",
-      },
-    ];
-  return objectNameCauses(
-    given[0]?.name ?? '',
-    `${path}.${configMapRef ? 'configMapRef' : 'secretRef'}.name`,
-  );
-}
-
-function objectNameCauses(name: string, field: string): Cause[] {
-  const problem = dnsSubdomainError(name);
-  return problem ? [{ field, message: problem }] : [];
-}
-
-function validateVariable({ value, valueFrom }: EnvVariable, path: string): Cause[] {
-  if (!valueFrom) return [];
-  const given = Object.values(valueFrom).filter((source) => source !== undefined).length;
-  if (given !== 1)
-    return [{ field: `${path}.valueFrom`, message: `must specify exactly one source, but has ${given}` }];
-  if (value !== '')
-    return [
-      {
-        field: `${path}.valueFrom`,
-        message: 'Invalid value: "": may not be specified when `value` is not empty',
-      },
-    ];
-  const { fieldRef, resourceFieldRef, configMapKeyRef, secretKeyRef } = valueFrom;
-  const keyRef = configMapKeyRef ?? secretKeyRef;
-  if (keyRef) {
-    const at = `${path}.valueFrom.${configMapKeyRef ? 'configMapKeyRef' : 'secretKeyRef'}`;
-    const problem = configKeyError(keyRef.key);
-    return [
-      ...objectNameCauses(keyRef.name, `${at}.name`),
-      ...(problem ? [{ field: `${at}.key`, message: problem }] : []),
-    ];
-  }
-  if (fieldRef) return validateFieldRef(fieldRef, `${path}.valueFrom.fieldRef`);
-  return resourceFieldRef
-    ? validateResourceFieldRef(resourceFieldRef, `${path}.valueFrom.resourceFieldRef`)
-    : [];
 }

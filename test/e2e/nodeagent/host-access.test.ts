@@ -16,7 +16,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { ConfigMap, type Task } from '../../../api/kinds/resources.ts';
 import type { Container } from '../../../api/kinds/tasks/task-spec.ts';
-import type { VolumeMount } from '../../../api/kinds/tasks/task-volumes.ts';
+import type { VolumeMount } from '../../../api/kinds/tasks/task-volume-mounts.ts';
 import { runCommand } from '../../../nodeagent/command.ts';
 import { TaskNetworks } from '../../../nodeagent/network/task-networks.ts';
 import { removeTaskDirectory } from '../../../nodeagent/volumes/task-directory.ts';

@@ -14,7 +14,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Secret, type Task } from '../../../api/kinds/resources.ts';
 import type { Container } from '../../../api/kinds/tasks/task-spec.ts';
-import type { VolumeMount } from '../../../api/kinds/tasks/task-volumes.ts';
+import type { VolumeMount } from '../../../api/kinds/tasks/task-volume-mounts.ts';
 import { bindHandle, openBelow } from '../../../nodeagent/volumes/safe-path.ts';
 import { removeTaskDirectory } from '../../../nodeagent/volumes/task-directory.ts';
 import { eventually } from '../../kit/eventually.ts';

@@ -1,0 +1,83 @@
+/** Schema and validation for the volume mounts of a container. */
+
+import type { Static } from 'typebox';
+import type { Cause } from '../../meta/api-error.ts';
+import { isPlainPath, isRelativePath } from '../../meta/names.ts';
+import { closedObject, flag, optional, text, withDefault } from '../shapes.ts';
+import type { Volume } from './task-volumes.ts';
+
+export const volumeMountShape = closedObject({
+  name: text('The name of a volume of the task.'),
+  mountPath: text('The absolute path in the container at which the volume is mounted.'),
+  readOnly: withDefault(flag('If true, the volume is mounted read-only.'), false),
+  subPath: optional(
+    text('A path within the volume to mount instead of its root. It must not contain symbolic links.'),
+  ),
+  subPathExpr: optional(
+    text(
+      "Like subPath, but each $(NAME) is replaced with the value of the container's environment variable NAME.",
+    ),
+  ),
+  mountPropagation: optional(
+    text(
+      "Whether later mounts below the volume propagate: None (the default), HostToContainer (the container sees the node's mounts) or Bidirectional (the node also sees the container's mounts). Bidirectional requires a privileged container.",
+    ),
+  ),
+  recursiveReadOnly: optional(
+    text(
+      'Whether readOnly also applies to the file systems that are mounted below the volume: Disabled (the default), IfPossible or Enabled. With Enabled, the container does not start on a node that lacks support.',
+    ),
+  ),
+});
+
+export type VolumeMount = Static<typeof volumeMountShape>;
+
+/** Validates the mounts of the container at `path`. `volumes` are the volumes of its task. */
+export function validateVolumeMounts(
+  { volumeMounts = [] }: { volumeMounts?: VolumeMount[] },
+  volumes: readonly Volume[],
+  path: string,
+): Cause[] {
+  const taken = new Set<string>();
+  return volumeMounts.flatMap((mount, index) => {
+    const found = validateMount(mount, volumes, `${path}.volumeMounts[${index}]`);
+    if (taken.has(mount.mountPath))
+      found.push({ field: `${path}.volumeMounts[${index}].mountPath`, message: 'must be unique' });
+    taken.add(mount.mountPath);
+    return found;
+  });
+}
+
+function validateMount(
+  { name, mountPath, subPath, subPathExpr }: VolumeMount,
+  volumes: readonly Volume[],
+  path: string,
+): Cause[] {
+  const causes: Cause[] = [];
+  const volume = volumes.find((each) => each.name === name);
+  if (!volume)
+    causes.push({
+      field: `${path}.name`,
+      message: `Not found: ${JSON.stringify(name)}`,
+      reason: 'FieldValueNotFound',
+    });
+  if (!isPlainPath(mountPath))
+    causes.push({
+      field: `${path}.mountPath`,
+      message: "must be an absolute path other than '/', and must not contain '..'",
+    });
+  else if (/^\/(proc|sys)(\/|$)/.test(mountPath) && !volume?.hostPath)
+    causes.push({
+      field: `${path}.mountPath`,
+      message: 'must not be /proc, /sys or a path below them, unless the volume is a hostPath',
+    });
+  for (const [field, within] of Object.entries({ subPath, subPathExpr }))
+    if (within !== undefined && !isRelativePath(within))
+      causes.push({
+        field: `${path}.${field}`,
+        message: "must be a relative path and must not contain '..'",
+      });
+  if (subPath !== undefined && subPathExpr !== undefined)
+    causes.push({ field: `${path}.subPathExpr`, message: 'cannot be set together with subPath' });
+  return causes;
+}
