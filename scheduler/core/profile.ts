@@ -9,6 +9,7 @@ import type { Plugin } from './plugin.ts';
 import { balancedAllocation } from './plugins/balanced-allocation.ts';
 import { bestFit } from './plugins/best-fit.ts';
 import { crashAvoidance } from './plugins/crash-avoidance.ts';
+import { dataLocality } from './plugins/data-locality.ts';
 import { domainSpreading } from './plugins/domain-spreading.ts';
 import { firstFit } from './plugins/first-fit.ts';
 import { fragmentation } from './plugins/fragmentation.ts';
@@ -91,6 +92,7 @@ export const defaultPlugins: readonly PluginEntry[] = [
   { plugin: topologySpread, weight: 2 },
   { plugin: interTaskAffinity, weight: 2 },
   { plugin: imageLocality },
+  { plugin: dataLocality },
   { plugin: jobSpreading, weight: 2 },
   { plugin: domainSpreading },
   { plugin: crashAvoidance, weight: 10 },

@@ -7,6 +7,7 @@
  */
 
 import { matchesNodeTerms } from '../../../api/kinds/nodes/node-match.ts';
+import { sharedVolumeType } from '../../../api/kinds/storage/shared-storage.ts';
 import {
   type MountingNode,
   missingVolumeType,
@@ -161,6 +162,8 @@ function claimRejection(state: FilterState['claims'][number], node: MountingNode
     case 'affinity':
       return `outside the node affinity of the volume of PersistentVolumeClaim "${claim}"`;
     case 'volumeType':
+      if (volumeType === sharedVolumeType)
+        return `without Ceph, which PersistentVolumeClaim "${claim}" needs (run 'gantry storage install' there)`;
       return `without support for ${volumeType} volumes, which PersistentVolumeClaim "${claim}" needs`;
     default:
       return usedOn === node.name

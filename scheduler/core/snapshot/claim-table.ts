@@ -16,6 +16,7 @@ import {
   populationProblem,
   waitsForConsumerReason,
 } from '../../../api/kinds/storage/data-source.ts';
+import { isSharedVolume, replicasAnnotation } from '../../../api/kinds/storage/shared-storage.ts';
 import {
   accessModeOf,
   isSingleNode,
@@ -48,6 +49,8 @@ export interface ClaimState extends VolumeReach {
   isExclusive?: true;
   /** The node whose tasks currently use such a volume. */
   usedOn?: string;
+  /** The nodes that hold replicas of a shared volume, separated by commas. */
+  replicas?: string;
   /** The claim's key, if tasks use its volume already. It then counts against no limit on their nodes. */
   usedKey?: string;
   /** The existing volumes that could be bound to the claim, best first. The node must be able to mount one. */
@@ -315,7 +318,8 @@ function boundState(
   volume: PersistentVolume,
   use: Use | undefined,
 ): ClaimState {
-  const reach = reachOf(volume);
+  const replicas = isSharedVolume(volume) && claim.metadata.annotations?.[replicasAnnotation];
+  const reach = { ...reachOf(volume), ...(replicas ? { replicas } : {}) };
   if (reach.node !== undefined) return reach;
   if (claim.spec.volumeName === undefined) return { problem: 'is being bound to its volume' };
   if (!isSingleNode(accessModeOf(claim))) return reach;
