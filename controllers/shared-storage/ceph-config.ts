@@ -41,10 +41,20 @@ ms_mon_service_mode = secure
 ms_mon_client_mode = secure
 auth_allow_insecure_global_id_reclaim = false
 
+# An evicted mount may still have writes to send when its node returns. By default, Ceph accepts them after an hour.
+mon_osd_blocklist_default_expire = 31536000
+
 run_dir = /tmp
 crash_dir = /tmp
 log_to_file = false
 mon_cluster_log_to_file = false
+
+# By default, a daemon formats debug messages for every request, and prints them only if it crashes.
+debug_osd = 1/1
+debug_bluestore = 1/1
+debug_bluefs = 1/1
+debug_bdev = 1/1
+debug_mds = 1/1
 
 # The daemons share their nodes with other tasks.
 osd_memory_target = 1073741824

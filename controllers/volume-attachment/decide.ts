@@ -25,12 +25,12 @@ export interface AttachDecision {
 
 /** `wanted` lists the nodes whose tasks need the volume, the node of the oldest task first. */
 export function decideAttach(
-  { spec: { accessModes } }: PersistentVolume,
+  { spec: { accessModes, csi } }: PersistentVolume,
   wanted: readonly string[],
   attachments: readonly VolumeAttachment[],
 ): AttachDecision {
   const missing = wanted.filter((node) => !attachments.some(({ spec }) => spec.nodeName === node));
-  if (accessModes.includes('ReadWriteMany') || accessModes.includes('ReadOnlyMany'))
+  if (accessModes.includes('ReadWriteMany') || (csi && accessModes.includes('ReadOnlyMany')))
     return { attach: missing, waiting: [] };
   const free = attachments.length === 0 ? 1 : 0;
   return { attach: missing.slice(0, free), waiting: missing.slice(free) };

@@ -1,6 +1,7 @@
 /**
  * The attach and detach controllers. The first creates a VolumeAttachment for each node on which a task uses a
- * CSI volume. The second deletes it when the node has unmounted the volume (docs/design/0070).
+ * CSI volume or a ReadWriteOnce shared volume. The second deletes it when the node has unmounted the volume
+ * (docs/design/0070).
  */
 import { isDeepStrictEqual } from 'node:util';
 import {
@@ -13,10 +14,12 @@ import {
 } from '../../api/kinds/resources.ts';
 import {
   attachmentName,
+  type CsiVolumeId,
   csiSourceOf,
   needsAttachment,
   uniqueVolumeName,
 } from '../../api/kinds/storage/csi-volumes.ts';
+import { sharedAttachmentId } from '../../api/kinds/storage/shared-storage.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { claimKeysOf } from '../../api/kinds/tasks/task-references.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
@@ -65,7 +68,7 @@ const whenVolumesChange: Predicate<Node> = (change) => {
 };
 
 export const attachController = controller(PersistentVolume)
-  .when(({ object }) => csiSourceOf(object) !== undefined)
+  .when(({ object }) => attachedIdOf(object) !== undefined)
   .index(Task, userIndex, usedVolumes)
   .index(Task, userNodeIndex, (task) => (usedVolumes(task).length > 0 ? [task.spec.nodeName!] : []))
   .index(PersistentVolume, uniqueNameIndex, (volume) => [uniqueNameOf(volume) ?? []].flat())
@@ -101,7 +104,7 @@ export const detachController = controller(Node)
 
 async function attach(volume: PersistentVolume, context: ReconcileContext): Promise<undefined> {
   const { cache, client, events } = context;
-  const source = csiSourceOf(volume);
+  const source = attachedIdOf(volume);
   if (!source || !needsAttachment(cache(CSIDriver).get(source.driver))) return;
   const tasks = usersOf(volume, context).filter(({ spec }) => {
     const node = cache(Node).get(spec.nodeName!);
@@ -179,8 +182,12 @@ async function liveNode(name: string, { client }: ReconcileContext): Promise<Nod
   }
 }
 
+function attachedIdOf(volume: PersistentVolume): CsiVolumeId | undefined {
+  return csiSourceOf(volume) ?? sharedAttachmentId(volume);
+}
+
 function uniqueNameOf(volume: PersistentVolume): string | undefined {
-  const source = csiSourceOf(volume);
+  const source = attachedIdOf(volume);
   return source && uniqueVolumeName(source);
 }
 

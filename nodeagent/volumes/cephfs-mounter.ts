@@ -9,13 +9,13 @@ import { Secret } from '../../api/kinds/resources.ts';
 import {
   monitorsSecretKey,
   sessionNodeKey,
+  sharedAttachmentId,
   sharedVolumeType,
 } from '../../api/kinds/storage/shared-storage.ts';
-import type { Client } from '../../client/client.ts';
-import type { Clock } from '../../lib/clock.ts';
 import { toolEnvironment, tryCommand } from '../command.ts';
 import { mountPoints } from '../mounts.ts';
 import { withApiTimeout } from './api-timeout.ts';
+import { type CephfsOptions, forgetAttachment, mountWhileAttached } from './cephfs-attachment.ts';
 import { cephFuse, stopClients } from './cephfs-clients.ts';
 import type { Mounter, VolumeUse } from './mounter.ts';
 import { unmountAt } from './task-directory.ts';
@@ -28,12 +28,6 @@ interface CephfsSource {
   secretRef?: { name?: string; namespace?: string };
 }
 
-export interface CephfsOptions {
-  node: string;
-  client: Pick<Client, 'get'>;
-  clock: Clock;
-}
-
 const timeoutMs = 45_000;
 
 export function cephfsMounter(options: CephfsOptions): Mounter {
@@ -44,24 +38,33 @@ export function cephfsMounter(options: CephfsOptions): Mounter {
 
     async mount(use, signal) {
       const path = await realMountPoint(use);
-      if (!(await isAlive(path, signal))) {
+      const mount = async (): Promise<void> => {
+        if (await isAlive(path, signal)) return;
+        await forgetAttachment(path);
         await stopClients(path, { signal: 'SIGKILL', timeoutMs, clock });
         await unmountAt(path);
         await startClient({ ...use, mountPoint: path }, options, signal);
-      }
+      };
+      const volume = use.readOnly ? undefined : sharedAttachmentId(use.volume);
+      const unmount = (): Promise<void> => endMount(path, options);
+      if (volume) await mountWhileAttached({ volume, mountPoint: path, mount, unmount, signal }, options);
+      else await mount();
       // As in Kubernetes, a task does not change the group of files that tasks on other nodes may be using.
       return { path, appliesFsGroup: use.accessMode !== 'ReadWriteMany' };
     },
 
-    // The task ends only after its writes have reached Ceph, so that the volume's next user finds them.
     async unmount(use, { isLast }) {
-      if (!isLast) return;
-      const path = await realMountPoint(use);
-      await unmountAt(path);
-      if (!(await stopClients(path, { signal: 'SIGTERM', timeoutMs, clock })))
-        throw new Error('Ceph has not accepted the remaining writes yet');
+      if (isLast) await endMount(await realMountPoint(use), options);
     },
   };
+}
+
+/** Returns only after the mount's writes have reached Ceph, so that the volume's next user finds them. */
+async function endMount(path: string, { clock }: CephfsOptions): Promise<void> {
+  await forgetAttachment(path);
+  await unmountAt(path);
+  if (!(await stopClients(path, { signal: 'SIGTERM', timeoutMs, clock })))
+    throw new Error('Ceph has not accepted the remaining writes yet');
 }
 
 async function realMountPoint({ mountPoint }: VolumeUse): Promise<string> {
@@ -99,6 +102,9 @@ async function startClient(
     '--keyring=/dev/null',
     '--admin-socket=',
     '--log-file=',
+    // By default, the client formats debug messages for every request, and keeps them in memory.
+    '--debug-client=0/0',
+    '--debug-objectcacher=0/0',
     `--name=client.${user}`,
     `--mon-host=${secret(monitorsSecretKey) || monitors.join()}`,
     `--client-mountpoint=${path}`,

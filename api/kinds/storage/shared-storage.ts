@@ -4,6 +4,8 @@
  */
 import type { ObjectMeta } from '../../meta/object-meta.ts';
 import { systemNamespace } from '../names.ts';
+import type { CsiVolumeId } from './csi-volumes.ts';
+import type { AccessMode } from './persistent-volume-claim.ts';
 import { provisionedByAnnotation } from './volume-names.ts';
 
 export const sharedProvisioner = 'gantry.dev/shared';
@@ -91,6 +93,21 @@ export function currentStatus(
 
 export function isSharedVolume({ metadata }: { metadata: ObjectMeta }): boolean {
   return metadata.annotations?.[provisionedByAnnotation] === sharedProvisioner;
+}
+
+/**
+ * Returns the ID under which a shared volume is attached to a node, or undefined if it needs no VolumeAttachment.
+ * Only a volume that one node at a time may write to needs one.
+ */
+export function sharedAttachmentId(volume: {
+  metadata: ObjectMeta;
+  spec: { accessModes: readonly AccessMode[] };
+}): CsiVolumeId | undefined {
+  const modes = volume.spec.accessModes;
+  const hasOneWriter = !modes.includes('ReadWriteMany') && modes.some((mode) => mode !== 'ReadOnlyMany');
+  return isSharedVolume(volume) && hasOneWriter
+    ? { driver: sharedProvisioner, volumeHandle: volume.metadata.name }
+    : undefined;
 }
 
 /** Reports whether a local volume holds a node's part of shared storage. */

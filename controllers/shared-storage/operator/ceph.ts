@@ -28,7 +28,7 @@ export interface CephStatus {
   quorum_names: string[];
   monmap: { num_mons: number };
   pgmap: { pgs_by_state?: { state_name: string; count: number }[] };
-  fsmap: { id?: number; by_rank: { status: string }[] };
+  fsmap: { id?: number; by_rank: { status: string; gid: number }[] };
   mgrmap: { available: boolean };
 }
 

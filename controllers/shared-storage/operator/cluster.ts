@@ -13,7 +13,6 @@ import {
   isExcluded,
   type Monitor,
   type SharedStatus,
-  sessionNodeKey,
   settingsOf,
   sharedStorage,
   statusAnnotation,
@@ -26,6 +25,7 @@ import { fileSystem, pools } from '../ceph-config.ts';
 import { type Ceph, type CephStatus, query, type TreeEntry } from './ceph.ts';
 import { reportOnClaims } from './claim-health.ts';
 import { decideOsds, type Osd, type OsdAction, osdsOf, statusOf } from './health.ts';
+import { evictMount, listMounts } from './mounts.ts';
 import { updateMonitorsInSecrets } from './volume-objects.ts';
 
 /** What the operator's controllers share during one term of leadership. */
@@ -132,18 +132,10 @@ async function fenceDeletedNodes(operator: Operator, { cache, client }: Reconcil
   const { ceph, fencedAt } = operator;
   const cached = cache(Node).list();
   if (!fencedAt || [...fencedAt].some((name) => !cache(Node).get(name))) {
-    const server = ['tell', `mds.${fileSystem}:0`, 'client'];
-    const sessions = await query<{ id: number; client_metadata: Record<string, string> }[]>(
-      ceph,
-      ...server,
-      'ls',
-    );
+    const mounts = await listMounts(ceph);
     // A node may have joined and mounted a volume before the cache shows it.
     const nodes = new Set((await client.list(Node)).items.map(({ metadata }) => metadata.name));
-    for (const { id, client_metadata: metadata } of sessions) {
-      const node = metadata[sessionNodeKey];
-      if (node !== undefined && !nodes.has(node)) await ceph(...server, 'evict', `id=${id}`);
-    }
+    for (const mount of mounts) if (!nodes.has(mount.node)) await evictMount(ceph, mount);
   }
   operator.fencedAt = new Set(cached.map(({ metadata }) => metadata.name));
 }

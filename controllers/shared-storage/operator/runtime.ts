@@ -1,5 +1,6 @@
 /** Assembles the operator's controllers for one term of leadership. */
 import { ControllerRuntime, type RuntimeOptions } from '../../../client/runtime.ts';
+import { attacherController } from './attacher.ts';
 import type { Ceph } from './ceph.ts';
 import { clusterController, type Operator } from './cluster.ts';
 import { usageController } from './usage.ts';
@@ -11,5 +12,6 @@ export function operatorRuntime(ceph: Ceph, options: Omit<RuntimeOptions, 'compo
     .add(clusterController(operator))
     .add(sharedClaimController(operator))
     .add(sharedVolumeController(operator))
+    .add(attacherController(ceph))
     .add(usageController(ceph));
 }

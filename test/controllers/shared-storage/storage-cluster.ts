@@ -9,6 +9,7 @@ import { serviceAccountUser } from '../../../api/server/user.ts';
 import type { Client } from '../../../client/client.ts';
 import { type TestCluster, testCluster } from '../../../cluster/testing/test-cluster.ts';
 import type { CephStatus, TreeEntry } from '../../../controllers/shared-storage/operator/ceph.ts';
+import type { Session } from '../../../controllers/shared-storage/operator/mounts.ts';
 import { operatorRuntime } from '../../../controllers/shared-storage/operator/runtime.ts';
 import { silentLogger } from '../../../lib/logger.ts';
 import { readSharedHealth } from '../../../operations/volumes/shared-storage-health.ts';
@@ -22,7 +23,8 @@ export class CephStandIn {
   osds = new Map(['n1', 'n2', 'n3'].map((node) => [node, { status: 'up', reweight: 1, pgs: 49 }]));
   /** The quota of each subvolume. */
   readonly subvolumes = new Map<string, number>();
-  sessions: { id: number; client_metadata: Record<string, string> }[] = [];
+  serverState = 'up:active';
+  sessions: Session[] = [];
   readonly commands: string[] = [];
 
   readonly run = async (...args: string[]): Promise<string> => {
@@ -33,6 +35,8 @@ export class CephStandIn {
     if (command.startsWith('status')) return JSON.stringify(this.#status());
     if (command.startsWith('osd df')) return JSON.stringify({ nodes: this.#tree() });
     if (command.includes('client ls')) return JSON.stringify(this.sessions);
+    if (command.includes('client evict'))
+      this.sessions = this.sessions.filter(({ id }) => name !== `id=${id}`);
     if (command.startsWith('mon dump')) return JSON.stringify({ mons: [] });
     if (command.startsWith('auth get')) return 'a2V5\n';
     if (verb === 'create') this.subvolumes.set(name, Number(options[1]));
@@ -41,13 +45,18 @@ export class CephStandIn {
     return JSON.stringify({ path: `/volumes/${name}`, pool_namespace: name, bytes_used: 4096 });
   };
 
+  mount(id: number, node: string, volume = ''): void {
+    const client_metadata = { gantry_node: node, entity_id: volume };
+    this.sessions.push({ id, inst: `client.${id} 192.0.2.${node.slice(1)}:0/${id}`, client_metadata });
+  }
+
   #status(): CephStatus {
     return {
       health: { checks: {} },
       quorum_names: this.quorum,
       monmap: { num_mons: 3 },
       pgmap: { pgs_by_state: [{ state_name: this.groupState, count: 49 }] },
-      fsmap: { id: 1, by_rank: [{ status: 'up:active' }] },
+      fsmap: { id: 1, by_rank: [{ status: this.serverState, gid: 1 }] },
       mgrmap: { available: true },
     };
   }
@@ -81,7 +90,8 @@ export class StorageCluster {
   }
 
   startControllers(wrap?: (client: Client) => Client): void {
-    const isChosen = (name: string): boolean => ['claims', 'volumes', 'shared-storage'].includes(name);
+    const isChosen = (name: string): boolean =>
+      ['claims', 'volumes', 'shared-storage', 'volume-attach', 'volume-detach'].includes(name);
     this.plane.startControllers(wrap, { clock: this.api.clock, isChosen });
   }
 
@@ -114,6 +124,7 @@ export class StorageCluster {
       addresses: [{ type: 'InternalIP', address: `192.0.2.${name.slice(1)}` }],
       volumeDirectory: `/data/${name}`,
       volumeTypes,
+      allocatable: { cpu: '4', memory: '8Gi', pods: '110' },
     };
     await this.client.patch(Node, { name }, { type: 'merge', body: { status } }, { subresource: 'status' });
   }

@@ -159,6 +159,7 @@ describe('shared storage on machines that fail', {
 
   it('has every committed transaction, in a database without corruption', async () => {
     await startDatabase('recovered', 's4');
+    expect(await kubectl('get', 'volumeattachments', '-o', 'jsonpath={.items[*].spec.nodeName}')).toBe('s4');
     const value = async (query: string): Promise<number> =>
       Number(await run('recovered', `psql -Atc '${query}'`));
     expect(await value(`select count(*) from acknowledged where id <= ${committed}`)).toBe(committed);

@@ -1,0 +1,88 @@
+/**
+ * Makes a task wait until its ReadWriteOnce shared volume is attached to this node, which happens only after Ceph
+ * has fenced the previous node (controllers/shared-storage/operator/attacher.ts).
+ *
+ * Invariant: a task writes only to a mount that existed while the volume was attached. The next detachment
+ * therefore finds that mount in Ceph. An empty directory beside the mount point records this for a restarted agent.
+ */
+import { existsSync } from 'node:fs';
+import { mkdir, rm } from 'node:fs/promises';
+import { VolumeAttachment } from '../../api/kinds/resources.ts';
+import { attachmentName, type CsiVolumeId } from '../../api/kinds/storage/csi-volumes.ts';
+import { hasReason } from '../../api/meta/api-error.ts';
+import type { Client } from '../../client/client.ts';
+import { type Clock, sleep } from '../../lib/clock.ts';
+import { withApiTimeout } from './api-timeout.ts';
+
+export interface CephfsOptions {
+  node: string;
+  client: Pick<Client, 'get'>;
+  clock: Clock;
+}
+
+interface AttachedMount {
+  volume: CsiVolumeId;
+  mountPoint: string;
+  /** Mounts the volume, unless it is mounted. */
+  mount: () => Promise<void>;
+  /** Writes what the mount has buffered, and ends it. */
+  unmount: () => Promise<void>;
+  signal: AbortSignal;
+}
+
+/** The pauses between reads of the attachment. After the last, the task reports why it is waiting. */
+const pausesMs = [100, 200, 400, 800, 1000, 1000, 1000, 1000, 2000, 2000];
+
+/** No volume's name has an underscore. */
+const markerOf = (mountPoint: string): string => `${mountPoint}_attached`;
+
+/** Must be called whenever the mount ends. */
+export function forgetAttachment(mountPoint: string): Promise<void> {
+  return rm(markerOf(mountPoint), { recursive: true, force: true });
+}
+
+export async function mountWhileAttached(
+  { volume, mountPoint, mount, unmount, signal }: AttachedMount,
+  options: CephfsOptions,
+): Promise<void> {
+  const marker = markerOf(mountPoint);
+  let uid: string | undefined;
+  try {
+    uid = await currentAttachment(volume, options);
+  } catch (error) {
+    // A container can restart without the API server, if it keeps the mount that it had.
+    if (existsSync(marker)) await mount();
+    if (existsSync(marker)) return;
+    throw error;
+  }
+  // The detachment waits for the mount that this node's previous task has left.
+  if (uid === undefined && existsSync(marker)) await unmount();
+  for (const pauseMs of pausesMs) {
+    if (uid !== undefined || signal.aborted) break;
+    await sleep(options.clock, pauseMs, signal);
+    uid = await currentAttachment(volume, options);
+  }
+  if (uid === undefined)
+    throw new Error(
+      `the volume is not attached to node ${options.node} yet; shared storage first makes sure that its previous node cannot write to it`,
+    );
+  await mount();
+  if ((await currentAttachment(volume, options)) !== uid)
+    throw new Error(`the volume was detached from node ${options.node} while it was being mounted`);
+  await mkdir(marker, { recursive: true });
+}
+
+/** Returns the UID of the volume's attachment to this node, or undefined unless the volume is attached. */
+async function currentAttachment(
+  volume: CsiVolumeId,
+  { node, client, clock }: CephfsOptions,
+): Promise<string | undefined> {
+  try {
+    const name = attachmentName(volume, node);
+    const { metadata, status } = await withApiTimeout(clock, client.get(VolumeAttachment, { name }));
+    return status?.attached && metadata.deletionTimestamp === undefined ? metadata.uid : undefined;
+  } catch (error) {
+    if (hasReason(error, 'NotFound')) return undefined;
+    throw error;
+  }
+}
