@@ -76,7 +76,7 @@ for set in "$@"; do
     # Ceph's daemons have template units, which start nothing. Its crash reporter and smartd would start.
     storage)
       need ceph-crash ceph-base ceph-crash
-      need smartctl smartmontools smartmontools
+      if command -v apt-get >/dev/null 2>&1; then need smartctl smartmontools smartmontools; fi
       need ceph-mon ceph-mon
       need ceph-mgr ceph-mgr
       need ceph-mds ceph-mds

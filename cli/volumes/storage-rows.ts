@@ -21,6 +21,11 @@ export const storageRows: readonly CommandRow[] = [
     load: async () => (await import('./storage.ts')).enable,
   },
   {
+    name: 'storage disable',
+    summary: 'stop Ceph and remove the StorageClass "shared"; refused while a claim or volume uses it',
+    load: async () => (await import('./storage.ts')).disable,
+  },
+  {
     name: 'storage install',
     summary: 'install Ceph on this machine, so that its node can hold and mount shared volumes',
     load: async () => (await import('./storage.ts')).install,

@@ -1,4 +1,4 @@
-/** `gantry storage enable`, `install` and `status`, which manage shared storage. */
+/** `gantry storage enable`, `disable`, `install` and `status`, which manage shared storage. */
 import { readFile } from 'node:fs/promises';
 import { Node } from '../../api/kinds/resources.ts';
 import { copies, sharedClassName, sharedVolumeType } from '../../api/kinds/storage/shared-storage.ts';
@@ -8,6 +8,7 @@ import { installPackages, packagesScript } from '../../cluster/host/system-packa
 import { sleep } from '../../lib/clock.ts';
 import { parseDuration } from '../../lib/terminal/age.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
+import { disableSharedStorage } from '../../operations/volumes/disable-shared-storage.ts';
 import { checkNodeSize, enableSharedStorage } from '../../operations/volumes/enable-shared-storage.ts';
 import {
   claimedBytes,
@@ -26,7 +27,7 @@ const noticeMs = 30_000;
 
 export const install: CommandFunction = async ({ io }) => {
   await installPackages(packagesScript, ['storage']);
-  io.out('Ceph is installed\n');
+  io.out(`Ceph is installed; this machine's agent notices it within ${noticeMs / 1000} s\n`);
   return 0;
 };
 
@@ -49,16 +50,27 @@ export const enable: CommandFunction<{ nodeSize?: string; wait: string }> = asyn
   return showStatus(context);
 };
 
+export const disable: CommandFunction = async ({ io, clock, signal, session }) => {
+  const { client } = await session();
+  await disableSharedStorage(client, {
+    clock,
+    signal,
+    onDirectory: ({ node, path }) => io.out(`to free the disk space on node ${node}, delete ${path}\n`),
+  });
+  io.out('shared storage is disabled\n');
+  return 0;
+};
+
 export const status: CommandFunction = (context) => showStatus(context);
 
 /** Installs Ceph if this machine runs some of the cluster's nodes, as it does for a local cluster. */
 async function installForLocalNodes(client: Client, context: CommandContext): Promise<void> {
   const bootId = await readFile('/proc/sys/kernel/random/boot_id', 'utf8').catch(() => undefined);
   const isLocal = ({ status }: Node): boolean =>
-    status.volumeDirectory !== undefined && status.nodeInfo?.bootID === bootId?.trim();
+    Boolean(status.volumeTypes?.length) && status.nodeInfo?.bootID === bootId?.trim();
   const { items: nodes } = await client.list(Node);
   if (nodes.length < copies || !nodes.some(isLocal)) return;
-  if (!(await installPackages(packagesScript, ['storage']))) return;
+  await installPackages(packagesScript, ['storage']);
   await waitFor(context, noticeMs, async () =>
     (await client.list(Node)).items
       .filter(isLocal)

@@ -32,7 +32,10 @@ export function exclusionReason(node: Node): string | undefined {
   if (!isConditionTrue(status.conditions, 'Ready')) return 'is not ready';
   if (spec.unschedulable) return 'is cordoned';
   if (spec.taints?.some(({ effect }) => effect !== 'PreferNoSchedule')) return 'is tainted';
-  return status.volumeTypes?.includes(sharedVolumeType)
+  // An agent that can mount anything lists some types.
+  if (!status.volumeTypes?.length)
+    return 'cannot mount volumes; its agent must run as root, with a container runtime';
+  return status.volumeTypes.includes(sharedVolumeType)
     ? undefined
     : "lacks Ceph; run 'gantry storage install' on it";
 }

@@ -8,6 +8,7 @@
  */
 import type { Node, PersistentVolumeClaim, StorageClass } from '../../api/kinds/resources.ts';
 import { localVolume } from '../../api/kinds/storage/local-volume.ts';
+import { sharedClassName } from '../../api/kinds/storage/shared-storage.ts';
 import {
   isExternalProvisioner,
   localProvisioner,
@@ -82,7 +83,11 @@ const waitsForTask: ProvisioningAction = {
 };
 
 function noProvisionerEvent({ spec }: PersistentVolumeClaim): ProvisioningAction {
+  const hint =
+    spec.storageClassName === sharedClassName
+      ? "; an administrator adds the class with 'gantry storage enable'"
+      : '';
   const named = JSON.stringify(spec.storageClassName ?? '');
-  const message = `storage class ${named} does not provision volumes, and no available PersistentVolume of that class matches the size, access modes and selector of this claim`;
+  const message = `storage class ${named} does not provision volumes, and no available PersistentVolume of that class matches the size, access modes and selector of this claim${hint}`;
   return { do: 'tell', type: 'Normal', reason: 'FailedBinding', message };
 }

@@ -32,7 +32,11 @@ import { found } from '../../controllers/found.ts';
 import { configData, newKeyrings } from '../../controllers/shared-storage/ceph-config.ts';
 import { joinSecret } from '../../controllers/shared-storage/jobs.ts';
 import { exclusionReason, firstMonitors } from '../../controllers/shared-storage/members.ts';
-import { clusterRules, namespaceRules } from '../../controllers/shared-storage/operator/permissions.ts';
+import {
+  clusterRules,
+  namespaceRules,
+  roleName,
+} from '../../controllers/shared-storage/operator/permissions.ts';
 
 const defaultNodeSize = '20Gi';
 const smallestNodeSize = '2Gi';
@@ -54,7 +58,11 @@ function shortageOf(nodes: readonly Node[]): string | undefined {
     const reason = exclusionReason(node);
     return reason === undefined ? [] : [`\n  ${node.metadata.name} ${reason}`];
   });
-  return `shared storage needs ${copies} nodes that can hold data, but the cluster has ${count}${reasons.slice(0, 10).join('')}`;
+  const hint =
+    nodes.length < copies
+      ? `; add nodes with 'gantry join', or start a local cluster with 'gantry up --nodes ${copies}'`
+      : '';
+  return `shared storage needs ${copies} nodes that can hold data, but the cluster has ${count}${hint}${reasons.slice(0, 10).join('')}`;
 }
 
 /** Can be repeated. Throws ApiError Conflict, before changing anything, if the cluster does not qualify. */
@@ -106,7 +114,7 @@ async function createCluster(client: Client, nodeSize: string): Promise<void> {
 }
 
 async function grantPermissions(client: Client): Promise<void> {
-  const name = `gantry:${sharedStorage.name}`;
+  const name = roleName;
   const { namespace } = sharedStorage;
   const subjects = [{ kind: 'ServiceAccount' as const, ...sharedStorage }];
   await ensure(client, ClusterRole, { metadata: { name }, rules: clusterRules });

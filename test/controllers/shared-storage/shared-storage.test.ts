@@ -15,6 +15,7 @@ import { sharedStorage, statusLease } from '../../../api/kinds/storage/shared-st
 import { conditionOf } from '../../../api/meta/conditions.ts';
 import { FaultyClient } from '../../../client/testing/index.ts';
 import { found } from '../../../controllers/found.ts';
+import { disableSharedStorage } from '../../../operations/volumes/disable-shared-storage.ts';
 import { enableSharedStorage } from '../../../operations/volumes/enable-shared-storage.ts';
 import { readSharedHealth, reasonToKeep } from '../../../operations/volumes/shared-storage-health.ts';
 import { StorageCluster } from './storage-cluster.ts';
@@ -61,8 +62,9 @@ describe('enabling shared storage', () => {
   it('refuses a bad size, too few nodes and a class of the same name, and changes nothing', async () => {
     for (const size of ['big', '1Mi', '-5Gi']) await expect(enable(size)).rejects.toThrow('--node-size');
     await cluster.client.delete(Node, { name: 'n3' });
-    await cluster.addNode('n4', { volumeTypes: [] });
-    await expect(enable()).rejects.toThrow(/has 2\n {2}n4 lacks Ceph/);
+    await cluster.addNode('n4', { volumeTypes: ['nfs'] });
+    await cluster.addNode('n5', { volumeTypes: [] });
+    await expect(enable()).rejects.toThrow(/has 2\n {2}n4 lacks Ceph.*\n {2}n5 .*must run as root/);
     await cluster.client.create(StorageClass, {
       metadata: { name: 'shared' },
       provisioner: 'example.org/nfs',
@@ -87,6 +89,57 @@ describe('enabling shared storage', () => {
   );
 });
 
+describe('disabling shared storage', () => {
+  beforeEach(start);
+  const directories: string[] = [];
+  const disable = (client = cluster.client): Promise<void> =>
+    disableSharedStorage(client, {
+      clock: cluster.api.clock,
+      signal: new AbortController().signal,
+      onDirectory: ({ node, path }) => directories.push(`${node} ${path}`),
+    });
+
+  it('is refused while a claim or a retained volume uses it', async () => {
+    const { client, api } = cluster;
+    await cluster.createClaim('data', '1Gi');
+    await cluster.createClaim('pending', '1Ti');
+    const name = (await cluster.untilBound('data')).spec.volumeName ?? '';
+    await expect(disable()).rejects.toThrow(/first:\n {2}claim default\/data\n {2}claim default\/pending$/);
+    const body = { spec: { persistentVolumeReclaimPolicy: 'Retain' } };
+    await client.patch(PersistentVolume, { name }, { type: 'merge', body });
+    for (const name of ['pending', 'data'])
+      await client.delete(PersistentVolumeClaim, { namespace: 'default', name });
+    await api.until(async () => (await client.list(PersistentVolumeClaim)).items.length === 0);
+    await expect(disable()).rejects.toThrow(`PersistentVolume ${name}`);
+    expect((await client.get(StorageClass, { name: 'shared' })).provisioner).toBe('gantry.dev/shared');
+  });
+
+  it('finishes when it is repeated after an interruption, and allows a new start', async () => {
+    const { client, api } = cluster;
+    const { fsid } = await cluster.settings();
+    const faulty = new FaultyClient(client).inject({
+      verb: 'delete',
+      kind: 'ConfigMap',
+      fault: 'crashAfter',
+    });
+    void disable(faulty.client).catch(() => {});
+    await api.until(() => faulty.crashed);
+    let isDone = false;
+    const work = disable().finally(() => {
+      isDone = true;
+    });
+    await api.until(() => isDone);
+    await work;
+    await cluster.stopOperator();
+    expect(directories).toEqual(
+      ['n1', 'n2', 'n3'].map((node) => `${node} /data/${node}/shared-storage-${node}`),
+    );
+    await api.until(async () => (await client.list(PersistentVolume)).items.length === 0);
+    await start();
+    expect((await cluster.settings()).fsid).not.toBe(fsid);
+  });
+});
+
 describe('the nodes of shared storage', () => {
   beforeEach(start);
 
@@ -102,7 +155,8 @@ describe('the nodes of shared storage', () => {
   it('replace a deleted node, whose mounts are evicted and whose OSD is purged only when that is safe', async () => {
     const { client, ceph } = cluster;
     const { spec } = await cluster.createClaim('data', '1Gi').then(() => cluster.untilBound('data'));
-    ceph.sessions = ['n1', 'n3'].map((node, id) => ({ id, client_metadata: { gantry_node: node } }));
+    ceph.mount(0, 'n1');
+    ceph.mount(1, 'n3');
     await cluster.addNode('n4');
     await client.delete(Node, { name: 'n3' });
     await cluster.untilJobs('monitor', 'n1,n2,n4');

@@ -1,6 +1,8 @@
 /** Tests the StorageClass `shared` with real Ceph on a local cluster. */
-import { readFileSync } from 'node:fs';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import type { PersistentVolume, PersistentVolumeClaim, Secret } from '../../../api/kinds/resources.ts';
 import { isConditionTrue } from '../../../api/meta/conditions.ts';
 import { signal } from '../../../cluster/host/process-identity.ts';
@@ -25,7 +27,8 @@ describe('shared storage', needs(onRequest('GANTRY_SHARED_STORAGE')), () => {
   const volumeOf = async (claim: string): Promise<string> => (await claimNamed(claim)).spec.volumeName ?? '';
 
   beforeAll(async () => {
-    await cluster.up();
+    await cluster.up('--nodes', '4');
+    await cluster.succeed('label', 'node', 'n4', 'gantry.dev/shared-storage=false');
     await cluster.gantry(['storage', 'enable', '--node-size', '4Gi'], { timeout: 280_000, reject: true });
   });
   afterAll(() => cluster.remove());
@@ -49,6 +52,12 @@ describe('shared storage', needs(onRequest('GANTRY_SHARED_STORAGE')), () => {
       const replicas = metadata.annotations?.['gantry.dev/replicas'];
       return replicas === 'n1,n2,n3' && !isConditionTrue(status.conditions, 'Degraded');
     });
+  });
+
+  it('prefers the nodes that hold replicas', async () => {
+    await apply(podWithClaim('near', { node: '', claim: 'data', spec: { nodeSelector: {} } }));
+    await ready('near');
+    expect((await cluster.gantry(['why', 'task/near'])).stdout).toContain('this node holds replicas of');
   });
 
   it('enforces the size of a claim, which grows online', async () => {
@@ -111,6 +120,40 @@ describe('shared storage', needs(onRequest('GANTRY_SHARED_STORAGE')), () => {
     expect(await run('reader', 'cat /data/file')).toBe('original');
   });
 
+  it('backs up a volume that is in use, and restores it', async () => {
+    const target = mkdtempSync(join(tmpdir(), 'gantry-shared-backups-'));
+    onTestFinished(() => rmSync(target, { recursive: true }));
+    await cluster.succeed('volume', 'backup-target', target);
+    await cluster.succeed('volume', 'backup', 'copy');
+    await run('reader', 'echo changed > /data/file');
+    await cluster.succeed('volume', 'restore', 'copy', '--as', 'restored');
+    await apply(podWithClaim('restored', { node: 'n2', claim: 'restored' }));
+    await ready('restored');
+    expect(await run('restored', 'cat /data/file')).toBe('original');
+    expect((await claimNamed('restored')).spec.storageClassName).toBe('shared');
+  });
+
+  it('fences a deleted node that still writes, before its ReadWriteOnce volume moves', async () => {
+    const script = 'while sleep 0.1; do echo old >> /data/log && sync /data/log || true; done';
+    await apply(
+      sharedClaim('single', '16Mi', { accessModes: ['ReadWriteOnce'] }),
+      podWithClaim('old', { node: 'n4', claim: 'single', script }),
+    );
+    await ready('old');
+    await eventually('it writes', () => run('old', 'cat /data/log'));
+    // Without its agent, the node keeps the task running.
+    const agent = cluster.parts.parts['node-n4'];
+    if (!agent) throw new Error('n4 has no agent');
+    signal(agent, 'SIGSTOP');
+    onTestFinished(() => void signal(agent, 'SIGCONT'));
+    const first = 'echo new >> /data/log; exec sleep 100000';
+    await apply(podWithClaim('new', { node: 'n1', claim: 'single', script: first }));
+    await cluster.kubectl('delete', 'node', 'n4');
+    await ready('new');
+    expect(await run('new', 'sleep 2; uniq /data/log')).toBe('old\nnew');
+    expect(signal(agent, 'SIGCONT'), 'the agent was suspended throughout').toBe(true);
+  });
+
   it('unmounts and deletes a volume with its claim', async () => {
     const volume = await volumeOf('other');
     await cluster.succeed('delete', 'pvc', 'other');
@@ -121,9 +164,24 @@ describe('shared storage', needs(onRequest('GANTRY_SHARED_STORAGE')), () => {
     expect(readFileSync('/proc/self/mounts', 'utf8')).not.toContain(volume);
   });
 
-  it('is deleted with the cluster only on request, and leaves nothing behind', async () => {
+  it('is neither disabled nor deleted with the cluster while it is in use', async () => {
+    expect((await cluster.gantry(['storage', 'disable'])).stderr).toContain('claim default/data');
     const { stderr } = await cluster.gantry(['down', '--name', cluster.name]);
     expect(stderr).toContain('shared volumes cannot be read without their cluster');
+  });
+
+  it('can be disabled once its claims are gone', async () => {
+    await cluster.succeed('delete', 'pods', '--all');
+    await cluster.succeed('delete', 'pvc', '--all');
+    await eventually('the volumes are gone', async () => {
+      const { items } = await cluster.json<{ items: PersistentVolume[] }>('get', 'pv');
+      return items.every(({ spec }) => !spec.cephfs);
+    });
+    const { stdout } = await cluster.gantry(['storage', 'disable'], { reject: true });
+    expect(stdout).toMatch(/on node n3, delete .*shared-storage-n3\nshared storage is disabled/);
+  });
+
+  it('leaves nothing behind', async () => {
     await cluster.succeed('down', '--name', cluster.name, '--delete-volumes');
     expect(cluster.traces()).toEqual([]);
   });

@@ -18,13 +18,15 @@ interface PodOptions {
   node: string;
   claim: string;
   script?: string;
+  /** The container's CPU request. */
+  cpu?: string;
   spec?: object;
 }
 
 /** Returns a pod that has the claim at /data. */
 export function podWithClaim(
   name: string,
-  { node, claim, script = 'exec sleep 100000', spec }: PodOptions,
+  { node, claim, script = 'exec sleep 100000', cpu, spec }: PodOptions,
 ): object {
   return {
     apiVersion: 'v1',
@@ -37,6 +39,7 @@ export function podWithClaim(
         {
           name: 'main',
           command: ['sh', '-ec', script],
+          resources: { requests: cpu === undefined ? {} : { cpu } },
           volumeMounts: [{ name: 'data', mountPath: '/data' }],
         },
       ],

@@ -1,0 +1,119 @@
+/**
+ * Disables shared storage by deleting the objects that enable-shared-storage.ts and the controller created.
+ *
+ * Invariant: nothing changes while a claim or a volume uses shared storage, and no file on a node is deleted.
+ */
+import {
+  ClusterRole,
+  ClusterRoleBinding,
+  ConfigMap,
+  Job,
+  Lease,
+  PersistentVolume,
+  PersistentVolumeClaim,
+  type Resource,
+  Role,
+  RoleBinding,
+  Secret,
+  ServiceAccount,
+  StorageClass,
+  Task,
+  VolumeAttachment,
+} from '../../api/kinds/resources.ts';
+import {
+  isSharedVolume,
+  roleLabel,
+  sharedProvisioner,
+  sharedStorage,
+  statusLease,
+} from '../../api/kinds/storage/shared-storage.ts';
+import { nodeOfVolume } from '../../api/kinds/storage/volume-names.ts';
+import { ApiError } from '../../api/meta/api-error.ts';
+import { type KubeObject, keyOf } from '../../api/meta/object-meta.ts';
+import type { Client, ObjectKey } from '../../client/client.ts';
+import { ignoringChanges } from '../../controllers/ignoring-changes.ts';
+import { joinSecret } from '../../controllers/shared-storage/jobs.ts';
+import { roleName } from '../../controllers/shared-storage/operator/permissions.ts';
+import { type Clock, sleep } from '../../lib/clock.ts';
+
+export interface DisableOptions {
+  clock: Clock;
+  signal: AbortSignal;
+  /** Called for each directory in which Ceph's files remain. */
+  onDirectory: (directory: { node: string; path: string }) => void;
+}
+
+const { namespace } = sharedStorage;
+const timeoutMs = 120_000;
+const pauseMs = 1000;
+
+/** Can be repeated. Throws ApiError Conflict if shared storage is in use, and Timeout if Ceph does not stop. */
+export async function disableSharedStorage(
+  client: Client,
+  { clock, signal, onDirectory }: DisableOptions,
+): Promise<void> {
+  const remove = <T extends KubeObject>(resource: Resource<T>, key: ObjectKey): Promise<unknown> =>
+    ignoringChanges(() => client.delete(resource, key));
+  const { items: allClasses } = await client.list(StorageClass);
+  const classes = allClasses.flatMap(({ metadata, provisioner }) =>
+    provisioner === sharedProvisioner ? [metadata.name] : [],
+  );
+  await requireUnused(client, classes);
+  for (const name of classes) await remove(StorageClass, { name });
+  // The operator may have provisioned a volume meanwhile.
+  await requireUnused(client, []);
+  await remove(ClusterRoleBinding, { name: roleName });
+  await remove(ClusterRole, { name: roleName });
+  await remove(RoleBinding, { namespace, name: roleName });
+  await remove(Role, { namespace, name: roleName });
+  await remove(ConfigMap, sharedStorage);
+  for (const key of [sharedStorage, joinSecret]) await remove(Secret, key);
+  for (const key of [sharedStorage, statusLease]) await remove(Lease, key);
+  await remove(ServiceAccount, sharedStorage);
+
+  const labelSelector = roleLabel;
+  const endMs = clock.monotonicMs() + timeoutMs;
+  // The controller replaces a deleted job until it has seen that the settings are gone.
+  for (; ; await sleep(clock, pauseMs, signal)) {
+    const { items: jobs } = await client.list(Job, { namespace, labelSelector });
+    for (const { metadata } of jobs) await remove(Job, metadata);
+    const { items: tasks } = await client.list(Task, { namespace, labelSelector });
+    if (jobs.length + tasks.length === 0) break;
+    if (signal.aborted || clock.monotonicMs() >= endMs)
+      throw new ApiError(
+        'Timeout',
+        `Ceph has not stopped yet; see 'gantry get tasks -n ${namespace} -l ${roleLabel}', and repeat this command`,
+      );
+  }
+  for (const store of (await client.list(PersistentVolume, { labelSelector })).items) {
+    onDirectory({ node: nodeOfVolume(store) ?? '', path: store.spec.local?.path ?? '' });
+    await remove(PersistentVolume, store.metadata);
+  }
+}
+
+async function requireUnused(client: Client, classes: readonly string[]): Promise<void> {
+  const volumes = (await client.list(PersistentVolume)).items.filter(isSharedVolume);
+  const claims = (await client.list(PersistentVolumeClaim)).items.filter(({ spec }) =>
+    spec.volumeName === undefined
+      ? classes.includes(spec.storageClassName ?? '')
+      : volumes.some(({ metadata }) => metadata.name === spec.volumeName),
+  );
+  const { items: attachments } = await client.list(VolumeAttachment);
+  const users = [
+    ...claims.map((claim) => `claim ${keyOf(claim)}`),
+    ...volumes
+      .filter(({ metadata }) => !claims.some(({ spec }) => spec.volumeName === metadata.name))
+      .map(({ metadata }) => `PersistentVolume ${metadata.name}`),
+  ];
+  if (users.length === 0 && attachments.some(({ spec }) => spec.attacher === sharedProvisioner))
+    throw new ApiError(
+      'Conflict',
+      "a deleted volume is still attached to a node; repeat this command once 'gantry get volumeattachments' no longer shows it",
+    );
+  if (users.length === 0) return;
+  const lines = [...users.slice(0, 10), ...(users.length > 10 ? [`and ${users.length - 10} more`] : [])];
+  throw new ApiError(
+    'Conflict',
+    `shared storage is in use; copy out the data that you need, and delete these first:\n  ${lines.join('\n  ')}`,
+  );
+}
