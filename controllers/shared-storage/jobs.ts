@@ -53,7 +53,7 @@ export function dataJob(node: string, { fsid, nodeSize }: SharedSettings): Draft
     { name: `shared-data-${shortName(node)}`, role: 'data', node, secret: joinSecret.name },
     {
       automountServiceAccountToken: false,
-      containers: [daemon('osd', { script: dataScript, env, memory: '512Mi' })],
+      containers: [daemon('osd', { script: dataScript, env, cpu: '500m', memory: '512Mi' })],
     },
   );
 }
@@ -70,7 +70,7 @@ export function monitorJob(monitor: Monitor, { fsid }: SharedSettings): Draft<Jo
         { ...container('operator', { env: {}, memory: '64Mi' }), command: ['gantry-storage'] },
         daemon('mon', { script: monitorScript, env, memory: '128Mi' }),
         daemon('mgr', { script: managerScript, env, memory: '192Mi' }),
-        daemon('mds', { script: metadataScript, env, memory: '128Mi' }),
+        daemon('mds', { script: metadataScript, env, cpu: '200m', memory: '128Mi' }),
       ],
     },
   );
@@ -113,6 +113,8 @@ function job(
 
 interface ContainerSettings {
   env: Record<string, string>;
+  /** On a busy node, a daemon gets CPU time in proportion to this request, and every task's I/O waits for it. */
+  cpu?: string;
   memory: string;
 }
 
@@ -121,7 +123,7 @@ const configMounts = [
   { name: 'keys', mountPath: '/keys' },
 ];
 
-function container(name: string, { env, memory }: ContainerSettings): ContainerDraft {
+function container(name: string, { env, cpu = '50m', memory }: ContainerSettings): ContainerDraft {
   const all = { ...env, CEPH_CONF: '/config/ceph.conf', CEPH_ARGS: '--keyring /keys/keyring' };
   return {
     name,
@@ -129,7 +131,7 @@ function container(name: string, { env, memory }: ContainerSettings): ContainerD
       ...Object.entries(all).map(([name, value]) => ({ name, value })),
       { name: 'ADDRESS', valueFrom: { fieldRef: { fieldPath: 'status.hostIP' } } },
     ],
-    resources: { requests: { cpu: '50m', memory } },
+    resources: { requests: { cpu, memory } },
     securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: ['ALL'] } },
     terminationMessagePolicy: 'FallbackToLogsOnError',
     volumeMounts: configMounts,
