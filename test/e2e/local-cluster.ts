@@ -3,13 +3,13 @@
  * directory and kubeconfig.
  */
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { execa, type Options, type Result } from 'execa';
 import { type ClusterRecord, clusterHome } from '../../cluster/local/cluster-home.ts';
 import type { ComponentsRecord } from '../../cluster/supervisor.ts';
 import { Lines } from '../kit/lines.ts';
+import { scratchPath } from '../kit/scratch-path.ts';
 
 const root = resolve(import.meta.dirname, '../..');
 
@@ -25,24 +25,31 @@ export class LocalCluster {
   /** The cluster's machine-wide unique name. Clusters in other home directories may have the same `name`. */
   readonly machineName: string;
   readonly runDirectory: string;
-  readonly environment: Record<string, string>;
-  readonly #scratch: string;
+  readonly #environment: Record<string, string>;
+  readonly #scratch = scratchPath('gantry-e2e-');
+  #hasScratch = false;
   #isBuilt = false;
 
   constructor(name: string) {
     this.name = name;
-    this.#scratch = mkdtempSync(join(tmpdir(), 'gantry-e2e-'));
     const gantryHome = join(this.#scratch, 'home');
     const home = clusterHome(name, { home: this.#scratch, gantryHome, isRoot: process.getuid?.() === 0 });
     this.directory = home.directory;
     this.machineName = home.machineName;
     this.runDirectory = home.runDirectory;
-    this.environment = {
+    this.#environment = {
       GANTRY_HOME: gantryHome,
       KUBECONFIG: join(this.#scratch, 'kubeconfig'),
       HOME: this.#scratch,
       KUBECACHEDIR: join(this.#scratch, 'kube-cache'),
     };
+  }
+
+  /** The first use creates the home directory, so a cluster of a skipped test leaves nothing behind. */
+  get environment(): Record<string, string> {
+    if (!this.#hasScratch) mkdirSync(this.#scratch, { mode: 0o700 });
+    this.#hasScratch = true;
+    return this.#environment;
   }
 
   /** Starts the cluster. Uses the driver in `GANTRY_DRIVER` unless the test specifies one. */

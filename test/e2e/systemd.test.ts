@@ -1,20 +1,21 @@
 /** Tests a cluster machine on which systemd runs Gantry's unit, as on most real machines. */
 
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdirSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { eventually } from '../kit/eventually.ts';
 import { needs, program } from '../kit/prerequisites.ts';
+import { scratchPath } from '../kit/scratch-path.ts';
 import { copyBuildAs } from './renamed-build.ts';
 import { SystemdMachine } from './systemd-machine.ts';
 
 const gantry = resolve(import.meta.dirname, '../../gantry');
 
 describe('a machine with systemd', needs(program('systemctl'), program('linux.uml')), () => {
-  const scratch = mkdtempSync(join(tmpdir(), 'gantry-test-systemd-'));
+  const scratch = scratchPath('gantry-test-systemd-');
   let machine: SystemdMachine;
   beforeAll(async () => {
+    mkdirSync(scratch, { mode: 0o700 });
     machine = new SystemdMachine(scratch);
     await machine.run(gantry, 'server', '--node-name', 's1');
     await machine.run(

@@ -3,9 +3,8 @@
  * installs.
  */
 
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { get } from 'node:http';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -13,17 +12,19 @@ import type { Ingress } from '../../api/kinds/resources.ts';
 import { eventually } from '../kit/eventually.ts';
 import { freePorts } from '../kit/free-port.ts';
 import { needs, program } from '../kit/prerequisites.ts';
+import { scratchPath } from '../kit/scratch-path.ts';
 import { LocalCluster } from './local-cluster.ts';
 
 describe('Traefik', needs(program('traefik')), () => {
   const cluster = new LocalCluster('traefik');
-  const directory = mkdtempSync(join(tmpdir(), 'gantry-test-traefik-'));
+  const directory = scratchPath('gantry-test-traefik-');
   const ended = new AbortController();
   let running: Promise<unknown> | undefined;
   let port = 0;
 
   /** Starts Traefik with the permissions and IngressClass described in docs/networking/ingress.md. */
   beforeAll(async () => {
+    mkdirSync(directory, { mode: 0o700 });
     await cluster.up('--nodes', '1', '-f', 'docs/examples/traefik.yaml');
     const { stdout: token } = await cluster.kubectl('create', 'token', 'traefik', '-n', 'kube-system');
     const { stdout } = await cluster.kubectl('config', 'view', '--raw', '--minify', '-o', 'json');

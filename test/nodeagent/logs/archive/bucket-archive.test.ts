@@ -1,8 +1,7 @@
 /** Tests the S3 log archive against a real MinIO server, if one is installed (`.ci/run` installs it). */
 
 import { type ChildProcess, spawn } from 'node:child_process';
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { AwsClient } from 'aws4fetch';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -12,6 +11,7 @@ import { parseArchiveLocation } from '../../../../nodeagent/logs/archive/open-ar
 import { eventually } from '../../../kit/eventually.ts';
 import { freePorts } from '../../../kit/free-port.ts';
 import { needs, program } from '../../../kit/prerequisites.ts';
+import { scratchPath } from '../../../kit/scratch-path.ts';
 
 it('the archive location is an absolute path or an s3:// URL', () => {
   expect(parseArchiveLocation('/srv/logs')).toEqual({ directory: '/srv/logs' });
@@ -39,12 +39,13 @@ it('uses the default profile, or else the first one, and never mixes profiles', 
 });
 
 describe('a bucket archive', needs(program('minio')), () => {
-  const directory = mkdtempSync(join(tmpdir(), 'gantry-test-bucket-'));
+  const directory = scratchPath('gantry-test-bucket-');
   const credentials = join(directory, 'credentials');
   let minio: ChildProcess;
   let address: string;
 
   beforeAll(async () => {
+    mkdirSync(directory, { mode: 0o700 });
     address = `127.0.0.1:${(await freePorts(1))[0]}`;
     mkdirSync(join(directory, 'data/logs'), { recursive: true });
     minio = spawn('minio', ['server', join(directory, 'data'), '--address', address, '--quiet'], {
