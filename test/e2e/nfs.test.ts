@@ -1,10 +1,10 @@
 /** Tests NFS volumes in a guest, whose kernel is both the NFS client and the server. */
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { eventually } from '../kit/eventually.ts';
 import { needs, onRequest, program } from '../kit/prerequisites.ts';
+import { scratchPath } from '../kit/scratch-path.ts';
 import { SystemdMachine } from './systemd-machine.ts';
 import { claimOf, podWith } from './volume-manifests.ts';
 
@@ -19,13 +19,17 @@ mkdir -m 755 /run/export/files
 exportfs -o rw,fsid=0,no_root_squash,no_subtree_check ${server}:/run/export
 rpc.mountd -N 2 -N 3
 rpc.nfsd -N 3 --grace-time 10 --lease-time 10 2`;
+/** The guest's /var is an overlay, on which the agent cannot create the overlays of containers. */
+const mountDataDisk = 'mkdir /var/lib/gantry; mount -t tmpfs -o mode=755,size=50g tmpfs /var/lib/gantry';
 
 describe('an NFS volume', needs(onRequest('GANTRY_NFS'), program('linux.uml'), program('exportfs')), () => {
-  const scratch = mkdtempSync(join(tmpdir(), 'gantry-test-nfs-'));
+  const scratch = scratchPath('gantry-test-nfs-');
   let machine: SystemdMachine;
   beforeAll(async () => {
+    mkdirSync(scratch, { mode: 0o700 });
     machine = new SystemdMachine(scratch);
     await machine.run('sh', '-ec', startServer);
+    await machine.run('sh', '-ec', mountDataDisk);
     await machine.run(gantry, 'server', '--node-name', 's1');
     await machine.run(
       gantry,
@@ -46,7 +50,8 @@ describe('an NFS volume', needs(onRequest('GANTRY_NFS'), program('linux.uml'), p
   };
   const untilReady = (name: string): Promise<string> =>
     machine.run(gantry, 'wait', `pod/${name}`, '--for=condition=Ready', '--timeout=60s').catch(async () => {
-      throw new Error(await machine.run(gantry, 'describe', 'pod', name));
+      const log = await machine.run('journalctl', '-u', 'gantry', '--no-pager', '-n', '60');
+      throw new Error(`${await machine.run(gantry, 'describe', 'pod', name)}\n${log}`);
     });
   const untilShown = (name: string, text: string): Promise<unknown> =>
     eventually(text, async () =>
