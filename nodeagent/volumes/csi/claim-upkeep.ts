@@ -18,7 +18,7 @@ import { capabilitiesOf, type MountedClaim } from './csi-api.ts';
 import type { CsiMounter } from './csi-mounter.ts';
 import type { DriverRegistry } from './driver-registry.ts';
 import type { KubeletPaths } from './kubelet-paths.ts';
-import { expandIfPending } from './node-expansion.ts';
+import { expandIfNeeded } from './node-expansion.ts';
 import { isReadOnly, sourceOf, stagedAt, targetPathOf } from './publish-request.ts';
 
 export interface ClaimUpkeepOptions {
@@ -36,6 +36,8 @@ interface VolumeState {
   work?: Promise<void> | undefined;
   stats?: ClaimStats;
   measuredMs: number;
+  /** The size to which this agent has last grown the file system. */
+  grownBytes?: number;
   report?: { usedBytes: number; atMs: number };
 }
 
@@ -115,12 +117,20 @@ export class ClaimUpkeep {
       plugin,
       capabilities,
     };
+    const knownBytes = state.grownBytes ?? this.#mountedBytes(mounted.volume);
     // A driver cannot grow a file system through a read-only mount.
-    const hasGrown = !isReadOnly(use) && (await expandIfPending(mounted, this.#options));
-    const isDue = hasGrown || clock.monotonicMs() - state.measuredMs >= measureMs;
+    const grownBytes = isReadOnly(use) ? undefined : await expandIfNeeded(mounted, knownBytes, this.#options);
+    if (grownBytes !== undefined) state.grownBytes = grownBytes;
+    const isDue = grownBytes !== undefined || clock.monotonicMs() - state.measuredMs >= measureMs;
     if (!isDue || !capabilities.includes('GET_VOLUME_STATS')) return;
     state.measuredMs = clock.monotonicMs();
     await this.#measure(use, mounted, state);
+  }
+
+  /** Returns the size that the volume had when the oldest of its tasks mounted it. */
+  #mountedBytes(name: string): number {
+    const uses = this.#options.mounter.persistentUses().filter(({ volume }) => volume.metadata.name === name);
+    return Math.min(...uses.map(({ volume }) => storageBytes(volume.spec.capacity)));
   }
 
   async #measure(

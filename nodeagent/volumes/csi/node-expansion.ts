@@ -1,10 +1,12 @@
 /**
  * Grows the file system of a mounted CSI volume. The driver's external-resizer first grows the volume itself,
  * and then sets the claim's condition FileSystemResizePending. The agent reports in the claim's status, as the
- * kubelet does.
+ * kubelet does. Every node that has mounted a ReadWriteMany volume grows its own mount.
  */
 import { PersistentVolume, PersistentVolumeClaim } from '../../../api/kinds/resources.ts';
 import { csiSourceOf } from '../../../api/kinds/storage/csi-volumes.ts';
+import { accessModeOf } from '../../../api/kinds/storage/volume-access.ts';
+import { storageBytes } from '../../../api/kinds/storage/volume-size.ts';
 import { isConditionTrue, withCondition } from '../../../api/meta/conditions.ts';
 import { wholeUnits } from '../../../api/meta/quantity.ts';
 import type { Client } from '../../../client/client.ts';
@@ -23,21 +25,57 @@ interface ExpansionContext {
 
 type ClaimStatus = PersistentVolumeClaim['status'];
 
-/** Returns whether the file system has grown. */
-export async function expandIfPending(mounted: MountedClaim, context: ExpansionContext): Promise<boolean> {
-  const { client, events, clock } = context;
+/** The resizer sets this on a claim whose driver needs no call on the nodes. */
+const notRequiredAnnotation = 'volume.kubernetes.io/node-expansion-not-required';
+
+/**
+ * `knownBytes` is the size that this node has mounted or last grown the file system to. Returns the new size, or
+ * undefined if the file system has not grown.
+ */
+export async function expandIfNeeded(
+  mounted: MountedClaim,
+  knownBytes: number,
+  context: ExpansionContext,
+): Promise<number | undefined> {
+  const claim = await context.client.get(PersistentVolumeClaim, mounted.claim);
+  const isPending = isConditionTrue(claim.status.conditions, 'FileSystemResizePending');
+  // The first node that grows the file system ends the condition. The others see only the new capacity.
+  const isBehind =
+    accessModeOf(claim) === 'ReadWriteMany' &&
+    storageBytes(claim.status.capacity ?? {}) > knownBytes &&
+    mounted.capabilities.includes('EXPAND_VOLUME') &&
+    claim.metadata.annotations?.[notRequiredAnnotation] === undefined;
+  return isPending || isBehind ? expand(mounted, { claim, isPending }, context) : undefined;
+}
+
+async function expand(
+  mounted: MountedClaim,
+  { claim, isPending }: { claim: PersistentVolumeClaim; isPending: boolean },
+  { client, events, clock }: ExpansionContext,
+): Promise<number | undefined> {
   const { plugin, capabilities, location } = mounted;
-  if (!capabilities.includes('EXPAND_VOLUME')) return false;
-  let claim = await client.get(PersistentVolumeClaim, mounted.claim);
-  if (!isConditionTrue(claim.status.conditions, 'FileSystemResizePending')) return false;
   // Read the volume after the claim, because the resizer writes them in the opposite order.
   const volume = await client.get(PersistentVolume, { name: mounted.volume });
   const { storage = '0' } = volume.spec.capacity;
   const source = csiSourceOf(volume)!;
   // Each write fails if the claim has changed, for example because the resizer has begun another expansion.
-  const write = (status: ClaimStatus) => client.updateStatus(PersistentVolumeClaim, { ...claim, status });
+  const write = async (status: ClaimStatus): Promise<void> => {
+    if (isPending) claim = await client.updateStatus(PersistentVolumeClaim, { ...claim, status });
+  };
+  const fail = async (cause: string, isFinal: boolean): Promise<undefined> => {
+    const message = `CSI driver ${source.driver} cannot grow the file system to ${storage}: ${cause}`;
+    events.record(claim, { type: 'Warning', reason: 'FileSystemResizeFailed', message });
+    const condition = { type: 'NodeResizeError', status: 'True', message } as const;
+    await write({
+      ...claim.status,
+      conditions: withCondition(claim.status.conditions, condition, clock.now()),
+      ...(isFinal ? { allocatedResourceStatuses: { storage: 'NodeResizeInfeasible' } } : {}),
+    });
+  };
+  if (!capabilities.includes('EXPAND_VOLUME'))
+    return fail('its node plugin does not have the capability EXPAND_VOLUME', true);
   if (claim.status.allocatedResourceStatuses?.['storage'] === 'NodeResizePending')
-    claim = await write({ ...claim.status, allocatedResourceStatuses: { storage: 'NodeResizeInProgress' } });
+    await write({ ...claim.status, allocatedResourceStatuses: { storage: 'NodeResizeInProgress' } });
   try {
     await plugin('NodeExpandVolume', {
       ...location,
@@ -46,22 +84,13 @@ export async function expandIfPending(mounted: MountedClaim, context: ExpansionC
       secrets: await readSecrets(client, source.nodeExpandSecretRef),
     });
   } catch (error) {
-    if (hasStatus(error, 'CANCELLED')) return false;
-    const message = `CSI driver ${source.driver} cannot grow the file system to ${storage}: ${messageOf(error)}`;
-    events.record(claim, { type: 'Warning', reason: 'FileSystemResizeFailed', message });
-    const condition = { type: 'NodeResizeError', status: 'True', message } as const;
-    const isFinal = hasStatus(error, 'INVALID_ARGUMENT', 'OUT_OF_RANGE', 'NOT_FOUND');
-    await write({
-      ...claim.status,
-      conditions: withCondition(claim.status.conditions, condition, clock.now()),
-      ...(isFinal ? { allocatedResourceStatuses: { storage: 'NodeResizeInfeasible' } } : {}),
-    });
-    return false;
+    if (hasStatus(error, 'CANCELLED')) return undefined;
+    return fail(messageOf(error), hasStatus(error, 'INVALID_ARGUMENT', 'OUT_OF_RANGE', 'NOT_FOUND'));
   }
   await write(expandedStatus(claim.status, storage));
   const message = `the file system now holds ${storage}`;
   events.record(claim, { type: 'Normal', reason: 'FileSystemResizeSuccessful', message });
-  return true;
+  return storageBytes(volume.spec.capacity);
 }
 
 function expandedStatus(status: ClaimStatus, storage: string): ClaimStatus {

@@ -288,15 +288,9 @@ describe('a CSI volume', needs(linux, root), () => {
     expect(steps()).toEqual([]);
   });
 
-  it('grows after the resizer, and reports failures and the new size on its claim', async () => {
-    await install();
+  async function expandClaim(): Promise<void> {
     const storageClass = { metadata: { name: 'disks' }, provisioner: driverName, allowVolumeExpansion: true };
     await cluster.client.create(StorageClass, storageClass);
-    await cluster.addClaim('data');
-    await node.mount(await cluster.addTask('one', 'n1'));
-    driver.before = (name) => {
-      if (name === 'NodeExpandVolume') throw csiError('OUT_OF_RANGE', 'too large');
-    };
     const body = { spec: { resources: { requests: { storage: '2Gi' } } } };
     await cluster.client.patch(
       PersistentVolumeClaim,
@@ -304,12 +298,51 @@ describe('a CSI volume', needs(linux, root), () => {
       { type: 'merge', body },
     );
     await resize({ client: cluster.client });
-    const statusWhen = (test: (status: PersistentVolumeClaim['status']) => boolean) =>
-      eventually('the claim changes', async () => {
-        node.csi.claims.wake();
-        const { status } = await cluster.claim('data');
-        return test(status) && status;
-      });
+  }
+  const statusWhen = (test: (status: PersistentVolumeClaim['status']) => boolean) =>
+    eventually('the claim changes', async () => {
+      node.csi.claims.wake();
+      const { status } = await cluster.claim('data');
+      return test(status) && status;
+    });
+
+  it('grows on every node that has mounted it with ReadWriteMany', async () => {
+    await install();
+    const other = await cluster.addAgent('n2');
+    const otherDriver = await cluster.driver(other).start();
+    await other.untilRegistered();
+    await cluster.addClaim('data', { mode: 'ReadWriteMany' });
+    for (const one of [node, other]) await one.mount(await cluster.addTask(one.name, one.name));
+    await other.stop();
+    await expandClaim();
+    await statusWhen(({ capacity }) => capacity?.['storage'] === '2Gi');
+    await other.start();
+    await eventually('the second node has grown its mount', () => {
+      other.csi.claims.wake();
+      return other.events.includes('FileSystemResizeSuccessful: the file system now holds 2Gi');
+    });
+    expect(otherDriver.requests('NodeExpandVolume')).toMatchObject([
+      { capacityRange: { requiredBytes: 2 ** 31 } },
+    ]);
+  });
+
+  it('reports that its driver cannot grow file systems', async () => {
+    await install({}, { capabilities: [] });
+    await cluster.addClaim('data');
+    await node.mount(await cluster.addTask('one', 'n1'));
+    await expandClaim();
+    await statusWhen(({ conditions = [] }) => conditions.some(({ type }) => type === 'NodeResizeError'));
+    expect(node.events[0]).toMatch(/^FileSystemResizeFailed: .*does not have the capability EXPAND_VOLUME/);
+  });
+
+  it('grows after the resizer, and reports failures and the new size on its claim', async () => {
+    await install();
+    await cluster.addClaim('data');
+    await node.mount(await cluster.addTask('one', 'n1'));
+    driver.before = (name) => {
+      if (name === 'NodeExpandVolume') throw csiError('OUT_OF_RANGE', 'too large');
+    };
+    await expandClaim();
     const failed = await statusWhen(
       (status) => status.allocatedResourceStatuses?.['storage'] === 'NodeResizeInfeasible',
     );
