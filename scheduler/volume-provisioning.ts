@@ -143,5 +143,5 @@ interface Selection {
 /** Returns the message for a task that waits for the volumes of these claims. */
 export function provisioningMessage(claims: readonly string[], node: string): string {
   const names = claims.map((key) => JSON.stringify(splitKey(key).name)).join(', ');
-  return `waiting for the volume of PersistentVolumeClaim ${names} to be provisioned on node ${node}; if this lasts, see the events of the claim`;
+  return `waiting for PersistentVolumeClaim ${names} to get a volume on node ${node}; if this lasts, see the events of the claim`;
 }

@@ -36,6 +36,15 @@ export function isDataTask({ metadata }: { metadata: ObjectMeta }): boolean {
   return metadata.namespace === systemNamespace && metadata.labels?.[dataTaskLabel] !== undefined;
 }
 
+/** Returns the names of the PersistentVolumes that a data task mounts. Any other task has none. */
+export function dataTaskVolumes(task: {
+  metadata: ObjectMeta;
+  spec: { volumes?: readonly { persistentVolume?: { name: string } }[] };
+}): string[] {
+  if (!isDataTask(task)) return [];
+  return (task.spec.volumes ?? []).flatMap(({ persistentVolume }) => persistentVolume?.name ?? []);
+}
+
 export function selectedNodeOf({ metadata }: { metadata: ObjectMeta }): string | undefined {
   return metadata.annotations?.[selectedNodeAnnotation] || undefined;
 }

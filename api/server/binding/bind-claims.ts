@@ -42,7 +42,7 @@ import { storeKey } from '../objects/keys.ts';
 import { encodeObject } from '../objects/object-bytes.ts';
 import { stampObject } from '../objects/object-lifecycle.ts';
 import { diskResource, type NodeSpace } from '../writes/allocation.ts';
-import { type VolumeUser, volumeUsers } from './volume-users.ts';
+import { dataTaskUsers, type VolumeUser, volumeUsers } from './volume-users.ts';
 
 type ClaimBackend = Pick<Backend, 'writes' | 'cache' | 'clock' | 'random'>;
 
@@ -191,7 +191,7 @@ export class ClaimPlan {
       resolved.newVolumes.set(key, volume);
       resolved.bytes += bytesOf(volume);
     }
-    return resolved;
+    return this.#exceededLimit(resolved.keys, space) ?? resolved;
   }
 
   /**
@@ -259,17 +259,37 @@ export class ClaimPlan {
     if (!isSingleNode(mode)) return undefined;
     const key = keyOf(claim);
     const planned = this.#users.get(key);
-    const users =
-      nodeThatMounts(volume) === undefined
-        ? volumeUsers(this.#snapshots.backend.cache, claim.metadata.namespace ?? '', volume.metadata.name)
-        : Object.entries(space.allocation.tasks).flatMap(([task, { claims = [] }]) =>
-            claims.includes(key) ? [{ task, node }] : [],
-          );
+    const { cache } = this.#snapshots.backend;
+    const isMultiNode = nodeThatMounts(volume) === undefined;
+    const users = isMultiNode
+      ? volumeUsers(cache, claim.metadata.namespace ?? '', volume.metadata.name)
+      : Object.entries(space.allocation.tasks).flatMap(([task, { claims = [] }]) =>
+          claims.includes(key) ? [{ task, node }] : [],
+        );
     if (planned) users.push(planned);
-    if (mode === 'ReadWriteOncePod')
-      return users[0] && `is ReadWriteOncePod and already in use by task ${users[0].task}`;
+    if (mode === 'ReadWriteOncePod' && users[0])
+      return `is ReadWriteOncePod and already in use by task ${users[0].task}`;
+    // A data task only reads, so it keeps the volume on its node but does not exclude a task there.
+    if (isMultiNode) users.push(...dataTaskUsers(cache, volume.metadata.name));
     const other = users.find((user) => user.node !== node);
-    return other && `is ReadWriteOnce and in use on node ${other.node} by task ${other.task}`;
+    return other && `is ${mode} and in use on node ${other.node} by task ${other.task}`;
+  }
+
+  /** Returns which of the node's volume limits the claims would exceed, or undefined if none. */
+  #exceededLimit(keys: readonly string[], { allocation, volumeLimits = [] }: NodeSpace): string | undefined {
+    const limit = volumeLimits.find(({ type, count }) => {
+      const hasType = (key: string): boolean => {
+        const { volume } = this.#snapshots.of(key);
+        return volume !== undefined && volumeTypeOf(volume) === type;
+      };
+      if (!keys.some(hasType)) return false;
+      const used = new Set(
+        Object.values(allocation.tasks).flatMap(({ claims = [] }) => claims.filter(hasType)),
+      );
+      const added = keys.filter((key) => hasType(key) && !used.has(key));
+      return added.length > 0 && used.size + added.length > count;
+    });
+    return limit && `the node is at its limit of ${limit.count} for ${limit.type} volumes`;
   }
 
   #make(

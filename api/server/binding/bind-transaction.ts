@@ -328,7 +328,7 @@ function abortedWithPlan({ name }: BindRequest, refused: ReadonlyMap<BindRequest
 export function nodeSupplyOf(node: AnyObject): Omit<NodeSpace, 'allocation' | 'used'> {
   const { metadata, status } = node as Node;
   const devices = (status.devices ?? []).map((device) => device.name);
-  const { volumeDirectory, volumeTypes, conditions } = status;
+  const { volumeDirectory, volumeTypes, volumeLimits, conditions } = status;
   const sharesPorts = conditionOf(conditions, 'Unconfined')?.status === 'True';
   const { labels } = metadata;
   return {
@@ -336,6 +336,7 @@ export function nodeSupplyOf(node: AnyObject): Omit<NodeSpace, 'allocation' | 'u
     devices,
     volumeDirectory,
     volumeTypes,
+    volumeLimits,
     labels,
     sharesPorts,
   };

@@ -14,6 +14,7 @@ import { populateServiceAccountSecret } from '../admission/service-account-secre
 import { needsAllocation } from '../admission/service-address.ts';
 import { authorOf } from '../apply/field-manager.ts';
 import { type Track, trackerOf } from '../apply/tracking.ts';
+import { dataTaskGuard } from '../binding/data-task-guard.ts';
 import { placementOf } from '../binding/placement.ts';
 import type { Call } from '../call.ts';
 import { writeParameters } from '../http/parameters.ts';
@@ -30,6 +31,7 @@ import {
 } from '../objects/object-validation.ts';
 import { objectResponse } from '../responses/object-response.ts';
 import { isTakenClaim } from '../writes/claims.ts';
+import { bothGuards } from '../writes/disruption-guard.ts';
 import { jsonBody } from './body.ts';
 
 const maxAttempts = 8;
@@ -114,15 +116,16 @@ async function create(
   track(call, object);
   const { kind } = served;
   const place = placementOf(call, object);
-  return backend.quotas.keep({ kind, object }, (guard) =>
-    backend.objects.create(kind, object, {
+  return backend.quotas.keep({ kind, object }, (quotaGuard) => {
+    const guard = bothGuards(quotaGuard, dataTaskGuard(call, object));
+    return backend.objects.create(kind, object, {
       dryRun,
       author: authorOf(call),
       user: call.user,
       ...(guard ? { guard } : {}),
       ...(place ? { place } : {}),
-    }),
-  );
+    });
+  });
 }
 
 /** Sets the object's namespace from the URL. Throws BadRequest if the body names a different namespace. */

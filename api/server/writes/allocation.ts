@@ -188,6 +188,7 @@ export interface NodeSpace {
   /** The labels and volume types of the node, which decide the volumes that it can mount. */
   labels?: Record<string, string> | undefined;
   volumeTypes?: readonly string[] | undefined;
+  volumeLimits?: readonly { type: string; count: number }[] | undefined;
   /**
    * True if the node runs tasks as plain processes, without containers. Such a node shares its host ports
    * with any other nodes on the same machine, so automatically assigned ports should differ between those

@@ -33,6 +33,18 @@ export interface GuardedWrite {
  */
 export type Guard = () => Promise<GuardedWrite>;
 
+/** Returns a guard that runs both guards, or undefined if there is neither. */
+export function bothGuards(first: Guard | undefined, second: Guard | undefined): Guard | undefined {
+  if (!first || !second) return first ?? second;
+  return async () => {
+    const [one, other] = [await first(), await second()];
+    return {
+      compares: [...one.compares, ...other.compares],
+      operations: [...one.operations, ...other.operations],
+    };
+  };
+}
+
 /**
  * The TTL of the store key that detects concurrent evictions. Every eviction checks and rewrites one such key
  * per disruption budget, so two evictions cannot both use the budget's last allowed disruption. The TTL can

@@ -103,6 +103,8 @@ export class ClaimTable {
   readonly #uses = new Map<string, Use>();
   /** The keys of `#uses`, by node. */
   readonly #usedOn = new Map<string, Set<string>>();
+  /** The node of each data task that mounts a volume, by the volume's name. */
+  readonly #dataTaskNodes = new Map<string, string[]>();
   /** The volume types that any node has listed. They tell CSI drivers from other external provisioners. */
   readonly #volumeTypes = new Set<string>();
 
@@ -158,7 +160,8 @@ export class ClaimTable {
     // The API server binds a task only once the claim names its volume, which the volume controller does next.
     if (volume && isExternal && spec.volumeName === undefined)
       return { problem: 'is being bound to its volume' };
-    if (volume) return boundState(claim, volume, use);
+    if (volume)
+      return boundState(claim, volume, use?.tasks.keys() ?? this.#dataTaskNodes.get(volume.metadata.name));
     const node = (isExternal ? selected : undefined) ?? use?.node;
     // The tasks of a claim that many nodes can mount need not follow the first one.
     if (node !== undefined && isSingleNode(accessModeOf(claim))) return { node };
@@ -289,6 +292,19 @@ export class ClaimTable {
     this.#giveBack(use);
   }
 
+  addDataTask(volumes: readonly string[], node: string): void {
+    for (const name of volumes)
+      this.#dataTaskNodes.set(name, [...(this.#dataTaskNodes.get(name) ?? []), node]);
+  }
+
+  removeDataTask(volumes: readonly string[], node: string): void {
+    for (const name of volumes) {
+      const nodes = this.#dataTaskNodes.get(name) ?? [];
+      if (nodes.length > 1) nodes.splice(nodes.indexOf(node), 1);
+      else this.#dataTaskNodes.delete(name);
+    }
+  }
+
   #leave(key: string, node: string, use: Use): void {
     use.tasks.delete(node);
     const keys = this.#usedOn.get(node);
@@ -316,14 +332,14 @@ export class ClaimTable {
 function boundState(
   claim: PersistentVolumeClaim,
   volume: PersistentVolume,
-  use: Use | undefined,
+  nodes: Iterable<string> = [],
 ): ClaimState {
   const replicas = isSharedVolume(volume) && claim.metadata.annotations?.[replicasAnnotation];
   const reach = { ...reachOf(volume), ...(replicas ? { replicas } : {}) };
   if (reach.node !== undefined) return reach;
   if (claim.spec.volumeName === undefined) return { problem: 'is being bound to its volume' };
   if (!isSingleNode(accessModeOf(claim))) return reach;
-  const [usedOn] = use?.tasks.keys() ?? [];
+  const [usedOn] = nodes;
   return { ...reach, isExclusive: true, ...(usedOn === undefined ? {} : { usedOn }) };
 }
 

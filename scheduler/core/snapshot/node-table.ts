@@ -264,6 +264,7 @@ export class NodeTable implements Snapshot {
     const { requests, ports, job, devices, claims, gpuDemand, identity, unitUse } = footprint;
     const slot = this.#slotFor(name);
     if (claims) for (const claim of claims) this.claims.take(claim, name);
+    if (footprint.directVolumes) this.claims.addDataTask(footprint.directVolumes, name);
     const taken = unitUse ? this.units.change(slot, { use: unitUse, requests }, 1) : requests;
     for (const resource in taken) this.#columns(resource).use(slot, taken[resource] ?? 0);
     for (const port of ports) this.#ports.take(port, slot);
@@ -285,6 +286,7 @@ export class NodeTable implements Snapshot {
     const { requests, ports, job, devices, claims, gpuDemand, identity, unitUse } = footprint;
     const slot = this.#slotFor(name);
     if (claims) for (const claim of claims) this.claims.release(claim, name);
+    if (footprint.directVolumes) this.claims.removeDataTask(footprint.directVolumes, name);
     const given = unitUse ? this.units.change(slot, { use: unitUse, requests }, -1) : undefined;
     if (given) for (const resource in given) this.#columns(resource).use(slot, given[resource] ?? 0);
     else for (const resource in requests) this.#columns(resource).use(slot, -(requests[resource] ?? 0));

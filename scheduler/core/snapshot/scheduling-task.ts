@@ -11,6 +11,7 @@ import {
 import { effectivePriority } from '../../../api/kinds/scheduling/priority-bands.ts';
 import { asReclaimedRequests } from '../../../api/kinds/scheduling/reclaimed-resources.ts';
 import { inlineVolumeTypesOf } from '../../../api/kinds/storage/volume-access.ts';
+import { dataTaskVolumes } from '../../../api/kinds/storage/volume-names.ts';
 import { type DeviceShares, gpuMilli } from '../../../api/kinds/tasks/devices.ts';
 import type { Gang } from '../../../api/kinds/tasks/gang.ts';
 import { normalReference } from '../../../api/kinds/tasks/image-reference.ts';
@@ -51,6 +52,8 @@ export interface Footprint {
   devices?: DeviceShares;
   /** The `namespace/name` of each PersistentVolumeClaim that the task mounts. */
   claims?: readonly string[];
+  /** The names of the PersistentVolumes that a data task mounts. */
+  directVolumes?: readonly string[];
   /**
    * Set if this task uses capacity that a Reservation holds. A Reservation holds its capacity through
    * placeholder tasks, and this field identifies the placeholder that the task uses. If the task is a
@@ -214,6 +217,7 @@ export function footprintOf(task: Task, relations = taskRelations(task)): Footpr
   const gang = spec.job === undefined || !spec.gang ? {} : { gang: spec.gang };
   const devices = spec.devices === undefined ? {} : { devices: spec.devices };
   const claims = claimKeysOf(task);
+  const directVolumes = dataTaskVolumes(task);
   const unitUse = unitUseOf(task);
   return {
     requests,
@@ -225,6 +229,7 @@ export function footprintOf(task: Task, relations = taskRelations(task)): Footpr
     ...gang,
     ...devices,
     ...(claims.length > 0 ? { claims } : {}),
+    ...(directVolumes.length > 0 ? { directVolumes } : {}),
     ...(unitUse ? { unitUse } : {}),
     ...(spec.activeDeadlineSeconds === undefined ? {} : { lastsMs: spec.activeDeadlineSeconds * 1000 }),
   };

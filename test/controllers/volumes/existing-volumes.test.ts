@@ -1,6 +1,6 @@
 /** Binding claims to PersistentVolumes that an administrator has created, and scheduling their tasks. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { Node, PersistentVolume } from '../../../api/kinds/resources.ts';
+import { Event, Node, PersistentVolume } from '../../../api/kinds/resources.ts';
 import { affinityTo } from '../../../api/kinds/storage/volume-names.ts';
 import { FaultyClient } from '../../../client/testing/faulty-client.ts';
 import { VolumeCluster } from './volume-cluster.ts';
@@ -91,6 +91,8 @@ describe('a class without a provisioner that waits for the first consumer', () =
     expect((await cluster.claim('data')).spec.volumeName).toBeUndefined();
     await createDisk('b', 'n2');
     expect([await cluster.untilScheduled('db'), await cluster.untilBound('data')]).toEqual(['n2', 'b']);
+    await cluster.untilEvent('"data" to get a volume on node n2');
+    expect(JSON.stringify(await cluster.client.list(Event))).not.toMatch(/provision/i);
   });
 
   it('chooses a node that has a volume for each claim of the task', async () => {

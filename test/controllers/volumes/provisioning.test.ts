@@ -109,7 +109,7 @@ describe('a claim of an external provisioner', () => {
     expect((await claim()).metadata.annotations).toBeUndefined();
     await cell.createTask('db', { ...mounts, ...onFirstRack });
     expect(await untilAsked()).toBe('n1');
-    await untilEvent('WaitingForVolume', '"data" to be provisioned on node n1');
+    await untilEvent('WaitingForVolume', '"data" to get a volume on node n1');
     await cell.createTask('rival', onFirstRack);
     await untilEvent('FailedScheduling', 'insufficient cpu');
     await provision('n1');

@@ -1,5 +1,6 @@
 /** Binding tasks whose volumes several nodes can mount, and what those nodes may then read. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { dataTask } from '../../../../controllers/volumes/data-task.ts';
 import { stores } from '../../../kit/stores.ts';
 import { addNode, nodeUser, TestServer, tasks } from '../test-server.ts';
 
@@ -36,6 +37,14 @@ const taskWith = (name: string, claimName: string): object => ({
     volumes: [{ name: 'data', persistentVolumeClaim: { claimName } }],
   },
 });
+
+const systemTasks = tasks.replace('/default/', '/kube-system/');
+const dataTaskOn = (
+  name: string,
+  node: string,
+  persistentVolume: { name: string; readOnly: boolean },
+): object =>
+  dataTask({ name, node, purpose: 'test', script: 'true', mounts: { '/source': { persistentVolume } } });
 
 describe('a volume that several nodes can mount', () => {
   let server: TestServer;
@@ -82,6 +91,45 @@ describe('a volume that several nodes can mount', () => {
       expect(await bind('other', 'single', node)).toContain('already in use by task default/holder');
   });
 
+  async function startDataTask(name: string, node: string, volume: string, readOnly = true): Promise<string> {
+    const { status, body } = await server.post(
+      systemTasks,
+      dataTaskOn(name, node, { name: volume, readOnly }),
+    );
+    return status === 201 ? 'started' : body.message;
+  }
+
+  it.each(['ReadWriteOnce', 'ReadWriteOncePod'])(
+    'is only read by data tasks, on one node, with %s',
+    async (mode) => {
+      const name = `read-${mode.toLowerCase()}`;
+      await addBoundClaim(server, name, mode);
+      expect(await startDataTask(name, 'n1', name, false)).toContain('may only read it');
+      expect(await startDataTask(name, 'n1', name)).toBe('started');
+      const inUse = `is ${mode} and in use on node n1 by task kube-system/${name}`;
+      expect(await startDataTask(`${name}-2`, 'n2', name)).toContain(inUse);
+      expect(await bind(name, name, 'n2')).toContain(inUse);
+      expect(await bind(name, name, 'n1')).toBe('bound');
+      await server.mergePatch(`${systemTasks}/${name}/status`, { status: { phase: 'Succeeded' } });
+      expect(await startDataTask(`${name}-2`, 'n2', name)).toContain(`by task default/${name}`);
+      expect(await startDataTask(`${name}-2`, 'n1', name)).toBe('started');
+    },
+  );
+
+  it("counts once against its driver's limit on a node", async () => {
+    await addMountingNode(server, 'limited');
+    const volumeLimits = [{ type: 'csi/disks.test', count: 1 }];
+    await server.mergePatch('/api/v1/nodes/limited/status', { status: { volumeLimits } });
+    for (const volumeHandle of ['a', 'b'])
+      await addBoundClaim(server, volumeHandle, 'ReadWriteOnce', {
+        csi: { driver: 'disks.test', volumeHandle },
+      });
+    for (const name of ['a-1', 'a-2']) expect(await bind(name, 'a', 'limited')).toBe('bound');
+    expect(await bind('b', 'b', 'limited')).toContain('at its limit of 1 for csi/disks.test volumes');
+    for (const name of ['a-1', 'a-2']) await setPhase(name, 'Succeeded');
+    expect(await bind('b', 'b', 'limited')).toBe('bound');
+  });
+
   it('needs a node within its affinity that supports its type', async () => {
     const matchExpressions = [{ key: 'rack', operator: 'NotIn', values: ['n1'] }];
     const nodeAffinity = { required: { nodeSelectorTerms: [{ matchExpressions }] } };
@@ -123,13 +171,13 @@ describe('a volume that several nodes can mount', () => {
   });
 });
 
-it.each(stores)('concurrent binds give a ReadWriteOnce volume to one node, over %s', async (_name, open) => {
+it.each(stores)('concurrent tasks get a ReadWriteOnce volume on one node, over %s', async (_name, open) => {
   const { store, stop } = await open();
   const nodes = ['a', 'b', 'c'];
   const servers = await Promise.all(nodes.map(() => TestServer.start({ store, batchWrites: true })));
   const first = servers[0]!;
   const names = Array.from({ length: 8 }, (_, n) => `claim-${n}`);
-  for (const node of nodes) await addMountingNode(first, node);
+  for (const node of [...nodes, 'd']) await addMountingNode(first, node);
   for (const name of names) {
     await addBoundClaim(first, name, 'ReadWriteOnce');
     for (const node of nodes) await first.post(tasks, taskWith(`${name}-${node}`, name));
@@ -137,12 +185,18 @@ it.each(stores)('concurrent binds give a ReadWriteOnce volume to one node, over 
   const planFor = (node: string): object => ({
     binds: names.map((name) => ({ namespace: 'default', name: `${name}-${node}`, node })),
   });
-  await Promise.all(nodes.map((node, n) => servers[n]!.post('/apis/gantry.dev/v1/plans', planFor(node))));
+  const [reads] = await Promise.all([
+    Promise.all(
+      names.slice(4).map((name) => first.post(systemTasks, dataTaskOn(name, 'd', { name, readOnly: true }))),
+    ),
+    ...nodes.map((node, n) => servers[n]!.post('/apis/gantry.dev/v1/plans', planFor(node))),
+  ]);
+  const read = reads.flatMap(({ status, body }) => (status === 201 ? body.metadata.name : []));
   const { body } = await first.get(tasks);
   const used = body.items.flatMap(({ spec }: { spec: { claimVolumes?: object } }) =>
     Object.keys(spec.claimVolumes ?? {}),
   );
-  expect(used.sort()).toEqual(names);
+  expect([...used, ...read].sort()).toEqual(names);
   for (const server of servers) await server.server.close();
   await store.close();
   await stop();
