@@ -1,5 +1,5 @@
 /** What the backup controller knows about one claim, and whether that claim can be backed up. Pure functions. */
-import { matchesNodeTerms } from '../../api/kinds/nodes/node-match.ts';
+
 import type {
   BackupTarget,
   Namespace,
@@ -10,6 +10,7 @@ import type {
   VolumeBackup,
 } from '../../api/kinds/resources.ts';
 import { holderOf } from '../../api/kinds/storage/claim-hold.ts';
+import { reachOf, unmetCondition } from '../../api/kinds/storage/volume-access.ts';
 import { nodeOfVolume } from '../../api/kinds/storage/volume-names.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import { dataNodes } from './data-nodes.ts';
@@ -30,6 +31,8 @@ export interface ClaimFacts {
   volume: PersistentVolume | undefined;
   /** The active tasks that mount the claim, ordered by name. */
   users: readonly Task[];
+  /** The only node that the claim's access mode now allows to mount the volume. */
+  requiredNode: string | undefined;
   targets: readonly BackupTarget[];
   nodes: readonly Node[];
   nowMs: number;
@@ -62,7 +65,7 @@ export function sourceOf({ spec }: VolumeBackup, facts: ClaimFacts): BackupSourc
   if (!volume) return { reason: 'ClaimNotBound', message: `${name} has no volume with data yet` };
   const node = nodeThatReads(volume, facts);
   if (node !== undefined) return { claim, volume, namespace, target, node };
-  const home = nodeOfVolume(volume);
+  const home = nodeOfVolume(volume) ?? facts.requiredNode;
   const why =
     home === undefined ? 'no ready node can mount the volume' : `the volume's node ${home} is not ready`;
   return { reason: 'NodeUnreachable', message: why };
@@ -73,13 +76,17 @@ export function targetNotFound(name: string): Explanation {
   return { reason: 'TargetNotFound', message };
 }
 
-/** Prefers a node that has the volume mounted. For a ReadWriteOnce volume, no other node may mount it. */
-function nodeThatReads({ spec }: PersistentVolume, { users, nodes }: ClaimFacts): string | undefined {
-  const terms = spec.nodeAffinity?.required?.nodeSelectorTerms;
+/** Prefers a node that has the volume mounted. */
+function nodeThatReads(
+  volume: PersistentVolume,
+  { users, nodes, requiredNode }: ClaimFacts,
+): string | undefined {
+  const reach = reachOf(volume);
   const able = dataNodes(
-    nodes.filter(({ metadata: { name, labels } }) => !terms || matchesNodeTerms(terms, name, labels)),
+    nodes.filter(
+      ({ metadata, status }) => !unmetCondition(reach, { ...metadata, volumeTypes: status.volumeTypes }),
+    ),
   );
-  const mounting = able.find((name) => users.some((task) => task.spec.nodeName === name));
-  const isShared = spec.accessModes.some((mode) => mode.endsWith('Many'));
-  return mounting ?? (users.length === 0 || isShared ? able[0] : undefined);
+  if (requiredNode !== undefined) return able.find((name) => name === requiredNode);
+  return able.find((name) => users.some((task) => task.spec.nodeName === name)) ?? able[0];
 }

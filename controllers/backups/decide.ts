@@ -30,6 +30,9 @@ export function decideBackups(facts: ClaimFacts): BackupStep {
   return next ? { ...deletion, ...start(next, facts) } : deletion;
 }
 
+/** A CSI driver can take minutes to attach a volume. */
+const attachTimeoutMs = 300_000;
+
 const taskDeleted: Explanation = {
   reason: 'TaskDeleted',
   message: 'the data task was deleted, for example together with its node',
@@ -65,7 +68,7 @@ function writerStep(writer: Task, facts: ClaimFacts): BackupStep | undefined {
   if (writer.metadata.deletionTimestamp !== undefined) return backup && fail(backup, taskDeleted, facts);
   if (purposeOf(writer) === purposes.deletion) return deletionResult(writer, facts);
   if (!backup) return { remove: writer };
-  const outcome = outcomeOf(writer, nowMs);
+  const outcome = outcomeOf(writer, nowMs, volume?.spec.csi ? attachTimeoutMs : undefined);
   if (outcome.state === 'active') return undefined;
   if (outcome.state === 'failed') return { ...fail(backup, outcome, facts), remove: writer };
   // restic cannot tell a volume whose files are being deleted from one that has few files.
@@ -119,7 +122,7 @@ function start(backup: VolumeBackup, facts: ClaimFacts): BackupStep {
 }
 
 function run(backup: VolumeBackup, source: BackupSource, nowMs: number): BackupStep {
-  const create = backupTask(backup, source.volume.metadata.name, source);
+  const create = { task: backupTask(backup, source.volume.metadata.name, source), place: source };
   return { ...change(backup, started(backup.status, source, nowMs)), create };
 }
 

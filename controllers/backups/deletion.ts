@@ -27,15 +27,19 @@ export function decideDeletion(facts: ClaimFacts): BackupStep {
   const keepsData = !namespace || namespace.metadata.deletionTimestamp !== undefined;
   const release = deleted.filter((one) => keepsData || !targetOf(one) || one.status.startTime === undefined);
   if (release.length > 0) return { release: release.slice(0, maxAtOnce) };
-  // Pruning rewrites files that a restore may be reading.
-  if (deleted.length === 0 || readers.some(({ status }) => !isTerminal(status.phase))) return {};
+  // Pruning rewrites files that a restore may be reading. A cancelled restore can stay on an unreachable node.
+  const isRead = readers.some(
+    ({ metadata, status }) => !isTerminal(status.phase) && !metadata.deletionTimestamp,
+  );
+  if (deleted.length === 0 || isRead) return {};
   const due = deleted.find((one) => !(failedAtMs(one) + retryMs > nowMs));
   const target = due && targetOf(due);
   const nodes = dataNodes(facts.nodes);
   const node = nodes.find((name) => target?.status.checkedNodes?.includes(name)) ?? nodes[0];
   if (!target || !namespace || node === undefined) return { requeueAfterMs: retryMs / 5 };
   const batch = deleted.filter((one) => targetOf(one) === target).slice(0, maxAtOnce);
-  return { create: deletionTask(batch, { target, namespace, node }) };
+  const place = { target, namespace, node };
+  return { create: { task: deletionTask(batch, place), place } };
 }
 
 /** Returns undefined while the task has more to do. */

@@ -35,6 +35,7 @@ import { found } from '../found.ts';
 import { withoutFinalizer } from '../garbage-collector/decide.ts';
 import { ignoringChanges, isApiRejection } from '../ignoring-changes.ts';
 import { tasksThatMount } from '../volumes/claim-switch.ts';
+import { requiredNode } from '../volumes/required-node.ts';
 import { type BackupStatus, failed, withoutHookTask } from './backup-status.ts';
 import type { ClaimFacts } from './claim-facts.ts';
 import { decideBackups } from './decide.ts';
@@ -42,6 +43,7 @@ import { deletedCondition } from './deletion.ts';
 import { type HookCall, type HookFailure, type OpenStream, runHook } from './hooks.ts';
 import { claimKeyOf, inputOf, writerName } from './restic-tasks.ts';
 import type { BackupStep } from './step.ts';
+import { saveTaskSecret } from './task-secret.ts';
 import { deletionOf, statusWrite } from './writes.ts';
 
 const byClaim = 'backup-claim';
@@ -83,7 +85,8 @@ function withWork(claimKeys: readonly string[], { cache }: Caches): string[] {
   return claimKeys.filter((key) => cache(VolumeBackup).by(byClaim, key).some(needsWork));
 }
 
-async function readFacts(key: string, { cache, client, clock }: ReconcileContext): Promise<ClaimFacts> {
+async function readFacts(key: string, context: ReconcileContext): Promise<ClaimFacts> {
+  const { cache, client, clock } = context;
   const { namespace = '', name } = splitKey(key);
   const { items } = await client.list(VolumeBackup, { namespace, fieldSelector: `spec.claimName=${name}` });
   const writer = await found(() => client.get(Task, { namespace: systemNamespace, name: writerName(key) }));
@@ -104,6 +107,7 @@ async function readFacts(key: string, { cache, client, clock }: ReconcileContext
     users: (claim ? tasksThatMount(claim, cache(Task).list(namespace)) : []).sort((left, right) =>
       left.metadata.name.localeCompare(right.metadata.name),
     ),
+    requiredNode: claim && requiredNode(claim, context),
     targets: (await client.list(BackupTarget)).items,
     nodes: cache(Node).list(),
     nowMs: clock.now(),
@@ -126,7 +130,8 @@ async function act(
   openStream: OpenStream | undefined,
   context: ReconcileContext,
 ): Promise<Result | undefined> {
-  const { hook, requeueAfterMs } = step;
+  const { hook, create, requeueAfterMs } = step;
+  if (create) await saveTaskSecret(context.client, create.place);
   const failure = hook && (await runHook(hook, openStream, context));
   if (failure?.isTransient && hook?.hook === 'after') {
     context.events.record(hook.backup, { type: 'Warning', reason: 'HookFailed', message: failure.message });
@@ -157,7 +162,7 @@ async function write(step: BackupStep, context: ReconcileContext): Promise<void>
         object: withoutFinalizer(backup, backupFinalizer),
       }),
     ),
-    ...(create ? [{ verb: 'create', resource: Task, draft: create } as const] : []),
+    ...(create ? [{ verb: 'create', resource: Task, draft: create.task } as const] : []),
     ...(remove ? [deletionOf(remove)] : []),
   ];
   if (writes.length === 0) return;

@@ -3,7 +3,7 @@
  *
  * A script reports through its termination message: `Reason: explanation` if it fails, and restic's JSON output
  * if it succeeds. Its inputs are environment variables: TARGET (the root of all repositories), TARGET_ID, NODE,
- * RESTIC_REPOSITORY and TAGS.
+ * RESTIC_REPOSITORY and TAGS. Its passwords and credentials are files (task-secret.ts).
  *
  * Each target holds an empty repository named `marker`. A node that cannot open it has the wrong password or sees
  * another directory, and must not create a repository.
@@ -32,6 +32,7 @@ limit=""
 run() { $limit restic $options "$@" >scratch/output 2>scratch/errors; }
 # Recent versions of restic retry for 15 minutes if the target does not respond.
 try() { limit="timeout 120"; run "$@" && status=0 || status=$?; limit=""; return $status; }
+marker() { try -r "$TARGET/marker" --password-file secret/marker-password "$@"; }
 said() { grep -qiE "$1" scratch/errors; }
 is_missing() { said 'config: no such file|key does not exist|bucket does not exist|repository does not exist'; }
 report() {
@@ -51,7 +52,7 @@ fail() {
   report "$@"
 }
 open_target() {
-  if ! try -r "$TARGET/marker" --no-lock cat config; then
+  if ! marker --no-lock cat config; then
     if said 'wrong password'; then report WrongPassword "the password in the target's Secret does not open the target"; fi
     if ! is_missing; then fail TargetUnreachable "node $NODE cannot access the backup target"; fi
   elif grep -qF "$TARGET_ID" scratch/output; then
@@ -74,8 +75,8 @@ command -v restic >/dev/null || report ResticNotFound "restic is not installed o
 
 /** Opens the target. Creates its marker only while the target has no ID, which is once. */
 export const checkScript = `${prelude}
-if [ -z "$TARGET_ID" ] && ! try -r "$TARGET/marker" --no-lock cat config && is_missing; then
-  try -r "$TARGET/marker" init || fail TargetUnreachable "node $NODE cannot write to the backup target"
+if [ -z "$TARGET_ID" ] && ! marker --no-lock cat config && is_missing; then
+  marker init || fail TargetUnreachable "node $NODE cannot write to the backup target"
 fi
 open_target
 cat scratch/output >/dev/termination-log

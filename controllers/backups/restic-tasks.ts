@@ -21,6 +21,12 @@ export interface TaskPlace {
   node: string;
 }
 
+/** What a task's Secret opens: the target's marker, and the repositories of at most one namespace. */
+export interface SecretScope {
+  target: BackupTarget;
+  namespace?: Namespace;
+}
+
 type Work = Pick<DataTask, 'script' | 'env' | 'mounts'>;
 
 /** Returns the key of the backup's claim, `namespace/name`. */
@@ -35,6 +41,16 @@ export function writerName(claimKey: string): string {
 
 export function checkTaskName(targetName: string): string {
   return `backup-target-${shortHash(targetName)}`;
+}
+
+export function taskSecretName({ target, namespace }: SecretScope): string {
+  const suffix = namespace ? `-${namespace.metadata.uid}` : '';
+  return `backup-keys-${target.metadata.uid}${suffix}`;
+}
+
+/** Returns the directory of the namespace's repositories in a target. */
+export function directoryOf({ metadata }: Namespace): string {
+  return `${metadata.name}.${metadata.uid}`;
 }
 
 export function purposeOf({ metadata }: Task): string | undefined {
@@ -58,7 +74,7 @@ export function worksOn(task: Task, { metadata }: VolumeBackup): boolean {
 
 export function checkTask(target: BackupTarget, node: string): Draft<Task> {
   const { name } = target.metadata;
-  const { env, mounts } = targetAccess(target, node);
+  const { env, mounts } = targetAccess({ target }, node);
   const work = { script: checkScript, env: { ...env, TARGET_NAME: name }, mounts };
   return dataTask({ ...work, name: checkTaskName(name), purpose: purposes.check, node });
 }
@@ -94,18 +110,21 @@ export function restoreWork(backup: VolumeBackup, volume: string, place: TaskPla
 type Access = Required<Omit<Work, 'script'>>;
 
 function repositoryAccess(backups: readonly VolumeBackup[], place: TaskPlace): Access {
-  const { env, mounts } = targetAccess(place.target, place.node);
-  const { name, uid } = place.namespace.metadata;
+  const { env, mounts } = targetAccess(place, place.node);
   const first = backups[0]!;
   const repository = {
     CLAIM: claimKeyOf(first),
-    RESTIC_REPOSITORY: `${env['TARGET']}/${name}.${uid}/${first.spec.claimName}`,
+    RESTIC_REPOSITORY: `${env['TARGET']}/${directoryOf(place.namespace)}/${first.spec.claimName}`,
     TAGS: backups.map(({ metadata }) => metadata.uid).join(' '),
   };
   return { env: { ...env, ...repository }, mounts };
 }
 
-function targetAccess({ spec: { directory, s3, secretName }, status }: BackupTarget, node: string): Access {
+function targetAccess(scope: SecretScope, node: string): Access {
+  const {
+    spec: { directory, s3 },
+    status,
+  } = scope.target;
   return {
     env: {
       NODE: node,
@@ -114,7 +133,7 @@ function targetAccess({ spec: { directory, s3, secretName }, status }: BackupTar
       ...(s3?.region ? { AWS_DEFAULT_REGION: s3.region } : {}),
     },
     mounts: {
-      [paths.secret]: { secret: { secretName } },
+      [paths.secret]: { secret: { secretName: taskSecretName(scope) } },
       [paths.scratch]: { emptyDir: {} },
       ...(directory ? { [paths.target]: { hostPath: { path: directory.path, type: 'Directory' } } } : {}),
     },

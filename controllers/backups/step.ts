@@ -3,6 +3,7 @@ import type { Task, VolumeBackup } from '../../api/kinds/resources.ts';
 import type { Draft } from '../../client/client.ts';
 import type { BackupStatus } from './backup-status.ts';
 import type { HookCall } from './hooks.ts';
+import type { TaskPlace } from './restic-tasks.ts';
 
 /** The hook runs first. If it succeeds, all writes are made in one transaction. */
 export interface BackupStep {
@@ -12,7 +13,7 @@ export interface BackupStep {
   changes?: readonly { backup: VolumeBackup; status: BackupStatus }[];
   /** The deleted backups whose finalizer is removed. */
   release?: readonly VolumeBackup[];
-  create?: Draft<Task>;
+  create?: { task: Draft<Task>; place: TaskPlace };
   remove?: Task;
   requeueAfterMs?: number;
 }

@@ -18,7 +18,11 @@ const startTimeoutMs = 15_000;
 /** How often a controller looks at a task that has not started, because a timeout causes no event. */
 export const pendingTaskPollMs = 5_000;
 
-export function outcomeOf({ metadata, spec, status }: Task, nowMs: number): TaskOutcome {
+export function outcomeOf(
+  { metadata, spec, status }: Task,
+  nowMs: number,
+  timeoutMs = startTimeoutMs,
+): TaskOutcome {
   const { waiting, terminated } = status.containerStatuses?.[0]?.state ?? {};
   const failed = (reason: string, message: string): TaskOutcome => ({ state: 'failed', reason, message });
   if (status.phase === 'Succeeded') return { state: 'succeeded', output: parsed(terminated?.message) };
@@ -29,7 +33,7 @@ export function outcomeOf({ metadata, spec, status }: Task, nowMs: number): Task
     const cause = status.message ?? terminated?.message ?? `exit code ${terminated?.exitCode}`;
     return failed('TaskFailed', `the data task on node ${spec.nodeName} failed: ${cause}`);
   }
-  const isOverdue = nowMs - Date.parse(metadata.creationTimestamp ?? '') >= startTimeoutMs;
+  const isOverdue = nowMs - Date.parse(metadata.creationTimestamp ?? '') >= timeoutMs;
   return isOverdue && waiting?.message && /Failed|Error/.test(waiting.reason ?? '')
     ? failed('TaskNotStarted', `the data task cannot start on node ${spec.nodeName}: ${waiting.message}`)
     : { state: 'active' };

@@ -4,6 +4,7 @@ import { PersistentVolumeClaim, VolumeBackup, VolumeRestore } from '../../api/ki
 import {
   populatedCondition,
   populateNowAnnotation,
+  progressReasons,
   waitsForConsumerReason,
 } from '../../api/kinds/storage/data-source.ts';
 import { selectedNodeAnnotation } from '../../api/kinds/storage/volume-names.ts';
@@ -64,9 +65,6 @@ async function restoreInPlace(client: Client, backup: VolumeBackup, request: Res
   const { reason, message } = conditionOf(status.conditions, 'Complete') ?? {};
   throw new ApiError('Conflict', `the restore of claim "${claimName}" failed (${reason}): ${message}`);
 }
-
-/** The reasons of a claim's Populated condition that need no action from the user. */
-const progressReasons = ['Copying', 'CopyWaiting', populatedCondition];
 
 /** Creates a claim like the one that was backed up. Throws ApiError Conflict if the first attempt to fill it fails. */
 export async function restoreAsNew(

@@ -18,6 +18,10 @@ export const populateNowAnnotation = 'gantry.dev/populate-now';
 export const populatedCondition = 'Populated';
 /** The reason of that condition while the source is usable, and a scheduler has yet to choose the node. */
 export const waitsForConsumerReason = 'WaitForFirstConsumer';
+/** Its reason once the node that makes the copy has become unreachable or was removed. */
+export const nodeUnreachableReason = 'NodeUnreachable';
+/** Its reasons that do not mean that an attempt has failed. */
+export const progressReasons = ['Provisioning', 'Copying', 'CopyWaiting', populatedCondition];
 
 interface SourceFields {
   dataSource?: Record<string, unknown>;

@@ -1,9 +1,11 @@
 /** A VolumeBackup as the data source of a new claim (controllers/volumes/populate). */
 import { BackupTarget, Namespace, VolumeBackup } from '../../../api/kinds/resources.ts';
+import { conditionOf } from '../../../api/meta/conditions.ts';
 import { resourceAmounts } from '../../../api/meta/quantity.ts';
 import type { DataSource } from '../../volumes/populate/source.ts';
 import { targetNotFound } from '../claim-facts.ts';
 import { restoreWork } from '../restic-tasks.ts';
+import { saveTaskSecret } from '../task-secret.ts';
 
 export const backupSource: DataSource<VolumeBackup> = {
   resource: VolumeBackup,
@@ -16,12 +18,15 @@ export const backupSource: DataSource<VolumeBackup> = {
     }
     const target = cache(BackupTarget).get(spec.targetName);
     if (!target) return targetNotFound(spec.targetName);
+    const { reason = '', message = '' } = conditionOf(target.status.conditions, 'Ready') ?? {};
+    if (reason === 'SecretNotFound' || reason === 'InvalidSecret') return { reason, message };
     const { storage: claimBytes = 0 } = resourceAmounts({ storage: status.claim?.storage ?? '0' });
     return {
       // Sparse files and hard links can make the files' total size exceed that of their volume.
       bytes: Math.min(status.sizeBytes ?? 0, claimBytes),
       async work({ node, volume }, { client }) {
         const namespace = await client.get(Namespace, { name: metadata.namespace ?? '' });
+        await saveTaskSecret(client, { target, namespace });
         return restoreWork(backup, volume, { target, namespace, node });
       },
     };

@@ -16,13 +16,16 @@ import type {
 import { heldByAnnotation, holderOf } from '../../../api/kinds/storage/claim-hold.ts';
 import {
   dataSourceOf,
+  nodeUnreachableReason,
   populatedCondition,
   populateNowAnnotation,
+  progressReasons,
   waitsForConsumerReason,
 } from '../../../api/kinds/storage/data-source.ts';
 import {
   isBuiltInProvisioner,
   localProvisioner,
+  nodeOfVolume,
   selectedNodeAnnotation,
 } from '../../../api/kinds/storage/volume-names.ts';
 import { conditionOf } from '../../../api/meta/conditions.ts';
@@ -40,6 +43,7 @@ export interface RestoreFacts {
   storageClass: StorageClass | undefined;
   /** The active tasks that mount the claim. */
   users: readonly Task[];
+  isReady(node: string): boolean;
   /** Returns the node for a new local volume, or undefined if none is suitable. */
   chooseNode(claim: PersistentVolumeClaim): string | undefined;
 }
@@ -69,6 +73,9 @@ const report = (phase: RestoreState['phase'], reason: string, message: string): 
 const fail = (reason: string, message: string): RestoreStep =>
   report('Failed', reason, `${message.replace(/\.$/, '')}; the claim is unchanged`);
 
+const nodeLost = (what: string): RestoreStep =>
+  fail(nodeUnreachableReason, `${what}; restore again to use another node`);
+
 export function decideRestore(restore: VolumeRestore, facts: RestoreFacts): RestoreStep {
   const { claim, staging, stagedVolume } = facts;
   if (!claim || claim.metadata.deletionTimestamp !== undefined)
@@ -77,6 +84,10 @@ export function decideRestore(restore: VolumeRestore, facts: RestoreFacts): Rest
   // Only controllers can set a holder, so this also proves that the claim is the one that was staged.
   if (!staging || staging.metadata.deletionTimestamp || holderOf(staging) !== holderFor(restore))
     return fail('RestoreFailed', `the staging claim ${stagingName(restore)} was deleted`);
+  // A switch to a volume on a lost node would delete the only data that can still be read.
+  const node = stagedVolume && nodeOfVolume(stagedVolume);
+  if (node !== undefined && !facts.isReady(node))
+    return nodeLost(`node ${node} of the new volume is not ready`);
   if (staging.status.phase === 'Lost') return fail('RestoreFailed', 'the new volume was lost');
   if (staging.status.phase !== 'Bound' || !stagedVolume) return progressOf(staging, facts);
   return replace(restore, { claim, from: facts.volume, to: stagedVolume }, { staging, users: facts.users });
@@ -120,8 +131,8 @@ function stage(restore: VolumeRestore, claim: PersistentVolumeClaim, facts: Rest
 function progressOf({ status }: PersistentVolumeClaim, { backup }: RestoreFacts): RestoreStep {
   const { reason = 'Staging', message = 'creating a new volume' } =
     conditionOf(status.conditions, populatedCondition) ?? {};
-  if (['Staging', 'Copying', 'CopyWaiting', populatedCondition].includes(reason))
-    return report('Restoring', reason, message);
+  if (reason === 'Staging' || progressReasons.includes(reason)) return report('Restoring', reason, message);
+  if (reason === nodeUnreachableReason) return nodeLost(message.replace(/;.*/s, ''));
   // The populate controller's cache may not show yet that the backup has completed.
   if (reason === 'SourceNotReady' && backup && isRestorable(backup))
     return report('Restoring', reason, message);

@@ -15,7 +15,7 @@ import {
 import { holderOf } from '../../../api/kinds/storage/claim-hold.ts';
 import { nodeOfVolume, selectedNodeOf } from '../../../api/kinds/storage/volume-names.ts';
 import { claimKeysOf } from '../../../api/kinds/tasks/task-references.ts';
-import { withCondition } from '../../../api/meta/conditions.ts';
+import { isConditionTrue, withCondition } from '../../../api/meta/conditions.ts';
 import { type KubeObject, keyOf, splitKey, timestamp } from '../../../api/meta/object-meta.ts';
 import type { Write } from '../../../client/client.ts';
 import { type Caches, controller, type ReconcileContext, type Result } from '../../../client/controller.ts';
@@ -119,6 +119,7 @@ async function readFacts(restore: VolumeRestore, context: ReconcileContext): Pro
     stagedVolume: await volumeOf(staging, context),
     storageClass: cache(StorageClass).get(claim?.spec.storageClassName ?? ''),
     users: claim ? tasksThatMount(claim, tasks) : [],
+    isReady: (node) => isConditionTrue(cache(Node).get(node)?.status.conditions, 'Ready'),
     chooseNode: (one) =>
       restoreNode(one, {
         nodes: cache(Node).list(),

@@ -9,6 +9,7 @@ import { found } from '../../found.ts';
 import { ignoringChanges, isWritten } from '../../ignoring-changes.ts';
 import { dataNodes } from '../data-nodes.ts';
 import { checkTask, checkTaskName, inputOf } from '../restic-tasks.ts';
+import { saveTaskSecret } from '../task-secret.ts';
 import { deletionOf, statusWrite } from '../writes.ts';
 import { decideTarget } from './decide.ts';
 
@@ -43,6 +44,7 @@ async function reconcileTarget(name: string, context: ReconcileContext): Promise
     nodes: dataNodes(cache(Node).list()),
     nowMs: clock.now(),
   });
+  if (startOn) await saveTaskSecret(client, { target });
   const writes: Write[] = [
     ...(status ? [statusWrite(BackupTarget, target, status)] : []),
     ...(startOn ? [{ verb: 'create', resource: Task, draft: checkTask(target, startOn) } as const] : []),

@@ -4,6 +4,7 @@ import { isUnpopulated } from '../../../api/kinds/storage/data-source.ts';
 import { bytesOf } from '../../../api/kinds/storage/local-volume.ts';
 import { nodeOfVolume } from '../../../api/kinds/storage/volume-names.ts';
 import type { Caches } from '../../../client/controller.ts';
+import { requiredNode } from '../required-node.ts';
 import type { DataSource, SourceProblem } from './source.ts';
 import { copyOf } from './volume-copy.ts';
 
@@ -16,12 +17,13 @@ export const claimSource: DataSource<PersistentVolumeClaim> = {
       const message = `PersistentVolumeClaim ${JSON.stringify(claim.metadata.name)} belongs to a CSI driver; use a StorageClass of that driver to clone it`;
       return { reason: 'UnsupportedSource', message };
     }
-    const node = nodeOfVolume(volume);
+    const home = nodeOfVolume(volume);
     return {
       bytes: bytesOf(volume),
-      node,
+      node: home ?? requiredNode(claim, caches),
+      volume,
       caveat:
-        node === undefined
+        home === undefined
           ? 'several nodes can mount the source, so the copy is consistent only if no task writes to it meanwhile'
           : undefined,
       work: () => copyOf(volume.metadata.name, { pointInTime: true }),

@@ -7,7 +7,11 @@
  */
 import { systemNamespace } from '../../../api/kinds/names.ts';
 import { PersistentVolume, Task } from '../../../api/kinds/resources.ts';
-import { isUnpopulated, unpopulatedAnnotation } from '../../../api/kinds/storage/data-source.ts';
+import {
+  isUnpopulated,
+  nodeUnreachableReason,
+  unpopulatedAnnotation,
+} from '../../../api/kinds/storage/data-source.ts';
 import { dataTaskLabel, volumeProtection } from '../../../api/kinds/storage/volume-names.ts';
 import { hasReason } from '../../../api/meta/api-error.ts';
 import { controller, type ReconcileContext } from '../../../client/controller.ts';
@@ -91,7 +95,8 @@ export async function fillVolume(
     await deleteTask(task, context);
     return failed;
   } else if (status.phase === 'Unknown') {
-    return { reason: 'CopyWaiting', message: `node ${spec.nodeName} is unreachable`, isWarning: true };
+    const message = `node ${spec.nodeName} became unreachable during the copy; the copy continues if the node returns; if its machine is gone, run 'gantry remove ${spec.nodeName}'`;
+    return { reason: nodeUnreachableReason, message, isWarning: true };
   } else if (waiting?.message && waiting.reason !== 'ContainerCreating') {
     const message = `the copy on node ${spec.nodeName} cannot start yet: ${waiting.message}`;
     return { reason: 'CopyWaiting', message, isWarning: true };
@@ -110,11 +115,10 @@ async function startTask(
   context: ReconcileContext,
 ): Promise<FillState> {
   const { client } = context;
-  const node = chooseNode({ only: source.node, volume }, context);
+  const node = chooseNode({ only: source.node, volumes: [volume, source.volume ?? []].flat() }, context);
   if (node === undefined) {
-    const where =
-      source.node === undefined ? 'no ready node can' : `the source is on node ${source.node}, which cannot`;
-    const message = `${where} mount the new volume ${volume.metadata.name}`;
+    const where = source.node === undefined ? '' : `; the source is on node ${source.node}`;
+    const message = `no ready node can both read the source and mount the new volume ${volume.metadata.name}${where}`;
     return { reason: 'CopyWaiting', message, isWarning: true, requeueAfterMs: retryMs };
   }
   // The task empties the volume. A stale cache must not start it on a volume that is already in use.

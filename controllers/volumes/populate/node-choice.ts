@@ -9,22 +9,22 @@ import type { Caches } from '../../../client/controller.ts';
 interface Constraints {
   /** The only node that can read the source. */
   only?: string | undefined;
-  /** The volume that the node must be able to mount, if it exists already. */
-  volume?: PersistentVolume;
+  /** The volumes that the node must be able to mount. */
+  volumes: readonly PersistentVolume[];
 }
 
 /**
- * Returns the node that the source or the volume dictates. If neither does, returns the ready, untainted node
+ * Returns the node that the source or a volume dictates. If neither does, returns the ready, untainted node
  * with the most disk space that no volume has reserved.
  */
-export function chooseNode({ only, volume }: Constraints, { cache }: Caches): string | undefined {
-  const reach = volume ? reachOf(volume) : {};
+export function chooseNode({ only, volumes }: Constraints, { cache }: Caches): string | undefined {
+  const reaches = volumes.map(reachOf);
   const nodes = cache(Node)
     .list()
-    .filter(
-      ({ metadata, status }) => !unmetCondition(reach, { ...metadata, volumeTypes: status.volumeTypes }),
+    .filter(({ metadata, status }) =>
+      reaches.every((reach) => !unmetCondition(reach, { ...metadata, volumeTypes: status.volumeTypes })),
     );
-  const fixed = only ?? reach.node;
+  const fixed = only ?? reaches.find(({ node }) => node !== undefined)?.node;
   if (fixed !== undefined) return nodes.some(({ metadata }) => metadata.name === fixed) ? fixed : undefined;
   const reserved = new Map<string | undefined, number>();
   for (const one of cache(PersistentVolume).list()) {

@@ -41,6 +41,7 @@ import { createUnpopulated, type FillState, filledVolumeOf, fillVolume } from '.
 import { chooseNode } from './node-choice.ts';
 import { isProblem, type SourceData, type SourceProblem } from './source.ts';
 import { dataSources, resolveSource } from './sources.ts';
+import { discardIfStranded } from './stranded-volume.ts';
 
 const retryMs = 15_000;
 /** The indexes of claims that wait for data, by namespace, and of volumes, by their claim. */
@@ -94,7 +95,10 @@ async function reconcileClaim(
   const storageClass = cache(StorageClass).get(claim.spec.storageClassName ?? '');
   const source = resolveSource(claim, reference, context);
   let state: FillState | undefined;
-  if (volume && isUnpopulated(volume)) state = withCaveat(await fillVolume(volume, source, context), source);
+  if (volume && isUnpopulated(volume))
+    state =
+      (await discardIfStranded(volume, source, context)) ??
+      withCaveat(await fillVolume(volume, source, context), source);
   else if (volume?.metadata.name === `pvc-${claim.metadata.uid}` && isOwn(volume)) {
     const message = `the volume holds the data of ${reference.kind} ${JSON.stringify(reference.name)}`;
     state = withCaveat({ reason: populatedCondition, message }, source);
@@ -146,7 +150,7 @@ async function provision(
     if (selected !== undefined) await deselect(claim, context);
     return blocked({ reason: 'ProvisioningFailed', message });
   };
-  const node = source.node ?? selected ?? chooseNode({}, context);
+  const node = source.node ?? selected ?? chooseNode({ volumes: [source.volume ?? []].flat() }, context);
   if (node === undefined) return fail('no ready node can hold the volume');
   const placed = {
     ...claim,

@@ -1,5 +1,5 @@
 /** The interface between the populate controller and the kinds that a claim can name as its data source. */
-import type { Resource } from '../../../api/kinds/resources.ts';
+import type { PersistentVolume, Resource } from '../../../api/kinds/resources.ts';
 import type { KubeObject } from '../../../api/meta/object-meta.ts';
 import type { Caches, ReconcileContext } from '../../../client/controller.ts';
 import type { DataTask } from '../data-task.ts';
@@ -21,6 +21,8 @@ export interface SourceData {
   bytes: number;
   /** The only node that can read the data. Unset if any node can. */
   node?: string | undefined;
+  /** The volume that holds the data. The node must be able to mount it. */
+  volume?: PersistentVolume;
   /** A limit of the copy that the user must know. It is added to the condition's message. */
   caveat?: string | undefined;
   /**

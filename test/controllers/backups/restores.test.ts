@@ -26,8 +26,8 @@ beforeEach(async () => {
 afterEach(() => world.stop());
 
 const metadata = { namespace, name: 'undo' };
-const createRestore = () =>
-  world.client.create(VolumeRestore, { metadata, spec: { claimName: 'data', backupName: 'one' } });
+const createRestore = (nodeName?: string) =>
+  world.client.create(VolumeRestore, { metadata, spec: { claimName: 'data', backupName: 'one', nodeName } });
 const reason = async () =>
   conditionOf((await world.client.get(VolumeRestore, metadata)).status.conditions, 'Complete')?.reason;
 const tasks = async () => (await world.client.list(Task, { namespace })).items;
@@ -73,6 +73,41 @@ describe('a restore in place', () => {
     expect(holderOf(await world.claim())).toBe('VolumeRestore/undo');
     await world.client.delete(VolumeRestore, metadata);
     expect(await settledVolume()).toBe(original);
+  });
+
+  async function loseNode(name: string): Promise<void> {
+    const body = { status: { conditions: [{ type: 'Ready', status: 'Unknown' }] } };
+    await world.client.patch(Node, { name }, { type: 'merge', body }, { subresource: 'status' });
+    await world.pass();
+  }
+
+  it('fails if its new node is lost during the copy, and delays neither pruning nor the next restore', async () => {
+    await world.createBackup('two');
+    world.faults.set('populate', 'hang');
+    await createRestore('n2');
+    await world.pass();
+    await loseNode('n2');
+    await world.setTaskStatus(world.started.find(({ metadata }) => /^populate/.test(metadata.name))!, {
+      phase: 'Unknown',
+    });
+    await world.until(async () => (await reason()) === 'NodeUnreachable');
+    expect(await settledVolume()).toBe(original);
+    await world.client.delete(VolumeBackup, { namespace, name: 'two' });
+    await world.until(async () => (await world.backups()).length === 1);
+    world.faults.clear();
+    expect(await world.gantry('volume restore data')).toMatchObject({ code: 0 });
+  });
+
+  it('keeps the old volume if its new node is lost after the copy', async () => {
+    await world.addTask();
+    const [task] = await tasks();
+    await world.setTaskStatus(task!, { phase: 'Unknown' });
+    await createRestore('n2');
+    await world.until(async () => holderOf(await world.claim()));
+    await loseNode('n2');
+    await world.endTask(task!);
+    expect(await settledVolume()).toBe(original);
+    expect((await world.client.get(VolumeRestore, metadata)).status.phase).toBe('Failed');
   });
 
   it("keeps a task's claims together and replicas apart after their node is lost", async () => {

@@ -23,6 +23,10 @@ describe('a schedule', () => {
   const alerts = async () =>
     ((await status()).notifications ?? []).map(({ on, reason }) => `${on} ${reason}`);
   const phases = async () => (await world.backups()).map((backup) => backup.status.phase).sort();
+  async function delivered(count: number): Promise<string[]> {
+    await world.until(() => world.messages.length >= count);
+    return world.messages.map(({ text }) => text);
+  }
   async function passPeriods(count: number): Promise<void> {
     for (let period = 0; period < count; period++) await world.pass(periodMs);
   }
@@ -43,6 +47,11 @@ describe('a schedule', () => {
     world.faults.clear();
     await passPeriods(1);
     expect(await alerts()).toEqual(['Failed TargetFull', 'Late BackupOverdue', 'Recovered WellAgain']);
+    expect(await delivered(3)).toEqual([
+      expect.stringMatching(/shop\/often failed: .*the backup target is full/),
+      expect.stringContaining('shop/often late'),
+      expect.stringContaining('shop/often recovered'),
+    ]);
   });
 
   it('alerts about a backup that hangs, and starts no second one', async () => {
@@ -50,6 +59,7 @@ describe('a schedule', () => {
     await create();
     await passPeriods(3);
     expect([await phases(), await alerts()]).toEqual([['Running'], ['Late BackupOverdue']]);
+    expect(await delivered(1)).toEqual([expect.stringMatching(/late: .*claim data .* has not completed/)]);
   });
 
   it('alerts if it selects no claim', async () => {

@@ -56,6 +56,21 @@ it('an editor backs up and restores, but cannot read the target, its password or
     await expect(read()).rejects.toMatchObject({ reason: 'Forbidden' });
 });
 
+it("a data task gets a password that opens only its namespace's repositories", async () => {
+  await world.addClaim('data', { within: 'other' });
+  for (const within of [namespace, 'other']) await world.line.gantry(`volume backup data -n ${within}`);
+  const read = async (name = ''): Promise<Record<string, string>> =>
+    (await world.client.get(Secret, { namespace: 'kube-system', name })).data ?? {};
+  const mounted = await Promise.all(
+    world.started.map(({ spec }) => read(spec.volumes?.find(({ secret }) => secret)?.secret?.secretName)),
+  );
+  const { password: root } = await read('backup-target-default');
+  expect(JSON.stringify(mounted)).not.toContain(root);
+  const [check, , first, second] = mounted.map(({ password }) => password);
+  expect([check, first, second]).toEqual([undefined, expect.any(String), expect.any(String)]);
+  expect(first).not.toBe(second);
+});
+
 it('hooks need permission to exec, and a restore needs permission to delete the claim', async () => {
   await allowOnlyBackupKinds();
   const backup = tenant.create(VolumeBackup, { metadata, spec: { claimName: 'data', hooks } });

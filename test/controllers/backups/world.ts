@@ -19,6 +19,8 @@ import { channel } from '../../../api/meta/streams/stream-channels.ts';
 import type { Client } from '../../../client/client.ts';
 import { type ControllerDefinition, controller } from '../../../client/controller.ts';
 import { ControllerRuntime } from '../../../client/runtime.ts';
+import type { AlertMessage } from '../../../controllers/alerts/delivery/message.ts';
+import { alertDeliveryController } from '../../../controllers/alerts/delivery/reconcile.ts';
 import type { OpenStream } from '../../../controllers/backups/hooks.ts';
 import { backupController } from '../../../controllers/backups/reconcile.ts';
 import { purposeOf } from '../../../controllers/backups/restic-tasks.ts';
@@ -50,6 +52,8 @@ export class BackupWorld {
   readonly steps: string[] = [];
   /** By purpose or program: `hang`, or the message with which it fails. The others succeed. */
   readonly faults = new Map<string, string>();
+  /** The alerts that a receiver has got. */
+  readonly messages: AlertMessage[] = [];
   readonly line: CommandLine;
   readonly client: Client;
   #runtime: ControllerRuntime | undefined;
@@ -81,6 +85,7 @@ export class BackupWorld {
       backupController(this.#openStream),
       backupScheduleController,
       backupAlertController,
+      alertDeliveryController({ send: async (_receiver, message) => void this.messages.push(message) }),
       restoreController,
       claimController,
       volumeController,

@@ -39,7 +39,7 @@ export class FillCluster {
     const cluster = new FillCluster(await SchedulerCluster.open());
     const allocatable = { cpu: '4', pods: '10', 'ephemeral-storage': '6Gi' };
     for (const name of ['n1', 'n2'])
-      await cluster.cell.createNode(name, { allocatable, provisionsVolumes: true });
+      await cluster.cell.createNode(name, { allocatable, provisionsVolumes: true, volumeTypes: ['nfs'] });
     cluster.startControllers();
     return cluster;
   }
@@ -121,7 +121,11 @@ export class FillCluster {
     return this.until(async () => (await this.dataTasks()).find(({ status }) => status.phase === 'Pending'));
   }
 
-  async finish({ metadata: { name } }: Task, phase: 'Succeeded' | 'Failed', message = ''): Promise<void> {
+  async finish(
+    { metadata: { name } }: Task,
+    phase: 'Succeeded' | 'Failed' | 'Unknown',
+    message = '',
+  ): Promise<void> {
     const body = { status: { phase, message, finishTime: timestamp(this.cell.cluster.clock.now()) } };
     await this.client.patch(
       Task,

@@ -1,8 +1,18 @@
 /** Claims with a data source: no task can use one before a data task has filled its volume. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { PersistentVolume, PersistentVolumeClaim, StorageClass } from '../../../../api/kinds/resources.ts';
+import {
+  Node,
+  PersistentVolume,
+  PersistentVolumeClaim,
+  StorageClass,
+  Task,
+} from '../../../../api/kinds/resources.ts';
 import { isUnpopulated, populateNowAnnotation } from '../../../../api/kinds/storage/data-source.ts';
-import { nodeOfVolume, volumeProtection } from '../../../../api/kinds/storage/volume-names.ts';
+import {
+  localVolumeFinalizer,
+  nodeOfVolume,
+  volumeProtection,
+} from '../../../../api/kinds/storage/volume-names.ts';
 import { FaultyClient } from '../../../../client/testing/index.ts';
 import { volumesMountedBy } from '../../../../controllers/volumes/data-task.ts';
 import { FillCluster } from './fill-cluster.ts';
@@ -181,15 +191,70 @@ it('the claim of an external provisioner is left to that provisioner', async () 
   expect((await cluster.claim('copy')).status.conditions).toBeUndefined();
 });
 
-describe('a claim whose source any node can read', () => {
-  beforeEach(async () => {
-    const accessModes: ['ReadWriteMany'] = ['ReadWriteMany'];
-    await cluster.client.create(PersistentVolume, {
-      metadata: { name: 'export' },
-      spec: { accessModes, capacity: { storage: '1Gi' }, nfs: { server: 'files.example', path: '/export' } },
+async function createNfsClaim(mode: 'ReadWriteOnce' | 'ReadWriteMany'): Promise<void> {
+  const accessModes = [mode];
+  await cluster.client.create(PersistentVolume, {
+    metadata: { name: 'export' },
+    spec: { accessModes, capacity: { storage: '1Gi' }, nfs: { server: 'files.example', path: '/export' } },
+  });
+  await cluster.createClaim('data', { spec: { accessModes, storageClassName: '', volumeName: 'export' } });
+  await cluster.untilBound('data');
+}
+
+const cloneNow = { ...clone, annotations: { [populateNowAnnotation]: 'true' } };
+
+describe('a clone of a ReadWriteOnce network volume', () => {
+  const startUser = (node: string) =>
+    cluster.cell.createTask('db', {
+      volumes: [{ name: 'data', persistentVolumeClaim: { claimName: 'data' } }],
+      nodeSelector: { 'kubernetes.io/hostname': node },
     });
-    await cluster.createClaim('data', { spec: { accessModes, storageClassName: '', volumeName: 'export' } });
-    await cluster.untilBound('data');
+  beforeEach(async () => {
+    await createNfsClaim('ReadWriteOnce');
+    cluster.cell.startScheduler();
+  });
+
+  it("is filled on the node of the source's task", async () => {
+    await startUser('n2');
+    await cluster.until(() => cluster.cell.nodeOfTask('db'));
+    await cluster.createClaim('copy', cloneNow);
+    expect((await cluster.untilDataTask()).spec.nodeName).toBe('n2');
+  });
+
+  it("keeps the source's task off other nodes during an attempt, and then follows it", async () => {
+    await cluster.createClaim('copy', cloneNow);
+    const first = await cluster.untilDataTask();
+    await startUser('n2');
+    await cluster.until(async () =>
+      JSON.stringify((await cluster.cell.task('db')).status).includes('is ReadWriteOnce and in use on n1'),
+    );
+    await cluster.finish(first, 'Failed');
+    await cluster.until(async () => (await cluster.cell.nodeOfTask('db')) === 'n2');
+    await cluster.cell.cluster.clock.advance(30_000);
+    const { metadata } = await cluster.until(async () =>
+      (await cluster.volumes()).find(({ metadata }) => metadata.finalizers?.join() === localVolumeFinalizer),
+    );
+    // The node's agent removes the finalizer once it has deleted the partial copy.
+    const body = { metadata: { finalizers: null } };
+    await cluster.client.patch(PersistentVolume, metadata, { type: 'merge', body });
+    expect((await cluster.untilDataTask()).spec.nodeName).toBe('n2');
+  });
+});
+
+describe('a claim whose source any node can read', () => {
+  beforeEach(() => createNfsClaim('ReadWriteMany'));
+
+  it('reports the loss of its node, and is filled on another once that node is removed', async () => {
+    await cluster.createClaim('copy', cloneNow);
+    const lost = await cluster.untilDataTask();
+    await cluster.finish(lost, 'Unknown');
+    expect((await cluster.untilReason('copy', 'NodeUnreachable')).message).toContain("'gantry remove n1'");
+    await cluster.client.delete(Node, { name: 'n1' });
+    await cluster.plane.controllersClient().delete(Task, lost.metadata, { gracePeriodSeconds: 0 });
+    await cluster.finish(await cluster.untilDataTask(), 'Succeeded');
+    await cluster.untilBound('copy');
+    await cluster.untilReason('copy', 'Populated');
+    expect((await cluster.volumes()).map(nodeOfVolume)).toEqual([undefined, 'n2']);
   });
 
   it('is filled on the node of its first task', async () => {
@@ -206,7 +271,7 @@ describe('a claim whose source any node can read', () => {
 
   it('is filled at once on request, on the node with the most room', async () => {
     await cluster.boundClaim('other');
-    await cluster.createClaim('copy', { ...clone, annotations: { [populateNowAnnotation]: 'true' } });
+    await cluster.createClaim('copy', cloneNow);
     expect((await cluster.untilDataTask()).spec.nodeName).toBe('n1');
   });
 });
