@@ -15,6 +15,7 @@ import { silentLogger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
 import { attach, provision, resize } from '../kit/csi-sidecars.ts';
 import { eventually } from '../kit/eventually.ts';
+import { needs, onRequest, program } from '../kit/prerequisites.ts';
 import { LocalCluster } from './local-cluster.ts';
 
 const driver = 'disks.test';
@@ -173,6 +174,20 @@ describe('a CSI driver', () => {
     await eventually('the volume is detached', async () => (await attachments()) === 0);
     expect(readdirSync(join(cluster.directory, 'nodes/n1/host/var/lib/kubelet/pods'))).toEqual([]);
   });
+
+  it(
+    'attaches the volume for a backup',
+    needs(onRequest('GANTRY_BACKUP_FAILURES'), program('restic')),
+    async () => {
+      mkdirSync(join(directory, 'target'));
+      await cluster.succeed('volume', 'backup-target', join(directory, 'target'));
+      await cluster.succeed('volume', 'backup', 'data');
+      await cluster.succeed('volume', 'restore', 'data', '--as', 'copy', '--storage-class', 'local');
+      await cluster.succeed('cp', 'pvc/copy:/log', join(directory, 'log'));
+      expect(readFileSync(join(directory, 'log'), 'utf8')).toBe('one\ntwo\n');
+      await eventually('the volume is detached', async () => (await attachments()) === 0);
+    },
+  );
 
   it('mounts an inline volume', async () => {
     await apply(pod('inline', { csi: { driver, fsType: 'ext4' } }));

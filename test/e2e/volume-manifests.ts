@@ -1,9 +1,9 @@
 /** Manifests for tests of volumes that several nodes can mount. */
 
-export function claimOf(name: string, storageClassName: string): object {
+export function claimOf(name: string, storageClassName: string, accessMode = 'ReadWriteMany'): object {
   const spec = {
     storageClassName,
-    accessModes: ['ReadWriteMany'],
+    accessModes: [accessMode],
     resources: { requests: { storage: '8Mi' } },
   };
   return { apiVersion: 'v1', kind: 'PersistentVolumeClaim', metadata: { name }, spec };

@@ -1,14 +1,17 @@
 /** Backups and restores with real restic and MinIO, under failures. Takes several minutes. */
-import { execFileSync, spawn } from 'node:child_process';
+import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { mkdirSync, readdirSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { Node, PersistentVolumeClaim, Task, VolumeBackup } from '../../../api/kinds/resources.ts';
+import { directoryMarker, directoryProvisioner } from '../../../api/kinds/storage/directory-volume.ts';
 import { signal } from '../../../cluster/host/process-identity.ts';
 import { eventually } from '../../kit/eventually.ts';
 import { freePorts } from '../../kit/free-port.ts';
 import { needs, onRequest, program } from '../../kit/prerequisites.ts';
 import { privateCa } from '../../kit/private-ca.ts';
+import { powerOffNode } from '../power-off.ts';
+import { claimOf } from '../volume-manifests.ts';
 import { claim, DatabaseCluster } from './database-cluster.ts';
 
 const requested = needs(onRequest('GANTRY_BACKUP_FAILURES'), program('restic'), program('minio'));
@@ -28,6 +31,35 @@ async function failureOf(cluster: DatabaseCluster, ...args: string[]): Promise<s
   const { exitCode, stderr } = await cluster.gantry(args);
   expect(exitCode).toBe(1);
   return stderr;
+}
+
+/** Starts MinIO for the current test, and adds it as the target `s3`. Returns the directory of its objects. */
+async function addS3Target(cluster: DatabaseCluster): Promise<{ minio: ChildProcess; directory: string }> {
+  const host = cluster.record.bridge!.address;
+  const address = `${host}:${(await freePorts(1))[0]}`;
+  const { ca, tls } = await privateCa([host]);
+  const [certificates, directory] = [join(cluster.outside, 'certificates'), join(cluster.outside, 'minio')];
+  mkdirSync(certificates);
+  for (const [name, text] of Object.entries({ 'public.crt': tls.cert, 'private.key': tls.key, 'ca.crt': ca }))
+    writeFileSync(join(certificates, name), text);
+  const [user, password] = ['gantry', 'for-a-test'];
+  const settings = {
+    MINIO_ROOT_USER: user,
+    MINIO_ROOT_PASSWORD: password,
+    MINIO_BROWSER: 'off',
+    MINIO_UPDATE: 'off',
+  };
+  const flags = ['--address', address, '--certs-dir', certificates, '--quiet'];
+  const minio = spawn('minio', ['server', directory, ...flags], {
+    env: { ...process.env, ...settings },
+    stdio: 'ignore',
+  });
+  onTestFinished(() => void minio.kill('SIGKILL'));
+  const env = { ...cluster.environment, AWS_ACCESS_KEY_ID: user, AWS_SECRET_ACCESS_KEY: password };
+  const place = [`https://${address}/backups/prod`, '--ca-file', join(certificates, 'ca.crt')];
+  const add = ['volume', 'backup-target', ...place, '--target', 's3'];
+  await eventually('the target is ready', async () => (await cluster.gantry(add, { env })).exitCode === 0);
+  return { minio, directory };
 }
 
 describe('a damaged directory target', requested, () => {
@@ -132,37 +164,7 @@ describe('an unusable target', requested, () => {
   });
 
   it('is reported if S3 stops, after a backup and a restore over TLS', async () => {
-    const host = cluster.record.bridge!.address;
-    const address = `${host}:${(await freePorts(1))[0]}`;
-    const { ca, tls } = await privateCa([host]);
-    const certificates = join(cluster.outside, 'certificates');
-    mkdirSync(certificates);
-    for (const [name, text] of Object.entries({
-      'public.crt': tls.cert,
-      'private.key': tls.key,
-      'ca.crt': ca,
-    }))
-      writeFileSync(join(certificates, name), text);
-    const [user, password] = ['gantry', 'for-a-test'];
-    const settings = {
-      MINIO_ROOT_USER: user,
-      MINIO_ROOT_PASSWORD: password,
-      MINIO_BROWSER: 'off',
-      MINIO_UPDATE: 'off',
-    };
-    const flags = ['--address', address, '--certs-dir', certificates, '--quiet'];
-    const minio = spawn('minio', ['server', join(cluster.outside, 'minio'), ...flags], {
-      env: { ...process.env, ...settings },
-      stdio: 'ignore',
-    });
-    onTestFinished(() => void minio.kill('SIGKILL'));
-    const env = { ...cluster.environment, AWS_ACCESS_KEY_ID: user, AWS_SECRET_ACCESS_KEY: password };
-    const add = [
-      ...addTarget('s3', `https://${address}/backups/prod`),
-      '--ca-file',
-      join(certificates, 'ca.crt'),
-    ];
-    await eventually('the target is ready', async () => (await cluster.gantry(add, { env })).exitCode === 0);
+    const { minio } = await addS3Target(cluster);
     await cluster.succeed('volume', 'backup', claim, '--target', 's3');
     await cluster.succeed('volume', 'restore', claim, '--as', 'copy');
     await cluster.inVolume('echo second > state');
@@ -173,6 +175,112 @@ describe('an unusable target', requested, () => {
     expect(await failureOf(cluster, 'volume', 'backup', claim, '--target', 's3')).toContain(
       'TargetUnreachable',
     );
+  });
+});
+
+describe('a node that fails', requested, () => {
+  const cluster = startCluster('backup-nodes');
+  const checksum = (): Promise<string> => cluster.inVolume('sha256sum table');
+  const untilFillRuns = (): Promise<unknown> =>
+    eventually('the restore runs', async () => {
+      const scope = { namespace: 'kube-system', labelSelector: 'gantry.dev/data-task=populate' };
+      return (await cluster.client.list(Task, scope)).items.some(({ status }) => status.phase === 'Running');
+    });
+
+  // A stopped MinIO keeps each operation from ending before its fault.
+  it('loses no data to a network cut in a backup, or to a killed agent or a power loss in a restore', async () => {
+    const { minio, directory } = await addS3Target(cluster);
+    const home = await cluster.untilDatabaseRuns();
+    const nft = (rules: string) =>
+      execFileSync('ip', ['netns', 'exec', `gantry-${cluster.machineName}-${home}`, 'nft', rules]);
+    const original = await checksum();
+    const backUp = ['volume', 'backup', claim, '--target', 's3'];
+
+    const cut = failureOf(cluster, ...backUp);
+    await eventually('restic holds a lock', () =>
+      readdirSync(directory, { recursive: true, encoding: 'utf8' }).some((name) => name.includes('/locks/')),
+    );
+    minio.kill('SIGSTOP');
+    nft('table inet cut { chain incoming { type filter hook prerouting priority -500; iif != lo drop; }; }');
+    minio.kill('SIGCONT');
+    expect(await cut).toContain('NodeUnreachable');
+    nft('delete table inet cut');
+    await cluster.succeed('wait', `node/${home}`, '--for=condition=Ready', '--timeout=100s');
+    await cluster.succeed(...backUp);
+
+    await cluster.untilDatabaseRuns();
+    await cluster.inVolume('echo changed > table');
+    minio.kill('SIGSTOP');
+    const restored = cluster.succeed('volume', 'restore', claim);
+    await untilFillRuns();
+    signal(cluster.parts.parts[`node-${home}`]!, 'SIGKILL');
+    minio.kill('SIGCONT');
+    await restored;
+    await cluster.untilDatabaseRuns();
+    expect(await checksum()).toBe(original);
+
+    await cluster.inVolume('echo second > state');
+    const other = home === 'n1' ? 'n2' : 'n1';
+    minio.kill('SIGSTOP');
+    const lost = failureOf(cluster, 'volume', 'restore', claim, '--node', other);
+    await untilFillRuns();
+    await powerOffNode(cluster, other);
+    minio.kill('SIGCONT');
+    expect(await lost).toMatch(/NodeUnreachable.*the claim is unchanged/);
+    expect(await cluster.inVolume('cat state')).toBe('second');
+    await cluster.succeed('volume', 'restore', claim);
+    await cluster.untilDatabaseRuns();
+    expect(await cluster.inVolume('cat state')).toBe('first');
+  }, 600_000);
+});
+
+describe('a ReadWriteOnce hostPath volume that two nodes can mount', requested, () => {
+  const cluster = new DatabaseCluster('backup-host-path');
+  const path = join(cluster.outside, 'shared');
+  let password: string;
+  beforeAll(async () => {
+    mkdirSync(path, { recursive: true });
+    writeFileSync(join(path, directoryMarker), '');
+    await cluster.start('--nodes', '2', '--agent-flag', `allow-host-path=${cluster.outside}:rw`);
+    const { stdout } = await cluster.succeed('volume', 'backup-target', cluster.target);
+    password = /^ {2}(\w+)$/m.exec(stdout)?.[1] ?? '';
+    await cluster.apply({
+      apiVersion: 'storage.k8s.io/v1',
+      kind: 'StorageClass',
+      metadata: { name: 'files' },
+      provisioner: directoryProvisioner,
+      parameters: { path },
+    });
+    await cluster.apply(claimOf(claim, 'files', 'ReadWriteOnce'));
+    await cluster.startDatabase();
+    await cluster.inVolume('echo first > state');
+  });
+  afterAll(() => cluster.remove());
+
+  it('is backed up, cloned and restored', async () => {
+    await cluster.succeed('volume', 'backup', claim);
+    await cluster.inVolume('echo second > state');
+    await cluster.succeed('volume', 'clone', claim, '--as', 'clone');
+    await cluster.succeed('volume', 'clone', claim, '--as', 'local-clone', '--storage-class', 'local');
+    await cluster.succeed('volume', 'restore', claim);
+    await cluster.untilDatabaseRuns();
+    expect(await cluster.inVolume('cat state')).toBe('first');
+    for (const name of ['clone', 'local-clone']) {
+      await cluster.succeed('cp', `pvc/${name}:/state`, join(cluster.outside, name));
+      expect(readFileSync(join(cluster.outside, name), 'utf8')).toBe('second\n');
+    }
+  });
+
+  it('is restored by hand with the commands of the manual', () => {
+    const page = readFileSync(join(import.meta.dirname, '../../../docs/storage/backups.md'), 'utf8');
+    const directory = readdirSync(cluster.target).find((name) => name.startsWith('default.')) ?? '';
+    const script = (/```sh\n(directory=.*?)```/s.exec(page)?.[1] ?? '')
+      .replace('default.6f1c…', directory)
+      .replaceAll('/mnt/backups', cluster.target);
+    writeFileSync(join(cluster.outside, 'password.txt'), `${password}\n`);
+    const env = { ...process.env, ...cluster.environment };
+    execFileSync('sh', ['-ec', script], { cwd: cluster.outside, env });
+    expect(readFileSync(join(cluster.outside, 'out/volume/state'), 'utf8')).toBe('first\n');
   });
 });
 
