@@ -20,6 +20,7 @@ import {
   VolumeBackup,
 } from '../../api/kinds/resources.ts';
 import { claimKeysOf } from '../../api/kinds/tasks/task-references.ts';
+import { hasReason } from '../../api/meta/api-error.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import { keyOf, splitKey } from '../../api/meta/object-meta.ts';
 import type { Write } from '../../client/client.ts';
@@ -170,7 +171,8 @@ async function write(step: BackupStep, context: ReconcileContext): Promise<void>
     await client.transact(writes);
   } catch (error) {
     const [{ backup } = { backup: undefined }] = changes;
-    if (!create || !backup || !isApiRejection(error)) throw error;
+    // Conflict means that the node cannot take the task. If the backup has changed instead, the next write fails too.
+    if (!create || !backup || !(isApiRejection(error) || hasReason(error, 'Conflict'))) throw error;
     const why = { reason: 'TaskNotStarted', message: `the data task was refused: ${messageOf(error)}` };
     return write({ changes: [{ backup, status: failed(backup.status, why, clock.now()) }] }, context);
   }

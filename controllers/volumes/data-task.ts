@@ -67,11 +67,6 @@ export function dataTask({ name, purpose, node, script, env = {}, mounts, labels
 /** The purpose of the data tasks that fill new volumes. */
 export const fillPurpose = 'populate';
 
-/** Returns the names of the PersistentVolumes that a task mounts without a claim. */
-export function volumesMountedBy({ spec }: Task): string[] {
-  return (spec.volumes ?? []).flatMap(({ persistentVolume }) => persistentVolume?.name ?? []);
-}
-
 /**
  * Reports whether a data task delays the deletion of its volumes. A task that has filled a volume does so until it
  * is deleted, because its controller first checks that the source was complete.

@@ -18,6 +18,7 @@ import { isAvailable } from '../../api/kinds/storage/volume-matching.ts';
 import {
   claimProtection,
   dataTaskLabel,
+  dataTaskVolumes,
   holdsSnapshot,
   isProvisioned,
   nodeOfVolume,
@@ -33,7 +34,7 @@ import { messageOf } from '../../lib/errors.ts';
 import { found } from '../found.ts';
 import { withoutFinalizer } from '../garbage-collector/decide.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
-import { needsItsVolumes, volumesMountedBy } from './data-task.ts';
+import { needsItsVolumes } from './data-task.ts';
 import { type ClaimAction, decideClaim, decideVolume, type VolumeAction } from './decide.ts';
 import { deselect } from './provisioning.ts';
 
@@ -66,7 +67,7 @@ export const volumeController = controller(PersistentVolume)
   .watches(Node, (node, caches) => volumesOn(node, caches).map(keyOf), whenItComesOrGoes)
   .watches(PersistentVolumeClaim, volumesReservedFor, ({ type }) => type === 'deleted')
   .watches(VolumeSnapshotContent, volumesReservedFor, ({ type }) => type === 'deleted')
-  .watches(Task, volumesMountedBy)
+  .watches(Task, dataTaskVolumes)
   .options({ name: 'volumes' })
   .reconcile(reconcileVolume);
 
@@ -223,7 +224,7 @@ async function reconcileVolume(volume: PersistentVolume, context: Context): Prom
 
 async function hasDataTask({ metadata }: PersistentVolume, { client }: Context): Promise<boolean> {
   const { items } = await client.list(Task, { namespace: systemNamespace, labelSelector: dataTaskLabel });
-  return items.some((task) => needsItsVolumes(task) && volumesMountedBy(task).includes(metadata.name));
+  return items.some((task) => needsItsVolumes(task) && dataTaskVolumes(task).includes(metadata.name));
 }
 
 async function hasNode(volume: PersistentVolume, context: Context): Promise<boolean> {

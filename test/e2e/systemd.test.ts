@@ -1,7 +1,7 @@
 /** Tests a cluster machine on which systemd runs Gantry's unit, as on most real machines. */
 
 import { mkdirSync, rmSync } from 'node:fs';
-import { join, resolve } from 'node:path';
+import { resolve } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { eventually } from '../kit/eventually.ts';
 import { needs, program } from '../kit/prerequisites.ts';

@@ -12,13 +12,14 @@ import {
   nodeUnreachableReason,
   unpopulatedAnnotation,
 } from '../../../api/kinds/storage/data-source.ts';
-import { dataTaskLabel, volumeProtection } from '../../../api/kinds/storage/volume-names.ts';
+import { awaitsDirectory } from '../../../api/kinds/storage/directory-volume.ts';
+import { dataTaskLabel, dataTaskVolumes, volumeProtection } from '../../../api/kinds/storage/volume-names.ts';
 import { hasReason } from '../../../api/meta/api-error.ts';
 import { controller, type ReconcileContext } from '../../../client/controller.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import { found } from '../../found.ts';
 import { ignoringChanges, isApiRejection } from '../../ignoring-changes.ts';
-import { dataTask, fillPurpose, volumesMountedBy } from '../data-task.ts';
+import { dataTask, fillPurpose } from '../data-task.ts';
 import { chooseNode } from './node-choice.ts';
 import { isProblem, type SourceData, type SourceProblem, targetPath } from './source.ts';
 
@@ -115,6 +116,7 @@ async function startTask(
   context: ReconcileContext,
 ): Promise<FillState> {
   const { client } = context;
+  if (awaitsDirectory(volume)) return { reason: 'Provisioning', message: "creating the volume's directory" };
   const node = chooseNode({ only: source.node, volumes: [volume, source.volume ?? []].flat() }, context);
   if (node === undefined) {
     const where = source.node === undefined ? '' : `; the source is on node ${source.node}`;
@@ -145,7 +147,7 @@ async function startTask(
  * the task was created, in which case the task has copied only a part of it.
  */
 async function areVolumesIntact(task: Task, { client }: ReconcileContext): Promise<boolean> {
-  for (const name of volumesMountedBy(task)) {
+  for (const name of dataTaskVolumes(task)) {
     const volume = await found(() => client.get(PersistentVolume, { name }));
     if (!volume?.metadata.finalizers?.includes(volumeProtection)) return false;
   }

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { lastBackupAnnotation } from '../../../api/kinds/backups/backup-names.ts';
-import { Namespace, VolumeBackup } from '../../../api/kinds/resources.ts';
+import { Namespace, Node, VolumeBackup } from '../../../api/kinds/resources.ts';
 import { conditionOf } from '../../../api/meta/conditions.ts';
 import { FaultyClient } from '../../../client/testing/faulty-client.ts';
 import { BackupWorld, hooks, namespace, variableOf } from './world.ts';
@@ -130,6 +130,14 @@ describe('the hooks of a backup', () => {
     expect(await world.resultOf('one')).toMatchObject({ status: 'False', message });
     expect(world.steps.includes('backup')).toBe(step !== 'freeze');
     expect(world.steps).toContain('thaw');
+  });
+
+  it('run once if the node has no room for the data task', async () => {
+    const body = { status: { allocatable: { pods: '1' } } };
+    await world.client.patch(Node, { name: 'n1' }, { type: 'merge', body }, { subresource: 'status' });
+    await world.createBackup('one', { hooks });
+    expect(await world.resultOf('one')).toMatchObject({ reason: 'TaskNotStarted' });
+    expect(world.steps).toEqual(['freeze', 'thaw']);
   });
 
   it('include the after hook if the backup is deleted during the before hook', async () => {

@@ -9,12 +9,12 @@ import {
 } from '../../../../api/kinds/resources.ts';
 import { isUnpopulated, populateNowAnnotation } from '../../../../api/kinds/storage/data-source.ts';
 import {
+  dataTaskVolumes,
   localVolumeFinalizer,
   nodeOfVolume,
   volumeProtection,
 } from '../../../../api/kinds/storage/volume-names.ts';
 import { FaultyClient } from '../../../../client/testing/index.ts';
-import { volumesMountedBy } from '../../../../controllers/volumes/data-task.ts';
 import { FillCluster } from './fill-cluster.ts';
 
 let cluster: FillCluster;
@@ -55,7 +55,7 @@ describe('a clone', () => {
   it('cannot be used early by naming its volume and binding a task directly', async () => {
     await cluster.boundClaim('data');
     await cluster.createClaim('copy', clone);
-    const [, volumeName] = volumesMountedBy(await cluster.untilDataTask());
+    const [, volumeName] = dataTaskVolumes(await cluster.untilDataTask());
     const key = { namespace: 'default', name: 'copy' };
     await cluster.client.patch(PersistentVolumeClaim, key, { type: 'merge', body: { spec: { volumeName } } });
     await cluster.cell.createTask('db', mounts);

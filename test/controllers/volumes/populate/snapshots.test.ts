@@ -15,10 +15,9 @@ import {
   secretNameAnnotation,
   secretNamespaceAnnotation,
 } from '../../../../api/kinds/snapshots/snapshot-names.ts';
-import { holdsSnapshot, nodeOfVolume } from '../../../../api/kinds/storage/volume-names.ts';
+import { dataTaskVolumes, holdsSnapshot, nodeOfVolume } from '../../../../api/kinds/storage/volume-names.ts';
 import type { Client } from '../../../../client/client.ts';
 import { FaultyClient } from '../../../../client/testing/index.ts';
-import { volumesMountedBy } from '../../../../controllers/volumes/data-task.ts';
 import { FillCluster } from './fill-cluster.ts';
 
 const namespace = 'team';
@@ -73,7 +72,7 @@ describe('a local snapshot', () => {
     expect([copy?.status.phase, copy && nodeOfVolume(copy)]).toEqual(['Bound', 'n2']);
     await cluster.createClaim('restored', fromSnapshot(), tenant);
     const restore = await cluster.untilDataTask();
-    expect([restore.spec.nodeName, volumesMountedBy(restore)[0]]).toEqual(['n2', copy?.metadata.name]);
+    expect([restore.spec.nodeName, dataTaskVolumes(restore)[0]]).toEqual(['n2', copy?.metadata.name]);
     await cluster.untilReason('restored', 'Copying', namespace);
     await tenant.delete(VolumeSnapshot, key());
     await cluster.finish(restore, 'Succeeded');
