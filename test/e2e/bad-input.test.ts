@@ -22,7 +22,7 @@ function batch(name: string, container: object, spec: object = {}): string {
 }
 
 describe('bad input on a running cluster', () => {
-  const cluster = new LocalCluster('bad');
+  const cluster = new LocalCluster('bad', { alwaysStartsProgram: true });
   beforeAll(() => cluster.up('--etcd'));
   afterAll(() => cluster.remove());
 
@@ -112,7 +112,7 @@ describe('bad input on a running cluster', () => {
   });
 
   it('up fails and names the port if it is in use', async () => {
-    const other = new LocalCluster('bad-port');
+    const other = new LocalCluster('bad-port', { alwaysStartsProgram: true });
     const { exitCode, stderr } = await other.gantry([
       'up',
       '--name',
@@ -129,7 +129,7 @@ describe('bad input on a running cluster', () => {
   });
 
   it('a failed up names the component and shows the end of its log, and down cleans up', async () => {
-    const other = new LocalCluster('bad-store');
+    const other = new LocalCluster('bad-store', { alwaysStartsProgram: true });
     const { exitCode, stderr } = await other.gantry([
       'up',
       '--name',

@@ -8,10 +8,10 @@ import { request } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { execa } from 'execa';
-import { afterAll, beforeAll, expect, it, vi } from 'vitest';
+import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { Gateway, HTTPRoute } from '../../api/kinds/resources.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
-import { patience } from '../kit/eventually.ts';
+import { eventuallyPasses } from '../kit/eventually.ts';
 import { LocalCluster } from './local-cluster.ts';
 
 const cluster = new LocalCluster('gateway');
@@ -142,16 +142,16 @@ spec:
     ['other', 0],
   ]);
   ipv6Address = status.addresses?.[1]?.value ?? '';
-  await vi.waitFor(async () => {
+  await eventuallyPasses(async () => {
     const { stdout } = await cluster.kubectl('get', 'gateway,httproute');
     // The third backend is in another namespace, and no ReferenceGrant allows it yet.
     expect(stdout).toMatch(new RegExp(`gateway\\S+/shop +gantry +${address},${ipv6Address} +True +2/3 `));
     expect(stdout).toMatch(/httproute\S+\/shop +\["shop\.example"\]/);
-  }, patience);
+  });
 });
 
 it('requests are routed according to the rules', async () => {
-  await vi.waitFor(async () => expect((await ask('/')).text).toBe('web'), patience);
+  await eventuallyPasses(async () => expect((await ask('/')).text).toBe('web'));
   expect((await ask('/', { version: 'next' })).text).toBe('next');
   const split = await Promise.all(Array.from({ length: 30 }, () => ask('/split/inner/')));
   expect([...new Set(split.map(({ text }) => text))].sort()).toEqual(['next', 'web']);
@@ -171,9 +171,9 @@ it('a Gateway is reachable over IPv6, and backends receive the client address', 
   // Check the local route first: without it, the request would leave this machine.
   expect((await execa('ip', ['route', 'get', ipv6Address])).stdout).toContain('dev gtry-');
   const curl = ['-gsS', '-m', '3', '-H', 'Host: shop.example', `http://[${ipv6Address}]/cgi-bin/client`];
-  await vi.waitFor(async () => {
+  await eventuallyPasses(async () => {
     expect((await execa('curl', curl)).stdout).toBe(`${cluster.record.bridge?.prefix}::1`);
-  }, patience);
+  });
 });
 
 it('a Service of another namespace is reached once a ReferenceGrant there allows it', async () => {
@@ -190,15 +190,15 @@ spec:
   from: [{group: gateway.networking.k8s.io, kind: HTTPRoute, namespace: default}]
   to: [{group: '', kind: Service}]
 `);
-  await vi.waitFor(async () => {
+  await eventuallyPasses(async () => {
     expect((await ask('/theirs')).text).toBe('theirs');
     expect(await reasonOf()).toBe('ResolvedRefs');
-  }, patience);
+  });
 });
 
 it('deleting a Gateway deletes the Services and jobs created for it', async () => {
   await cluster.succeed('delete', 'gateway', 'shop');
-  await vi.waitFor(async () => {
+  await eventuallyPasses(async () => {
     const left = await cluster.json<{ items: unknown[] }>(
       'get',
       'services,jobs',
@@ -208,5 +208,5 @@ it('deleting a Gateway deletes the Services and jobs created for it', async () =
       'gantry.dev/gateway',
     );
     expect(left.items).toEqual([]);
-  }, patience);
+  });
 });

@@ -1,7 +1,7 @@
 /** Tests a cluster whose machines are connected only by IPv6. */
-import { afterAll, beforeAll, expect, it, vi } from 'vitest';
+import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { Node, Service, Task } from '../../api/kinds/resources.ts';
-import { patience } from '../kit/eventually.ts';
+import { eventuallyPasses } from '../kit/eventually.ts';
 import { type SeparateMachine, separateMachines } from './separate-machines.ts';
 
 let first: SeparateMachine;
@@ -57,10 +57,10 @@ it('tasks run on both machines and reach each other and Services over IPv6', asy
   const service = await read<Service>('service', 'web');
   expect(service.spec.ipFamilies).toEqual(['IPv6']);
   const seen = new Set<string | undefined>();
-  await vi.waitFor(async () => {
+  await eventuallyPasses(async () => {
     seen.add(await first.ask(`http://[${service.spec.clusterIP}]/`));
     expect([...seen].sort()).toEqual(['web-0-0', 'web-1-0']);
-  }, patience);
+  });
   const url = `http://[${task.status.addresses?.[0]}]:8080/`;
   const { stdout } = await first.gantry('exec', 'web-0-0', '--', 'curl', '-gsS', '--max-time', '5', url);
   expect(stdout.trim()).toBe('web-1-0');
@@ -73,15 +73,15 @@ it('an Ingress is served on both machines and routes to the tasks on both', asyn
     metadata: { name: 'web' },
     spec: { defaultBackend: { service: { name: 'web', port: { number: 80 } } } },
   });
-  await vi.waitFor(async () => {
+  await eventuallyPasses(async () => {
     const { stdout } = await first.gantry('get', 'ingress', 'web');
     expect(stdout).toContain(`${first.ipv6Address},${second.ipv6Address}`);
-  }, patience);
+  });
   const seen = new Set<string | undefined>();
-  await vi.waitFor(async () => {
+  await eventuallyPasses(async () => {
     seen.add(await first.ask(`http://[${second.ipv6Address}]/`));
     expect([...seen]).toEqual(expect.arrayContaining(['web-0-0', 'web-1-0']));
-  }, patience);
+  });
 });
 
 it('an Ingress written for ingress-nginx checks the client, rewrites the path and follows an alias', async () => {
@@ -128,9 +128,9 @@ it('an Ingress written for ingress-nginx checks the client, rewrites the path an
       '-w',
       '%{http_code}',
     );
-  await vi.waitFor(async () => expect(await ask(visitor, 'ann:open')).toMatch(/^web-\S+\n200$/), patience);
-  await vi.waitFor(async () => expect(await ask(visitor, 'ann:wrong')).toBe('401'), patience);
-  await vi.waitFor(async () => expect(await ask(first, 'ann:open')).toBe('403'), patience);
+  await eventuallyPasses(async () => expect(await ask(visitor, 'ann:open')).toMatch(/^web-\S+\n200$/));
+  await eventuallyPasses(async () => expect(await ask(visitor, 'ann:wrong')).toBe('401'));
+  await eventuallyPasses(async () => expect(await ask(first, 'ann:open')).toBe('403'));
 });
 
 it('a load balancer admits only its source ranges, and its address fails over to another machine', async () => {
@@ -141,10 +141,10 @@ it('a load balancer admits only its source ranges, and its address fails over to
   const loadBalancerSourceRanges = [`${visitor.ipv6Address}/128`];
   await patch({ type: 'LoadBalancer', externalTrafficPolicy: 'Local', loadBalancerSourceRanges });
   const ask = () => visitor.ask('http://[2001:db8:7::200]/');
-  await vi.waitFor(async () => expect(await ask()).toBe('web-1-0'), patience);
+  await eventuallyPasses(async () => expect(await ask()).toBe('web-1-0'));
   await first.gantry('label', 'node/six1', `${excluded}-`);
   await first.gantry('label', 'node/six2', `${excluded}=true`);
-  await vi.waitFor(async () => expect(await ask()).toBe('web-0-0'), patience);
+  await eventuallyPasses(async () => expect(await ask()).toBe('web-0-0'));
   await patch({ loadBalancerSourceRanges: ['2001:db8:8::/64'] });
-  await vi.waitFor(async () => expect(await ask()).toBeUndefined(), patience);
+  await eventuallyPasses(async () => expect(await ask()).toBeUndefined());
 });

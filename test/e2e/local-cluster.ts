@@ -8,10 +8,25 @@ import { join, resolve } from 'node:path';
 import { execa, type Options, type Result } from 'execa';
 import { type ClusterRecord, clusterHome } from '../../cluster/local/cluster-home.ts';
 import type { ComponentsRecord } from '../../cluster/supervisor.ts';
+import { isProbing } from '../kit/eventually.ts';
 import { Lines } from '../kit/lines.ts';
 import { scratchPath } from '../kit/scratch-path.ts';
+import { commandInProcess } from './command-in-process.ts';
 
 const root = resolve(import.meta.dirname, '../..');
+
+const timeoutMs = 120_000;
+/** Node.js 20 otherwise spends 60 ms parsing its bundled CAs, even if a connection trusts only the cluster's CA. */
+const skipBundledCas = '--use-openssl-ca';
+
+/**
+ * To save CPU time, the most frequent commands run in the test process: those that change or wait for
+ * objects, and reads that `eventually` repeats. All other calls start the built program, as users do.
+ */
+function runsInProcess([command = '']: readonly string[]): boolean {
+  if (['apply', 'delete', 'wait'].includes(command)) return true;
+  return isProbing() && ['get', 'describe', 'logs', 'exec', 'why', 'events', 'top'].includes(command);
+}
 
 export interface CommandResult {
   exitCode: number;
@@ -28,9 +43,12 @@ export class LocalCluster {
   readonly #environment: Record<string, string>;
   readonly #scratch = scratchPath('gantry-e2e-');
   #hasScratch = false;
+  readonly #alwaysStartsProgram: boolean;
   #isBuilt = false;
 
-  constructor(name: string) {
+  /** Set `alwaysStartsProgram` if the test is about the built CLI itself; see `runsInProcess`. */
+  constructor(name: string, { alwaysStartsProgram = false } = {}) {
+    this.#alwaysStartsProgram = alwaysStartsProgram;
     this.name = name;
     const gantryHome = join(this.#scratch, 'home');
     const home = clusterHome(name, { home: this.#scratch, gantryHome, isRoot: process.getuid?.() === 0 });
@@ -69,12 +87,14 @@ export class LocalCluster {
   }
 
   /** Runs the CLI and returns the result regardless of the exit code. */
-  async gantry(args: string[], options: Options = {}): Promise<CommandResult> {
+  async gantry(args: string[], options?: Options): Promise<CommandResult> {
+    if (!options && !this.#alwaysStartsProgram && runsInProcess(args))
+      return commandInProcess(args, { env: this.environment, timeoutMs });
     // The `gantry` script rebuilds if a source has changed. Checking that once saves a sixth of each later command.
     const [command, ...rest] = this.#isBuilt
-      ? ([process.execPath, join(root, 'dist/cli/main.js'), ...args] as const)
+      ? ([process.execPath, skipBundledCas, join(root, 'dist/cli/main.js'), ...args] as const)
       : ([join(root, 'gantry'), ...args] as const);
-    const settings = { cwd: root, reject: false, timeout: 120_000, env: this.environment, ...options };
+    const settings = { cwd: root, reject: false, timeout: timeoutMs, env: this.environment, ...options };
     const result = outcome(await execa(command, rest, settings));
     this.#isBuilt = true;
     return result;
@@ -98,7 +118,7 @@ export class LocalCluster {
       await execa(newestKubectl(), args, {
         cwd: root,
         reject: false,
-        timeout: 120_000,
+        timeout: timeoutMs,
         env: this.environment,
       }),
     );

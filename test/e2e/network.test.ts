@@ -11,7 +11,7 @@ import { signal } from '../../cluster/host/process-identity.ts';
 import { ensureNamespace, namespacePath, removeNamespace } from '../../cluster/local/network.ts';
 import { sleep, systemClock } from '../../lib/clock.ts';
 import { hostAndPort } from '../../lib/ip-address.ts';
-import { eventually, patience } from '../kit/eventually.ts';
+import { eventually, eventuallyPasses } from '../kit/eventually.ts';
 import { LocalCluster } from './local-cluster.ts';
 
 const cluster = new LocalCluster('network');
@@ -55,10 +55,10 @@ it("a node's network namespace can be recreated while the kernel still holds the
   // A process inside a network namespace keeps it alive after its name is removed.
   const inside = execa('nsenter', [`--net=${namespacePath(namespace)}`, 'sleep', '60'], { reject: false });
   try {
-    await vi.waitFor(() => {
+    await eventuallyPasses(() => {
       const network = (pid: number | undefined) => readlinkSync(`/proc/${pid}/ns/net`);
       expect(network(inside.pid)).not.toBe(network(process.pid));
-    }, patience);
+    });
     await removeNamespace(namespace);
     await ensureNamespace(namespace, [address], bridge!);
   } finally {
@@ -81,10 +81,10 @@ it("a bridge is removed in a network namespace that shows the host's /sys", asyn
 describe('a service', () => {
   it('is reachable by name from a task with its own network, on any node', async () => {
     const seen = new Set<string>();
-    await vi.waitFor(async () => {
+    await eventuallyPasses(async () => {
       seen.add((await inVisitor('wget', '-q', '-O', '-', 'http://shop/')).trim());
       expect([...seen].sort()).toEqual(['shop-0-0', 'shop-1-0']);
-    }, patience);
+    });
     for (const name of ['shop.default', 'shop.default.svc.cluster.local', 'shop.default.svc.network'])
       expect(await inVisitor('wget', '-q', '-O', '-', `http://${name}/`)).toMatch(/^shop-\d-0/);
   });
@@ -102,13 +102,13 @@ describe('a service', () => {
   });
 
   it('is reachable from the host at its load balancer address, which exposes no other node ports', async () => {
-    const address = await vi.waitFor(async () => {
+    const address = await eventuallyPasses(async () => {
       const { status } = await cluster.json<Service>('get', 'service', 'shop');
       expect(status.loadBalancer?.ingress).toMatchObject([{ ipMode: 'VIP' }]);
       return status.loadBalancer?.ingress?.[0]?.ip;
-    }, patience);
+    });
     const ask = (port: number) => fetch(`http://${address}:${port}/`, { signal: AbortSignal.timeout(3_000) });
-    await vi.waitFor(async () => expect(await (await ask(80)).text()).toMatch(/^shop-\d-0/), patience);
+    await eventuallyPasses(async () => expect(await (await ask(80)).text()).toMatch(/^shop-\d-0/));
     // The agent listens on this port at the node's own address.
     await expect(ask(10_250)).rejects.toMatchObject({ cause: { code: 'ECONNREFUSED' } });
   });
@@ -124,7 +124,7 @@ describe('a service', () => {
         spec: { type: 'LoadBalancer', selector: { app: 'shop' }, ports: [{ port, targetPort: 'http' }] },
       })),
     );
-    await vi.waitFor(async () => {
+    await eventuallyPasses(async () => {
       const { status } = await cluster.json<Service>('get', 'service', 'port-81');
       const address = status.loadBalancer?.ingress?.[0]?.ip;
       expect(address).toBeDefined();
@@ -132,7 +132,7 @@ describe('a service', () => {
         const response = await fetch(`http://${address}:${port}/`, { signal: AbortSignal.timeout(3_000) });
         expect(await response.text()).toMatch(/^shop-\d-0/);
       }
-    }, patience);
+    });
     await cluster.succeed('delete', 'services', 'port-81', 'port-82');
   });
 
@@ -154,10 +154,10 @@ describe('a service', () => {
     try {
       for (const node of nodes) {
         expect((await run('ip', 'route', 'replace', address, 'via', node.address)).stderr).toBe('');
-        await vi.waitFor(async () => {
+        await eventuallyPasses(async () => {
           const { stdout } = await run('curl', '-sS', '-m', '3', `http://${address}:8000/`);
           expect(stdout).toMatch(/^shop-\d-0/);
-        }, patience);
+        });
       }
     } finally {
       await removeNamespace(stranger);
@@ -198,11 +198,11 @@ describe('a service', () => {
 
   it('drops terminated tasks within seconds, and refuses connections when it has none', async () => {
     await cluster.succeed('scale', 'job/shop', '--replicas=0');
-    await vi.waitFor(async () => {
+    await eventuallyPasses(async () => {
       const { items } = await cluster.json<{ items: EndpointSlice[] }>('get', 'endpointslices');
       expect(items.filter(({ metadata }) => metadata.name.startsWith('shop-'))).toEqual([]);
-    }, patience);
-    await vi.waitFor(async () => {
+    });
+    await eventuallyPasses(async () => {
       const { stderr } = await cluster.gantry([
         'exec',
         'visitor-0-0',
@@ -213,7 +213,7 @@ describe('a service', () => {
         'http://shop/',
       ]);
       expect(stderr).toContain('Connection refused');
-    }, patience);
+    });
     await cluster.succeed('scale', 'job/shop', '--replicas=2');
     await cluster.succeed('wait', 'job/shop', '--for=condition=Available', '--timeout=60s');
   });
@@ -293,11 +293,11 @@ describe('name resolution inside a task', () => {
       expect(await inTask(name, 'sh', '-c', 'echo >> /etc/hosts || echo refused')).toContain('refused');
     }
     const { status } = await cluster.json<Task>('get', 'task', 'of-own');
-    await vi.waitFor(async () => {
+    await eventuallyPasses(async () => {
       expect(await inTask('of-own', 'nslookup', 'me.us.default.svc.network')).toContain(
         status.addresses?.[0],
       );
-    }, patience);
+    });
     await cluster.succeed('delete', 'tasks', 'of-node', 'of-own', '--timeout=60s');
   });
 });
@@ -444,7 +444,7 @@ describe('network policies', () => {
       spec,
     }));
     await apply(...policies);
-    await vi.waitFor(async () => expect(await aroundDb()).toEqual(expected), patience);
+    await eventuallyPasses(async () => expect(await aroundDb()).toEqual(expected));
     await cluster.succeed('delete', 'networkpolicies', '--all');
   });
 
@@ -461,7 +461,7 @@ describe('network policies', () => {
       metadata: { name: 'only-dns' },
       spec: { podSelector: {}, policyTypes: ['Egress'], egress: [{ to }] },
     });
-    await vi.waitFor(async () => expect(await reachedBy(pods[0]!)).toEqual([]), patience);
+    await eventuallyPasses(async () => expect(await reachedBy(pods[0]!)).toEqual([]));
     const { clusterIP = '' } = (await cluster.json<Service>('get', '-n', 'kube-system', 'svc', 'kube-dns'))
       .spec;
     const name = 'kube-dns.kube-system.svc.cluster.local';
@@ -470,12 +470,12 @@ describe('network policies', () => {
     const overTcp = `(printf '${octal}'; sleep 1) | nc -w 5 ${clusterIP} 53 | tail -c 4 | od -An -tu1`;
     // The second task is on the host network.
     for (const task of ['db', (await tasksOf('shop'))[0]?.metadata.name ?? ''])
-      await vi.waitFor(async () => {
+      await eventuallyPasses(async () => {
         expect(await inTask(task, 'nslookup', '-type=a', name, name)).toContain(
           `${name}\nAddress: ${clusterIP}`,
         );
         expect((await inTask(task, 'sh', '-c', overTcp)).trim().split(/ +/).join('.')).toBe(clusterIP);
-      }, patience);
+      });
     await cluster.succeed('delete', 'networkpolicies', '--all');
   });
 
@@ -488,19 +488,19 @@ describe('network policies', () => {
       spec,
     });
     const closed = { into: [], out: both('guest') };
-    await vi.waitFor(async () => expect(await aroundDb()).toEqual(closed), patience);
+    await eventuallyPasses(async () => expect(await aroundDb()).toEqual(closed));
     const agent = cluster.parts.parts['node-n1'];
     process.kill(agent!.pid, 'SIGKILL');
     const guest = pods[3]!;
-    await vi.waitFor(async () => {
+    await eventuallyPasses(async () => {
       expect((await reachedBy(guest)).filter((each) => /db|frontend/.test(each))).toEqual([]);
       expect(cluster.parts.parts['node-n1']?.pid).not.toBe(agent?.pid);
-    }, patience);
-    await vi.waitFor(async () => expect(await aroundDb()).toEqual(closed), patience);
+    });
+    await eventuallyPasses(async () => expect(await aroundDb()).toEqual(closed));
     const { status } = await cluster.json<Task>('get', 'task', 'db');
     expect(status.conditions?.find(({ type }) => type === 'Ready')?.status).toBe('True');
     await cluster.succeed('delete', 'networkpolicies', '--all');
-    await vi.waitFor(async () => expect((await aroundDb()).out).toEqual(all), patience);
+    await eventuallyPasses(async () => expect((await aroundDb()).out).toEqual(all));
   });
 });
 
@@ -539,10 +539,10 @@ it('a task with NET_RAW cannot bypass a policy by spoofing an allowed source add
     (await cluster.succeed('logs', 'ear')).stdout.trim().split('\n');
   const forgers = ['near-forger', 'far-forger'];
   for (const forger of forgers)
-    await vi.waitFor(async () => {
+    await eventuallyPasses(async () => {
       await say(forger, `${forger} as itself`);
       expect(await heard()).toContain(`${forger} as itself`);
-    }, patience);
+    });
 
   await apply({
     apiVersion: 'networking.k8s.io/v1',
@@ -554,16 +554,16 @@ it('a task with NET_RAW cannot bypass a policy by spoofing an allowed source add
     },
   });
   let turn = 0;
-  await vi.waitFor(async () => {
+  await eventuallyPasses(async () => {
     turn++;
     for (const forger of forgers) await say(forger, `${turn}: ${forger}`);
     await say('friend', `${turn}: friend`);
     await vi.waitFor(async () => expect(await heard()).toContain(`${turn}: friend`), { timeout: 5_000 });
     expect((await heard()).filter((line) => line.startsWith(`${turn}:`))).toHaveLength(1);
-  }, patience);
+  });
   for (const forger of forgers) await say(forger, `${forger} as friend`, 'friend');
   await say('friend', 'friend as itself');
-  await vi.waitFor(async () => expect(await heard()).toContain('friend as itself'), patience);
+  await eventuallyPasses(async () => expect(await heard()).toContain('friend as itself'));
   expect((await heard()).filter((line) => line.endsWith('as friend'))).toEqual([]);
   await cluster.succeed('delete', 'networkpolicy', 'friends');
   await cluster.succeed('delete', 'tasks', ...names, '--timeout=60s');
@@ -602,13 +602,13 @@ describe('a dual-stack service', () => {
   /** Requests the URL from a task, or from the host, until both backends respond, and returns their names. */
   async function answers(url: string, task?: string): Promise<string[]> {
     const seen = new Set<string>();
-    await vi.waitFor(async () => {
+    await eventuallyPasses(async () => {
       const { stdout } = await (task
         ? cluster.gantry(['exec', task, '--', 'curl', '-gsS', '-m', '2', url])
         : execa('curl', ['-gsS', '-m', '2', url]));
       seen.add(stdout.trim());
       expect(seen.size).toBe(2);
-    }, patience);
+    });
     return [...seen].sort();
   }
 
@@ -703,32 +703,32 @@ describe('a task with its own network', () => {
     // DNS records are updated shortly after a task changes, not immediately.
     for (const from of ['near-0-0', 'far-0-0'])
       for (const to of ['near', 'far'])
-        await vi.waitFor(async () => {
+        await eventuallyPasses(async () => {
           const address = `http://0.${to}.default.task.network/`;
           expect(await inTask(from, 'wget', '-q', '-O', '-', address)).toBe(`${to}-0-0`);
-        }, patience);
+        });
     const seen = new Set<string>();
-    await vi.waitFor(async () => {
+    await eventuallyPasses(async () => {
       seen.add((await inTask('near-0-0', 'wget', '-q', '-O', '-', 'http://own/')).trim());
       expect([...seen].sort()).toEqual(['far-0-0', 'near-0-0']);
-    }, patience);
+    });
   });
 
   it('is reachable for a Probe by the name of its service', async () => {
     const spec = { http: { url: 'http://own/' }, periodSeconds: 5 };
     await apply({ apiVersion: 'gantry.dev/v1', kind: 'Probe', metadata: { name: 'own' }, spec });
-    await vi.waitFor(async () => {
+    await eventuallyPasses(async () => {
       expect((await cluster.json<Probe>('get', 'probe', 'own')).status).toMatchObject({ state: 'Up' });
-    }, patience);
+    });
     await cluster.succeed('delete', 'probe/own');
   });
 
   it("is reachable again after its node's link was briefly down", async () => {
     for (const state of ['down', 'up']) await onNode(1, 'ip', 'link', 'set', 'eth0', state);
-    await vi.waitFor(async () => {
+    await eventuallyPasses(async () => {
       const address = 'http://0.far.default.task.network/';
       expect(await inTask('near-0-0', 'wget', '-q', '-O', '-', address)).toBe('far-0-0');
-    }, patience);
+    });
   });
 
   it('has only a loopback interface when it is offline', async () => {
@@ -739,9 +739,9 @@ describe('a task with its own network', () => {
       metadata: { name: 'hermit' },
       spec: { hostNetwork: false, offline: true, terminationGracePeriodSeconds: 0, containers },
     });
-    await vi.waitFor(async () => {
+    await eventuallyPasses(async () => {
       expect(await inTask('hermit', 'ls', '/proc/sys/net/ipv4/conf')).toBe('all\ndefault\nlo');
-    }, patience);
+    });
     expect(await inTask('hermit', 'ip', 'route')).toBe('');
     await cluster.succeed('delete', 'task/hermit', '--timeout=60s');
   });
@@ -776,10 +776,9 @@ describe('a task with its own network', () => {
         ({ cause }: Error) => String(cause),
       );
     };
-    for (const index of [0, 1])
-      await vi.waitFor(async () => expect(await ask(index)).toBe('near-0-0'), patience);
+    for (const index of [0, 1]) await eventuallyPasses(async () => expect(await ask(index)).toBe('near-0-0'));
     await apply({ ...outside, spec: { ...outside.spec, externalTrafficPolicy: 'Local' } });
-    await vi.waitFor(async () => expect(await ask(1)).toContain('ECONNREFUSED'), patience);
+    await eventuallyPasses(async () => expect(await ask(1)).toContain('ECONNREFUSED'));
     expect(await ask(0)).toBe('near-0-0');
     await cluster.succeed('delete', 'service/outside');
   });
@@ -793,16 +792,14 @@ describe('a task with its own network', () => {
     const { stdout } = await onNode(1, 'ip', '-brief', 'link');
     for (const [link] of stdout.matchAll(/veth\w+/g)) await onNode(1, 'ip', 'link', 'delete', link);
     signal(agent, 'SIGKILL');
-    await vi.waitFor(async () => {
+    await eventuallyPasses(async () => {
       const [far] = await tasksOf('far');
       expect(far?.status.containerStatuses?.[0]?.restartCount).toBe(1);
       const address = 'http://far.default.task.network/';
       expect(await inTask('near-0-0', 'wget', '-q', '-O', '-', address)).toBe('far-0-0');
-    }, patience);
-    await vi.waitFor(
-      async () =>
-        expect((await cluster.succeed('describe', 'task', 'far-0-0')).stdout).toContain('SandboxChanged'),
-      patience,
+    });
+    await eventuallyPasses(async () =>
+      expect((await cluster.succeed('describe', 'task', 'far-0-0')).stdout).toContain('SandboxChanged'),
     );
   });
 
@@ -826,7 +823,7 @@ describe('a task with its own network', () => {
       },
     });
     const answers = async () => (await cluster.gantry(['logs', 'asker'])).stdout.split('\n');
-    await vi.waitFor(async () => expect(await answers()).toContain('ok'), patience);
+    await eventuallyPasses(async () => expect(await answers()).toContain('ok'));
     // Simulate a crash after the hostPort rules were added but before the CNI result was saved. The rules
     // must not leak.
     const [near] = await tasksOf('near');
@@ -834,25 +831,25 @@ describe('a task with its own network', () => {
     rmSync(`${run}/netns/${near?.metadata.uid}.json`);
     const agent = cluster.parts.parts['node-n1'];
     process.kill(agent!.pid, 'SIGKILL');
-    await vi.waitFor(async () => {
+    await eventuallyPasses(async () => {
       expect(cluster.parts.parts['node-n1']?.pid).not.toBe(agent?.pid);
       expect(await inTask('near-0-0', 'wget', '-q', '-O', '-', 'http://near.default.task.network/')).toBe(
         'near-0-0',
       );
-    }, patience);
+    });
     const before = (await answers()).length;
-    await vi.waitFor(async () => expect((await answers()).length).toBeGreaterThan(before), patience);
+    await eventuallyPasses(async () => expect((await answers()).length).toBeGreaterThan(before));
     expect((await answers()).filter((line) => line !== 'ok')).toEqual([]);
     await cluster.succeed('delete', 'task/asker', '--timeout=60s');
     for (const job of ['near', 'far', 'visitor'])
       await cluster.succeed('delete', `job/${job}`, '--timeout=60s');
     for (const [index, { name }] of cluster.record.nodes.entries()) {
       const run = `${cluster.runDirectory}/${name}`;
-      await vi.waitFor(() => {
+      await eventuallyPasses(() => {
         expect(readdirSync(`${run}/netns`)).toEqual([]);
         const addresses = readdirSync(`${run}/cni/gantry`).filter((file) => /^\d/.test(file));
         expect(addresses).toEqual([]);
-      }, patience);
+      });
       expect((await onNode(index, 'iptables-save', '-t', 'nat')).stdout).not.toMatch(
         /9090|near|10\.88\.\d+\.\d+\/32/,
       );
@@ -902,7 +899,7 @@ exec haproxy -db -f /tmp/cfg`;
       const { status } = await cluster.json<Ingress>('get', 'ingress', 'fast');
       return status.loadBalancer?.ingress?.[0]?.ip;
     });
-    await vi.waitFor(async () => expect((await ask(address))[1]).toMatch(/^fast-\d-0$/), patience);
+    await eventuallyPasses(async () => expect((await ask(address))[1]).toMatch(/^fast-\d-0$/));
     await cluster.succeed('wait', 'job/fast', '--for=condition=Available', '--timeout=60s');
 
     const answers: Promise<[number, string]>[] = [];
@@ -929,7 +926,7 @@ exec haproxy -db -f /tmp/cfg`;
     const { status } = await cluster.json<Ingress>('get', 'ingress', 'fast');
     const address = status.loadBalancer?.ingress?.at(-1)?.ip ?? '';
     expect(address).toContain(`${cluster.record.bridge?.prefix}::`);
-    await vi.waitFor(async () => expect((await ask(address))[1]).toMatch(/^fast-\d-1$/), patience);
+    await eventuallyPasses(async () => expect((await ask(address))[1]).toMatch(/^fast-\d-1$/));
     expect((await cluster.kubectl('get', 'ingress', 'fast')).stdout).toMatch(/ 80 +1\/1 /);
     agent.destroy();
   });
@@ -946,22 +943,22 @@ exec haproxy -db -f /tmp/cfg`;
       }
       return answered;
     };
-    await vi.waitFor(async () => expect([...(await counts(50)).keys()]).toContain('fast-0-2'), patience);
+    await eventuallyPasses(async () => expect([...(await counts(50)).keys()]).toContain('fast-0-2'));
     const tried = await counts(1000);
     expect([...tried.keys()].sort()).toEqual(['fast-0-2', 'fast-1-1']);
     expect(tried.get('fast-0-2')).toBeGreaterThanOrEqual(40);
     expect(tried.get('fast-0-2')).toBeLessThanOrEqual(60);
-    await vi.waitFor(async () => {
+    await eventuallyPasses(async () => {
       const { stdout } = await cluster.succeed('describe', 'job', 'fast');
       expect(stdout).toContain('the canaries receive 5% of Ingress traffic');
-    }, patience);
+    });
     await cluster.succeed('rollout', 'promote', 'job/fast');
     await cluster.succeed('rollout', 'status', 'job/fast');
-    await vi.waitFor(async () => {
+    await eventuallyPasses(async () => {
       const evenly = await counts(100);
       expect([...evenly.keys()].sort()).toEqual(['fast-0-2', 'fast-1-2']);
       expect(evenly.get('fast-0-2')).toBeGreaterThan(40);
-    }, patience);
+    });
     agent.destroy();
   });
 });

@@ -4,7 +4,7 @@
  */
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import type { Job } from '../../api/kinds/resources.ts';
-import { patience } from '../kit/eventually.ts';
+import { eventuallyPasses } from '../kit/eventually.ts';
 import { LocalCluster } from './local-cluster.ts';
 
 const cluster = new LocalCluster('scaling');
@@ -66,5 +66,5 @@ it('an autoscaled service cannot be scaled manually', async () => {
     1,
     expect.stringContaining('the job is autoscaled between 0 and 4 tasks'),
   ]);
-  await vi.waitFor(async () => expect((await millIs()).spec.replicas).toBeUndefined(), patience);
+  await eventuallyPasses(async () => expect((await millIs()).spec.replicas).toBeUndefined());
 });

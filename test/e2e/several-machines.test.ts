@@ -1,10 +1,10 @@
 /** Tests the lifecycle of a multi-machine cluster: server, join, remove and leave. */
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
-import { afterAll, beforeAll, expect, it, vi } from 'vitest';
+import { afterAll, beforeAll, expect, it } from 'vitest';
 import { apiAccessPath } from '../../api/kinds/names.ts';
 import { loadConfigFile } from '../../client/access/kubeconfig.ts';
 import type { Diagnosis } from '../../cluster/doctor/commands.ts';
-import { patience } from '../kit/eventually.ts';
+import { eventuallyPasses } from '../kit/eventually.ts';
 import { type SeparateMachine, separateMachines } from './separate-machines.ts';
 
 let first: SeparateMachine;
@@ -76,9 +76,8 @@ it("a server serves the dashboard to other machines, with the viewer's permissio
   const server = `https://${first.address}:6443`;
   const trust = ['--cacert', `${first.directory}/config/pki/ca.crt`, '--max-time', '30'];
   const log = `${server}/ui/apis/gantry.dev/v1/namespaces/default/tasks/everywhere-1-0/log`;
-  await vi.waitFor(
-    async () => expect(await visitor.ask(`${server}/ui/`, ...trust)).toContain('<title>Gantry'),
-    patience,
+  await eventuallyPasses(async () =>
+    expect(await visitor.ask(`${server}/ui/`, ...trust)).toContain('<title>Gantry'),
   );
   expect(await visitor.ask(log, ...trust)).toContain('Unauthorized');
   expect(await visitor.ask(log, ...trust, ...bearer)).toBe('here');
@@ -131,11 +130,11 @@ it('a load balancer address fails over when the machine that announces it is los
     ],
   });
   const ask = () => visitor.ask('http://198.51.100.200/cgi-bin/who');
-  await vi.waitFor(async () => expect(await ask()).toMatch(/^door-1-0 .*198\.51\.100\.12/), patience);
+  await eventuallyPasses(async () => expect(await ask()).toMatch(/^door-1-0 .*198\.51\.100\.12/));
   await first.gantry('label', 'node/n1', `${excluded}-`);
   await second.kill();
   await second.plug('down');
-  await vi.waitFor(async () => expect(await ask()).toMatch(/^door-0-0 .*198\.51\.100\.12/), patience);
+  await eventuallyPasses(async () => expect(await ask()).toMatch(/^door-0-0 .*198\.51\.100\.12/));
   await second.plug('up');
   await second.run('join');
 });
@@ -210,10 +209,10 @@ it('the CA and the service account keys are rotated while tasks keep running', a
       '-m',
       '30',
     );
-  await vi.waitFor(async () => {
+  await eventuallyPasses(async () => {
     expect(await inTask('cat ca.crt')).toBe(newCa);
     expect(await askWith(await inTask('cat token'))).toContain('APIVersions');
-  }, patience);
+  });
   expect(await askWith(oldToken)).toContain('Unauthorized');
   expect(await containers()).toBe(running);
 });
@@ -227,7 +226,7 @@ it('a revoked admin.kubeconfig is rejected by the API server and by agents, and 
   expect(await askAgent()).toBe('ok');
   await first.gantry('certificate', 'revoke', '--user', 'gantry-admin', '--force');
   expect((await first.tryGantry('get', 'nodes')).stderr).toContain('was revoked');
-  await vi.waitFor(async () => expect(await askAgent()).toContain('was revoked'), patience);
+  await eventuallyPasses(async () => expect(await askAgent()).toContain('was revoked'));
   await first.gantry('certificate', 'renew-admin', '--config-dir', `${first.directory}/config`);
   await first.gantry('get', 'nodes');
 });

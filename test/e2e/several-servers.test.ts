@@ -4,8 +4,8 @@
  */
 import { X509Certificate } from 'node:crypto';
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { afterAll, beforeAll, expect, it, vi } from 'vitest';
-import { patience } from '../kit/eventually.ts';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { eventuallyPasses } from '../kit/eventually.ts';
 import { type SeparateMachine, separateMachines } from './separate-machines.ts';
 
 let first: SeparateMachine;
@@ -70,10 +70,7 @@ it('a write through one server is readable through the others, even while one is
   await write(second, 'two');
   // The local server is down, so the client falls back to the other servers in its kubeconfig.
   expect(await read(first, 'two')).toBe('configmap/two');
-  await vi.waitFor(
-    async () => expect(await status(second)).toMatch(/^API server s1 +NOT WORKING/m),
-    patience,
-  );
+  await eventuallyPasses(async () => expect(await status(second)).toMatch(/^API server s1 +NOT WORKING/m));
   await first.run('server');
 });
 
@@ -110,11 +107,11 @@ it('the survivor of three recovers the quorum with every write, and the cluster 
 it('a server with a new address updates its etcd peer URL', async () => {
   await third.changeAddress(33);
   await third.run('server', '--address', third.address);
-  await vi.waitFor(async () => {
+  await eventuallyPasses(async () => {
     const rows = await status(second);
     expect(rows).toMatch(new RegExp(`^etcd s3 +ok +https://${third.address}:2380`, 'm'));
     expect(rows).toContain('3 of 3 voting members healthy');
-  }, patience);
+  });
 });
 
 it('the first server can leave, and the others keep working', async () => {
@@ -157,8 +154,7 @@ it('a server without an agent runs a Probe of a task that has its own address', 
   const file = `${first.directory}/probe.json`;
   writeFileSync(file, JSON.stringify({ apiVersion: 'v1', kind: 'List', items }));
   await first.gantry('apply', '-f', file);
-  await vi.waitFor(
-    async () => expect((await first.gantry('get', 'probe', 'web')).stdout).toMatch(/^web +Up /m),
-    patience,
+  await eventuallyPasses(async () =>
+    expect((await first.gantry('get', 'probe', 'web')).stdout).toMatch(/^web +Up /m),
   );
 });

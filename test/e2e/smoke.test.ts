@@ -5,7 +5,7 @@ import { eventually } from '../kit/eventually.ts';
 import { LocalCluster } from './local-cluster.ts';
 
 it('a local cluster starts, runs jobs, shows their logs and stops without a trace', async () => {
-  const cluster = new LocalCluster('smoke');
+  const cluster = new LocalCluster('smoke', { alwaysStartsProgram: true });
   onTestFinished(() => cluster.remove());
 
   await cluster.up('-f', 'manifests/quickstart.yaml');

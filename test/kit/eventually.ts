@@ -20,6 +20,11 @@ function pauseAfter(waitedMs: number, probeMs: number): number {
   return Math.max(patience.interval, Math.min(wantedMs, 1000));
 }
 
+let runningProbes = 0;
+
+/** Returns whether `eventually` is running a probe at this moment. */
+export const isProbing = (): boolean => runningProbes > 0;
+
 /** Calls `probe` until it returns something other than undefined or false, and returns that. An exception counts as "not yet". */
 export async function eventually<T>(
   what: string,
@@ -31,13 +36,22 @@ export async function eventually<T>(
   let problem = '';
   while (waitedMs() < timeoutMs) {
     const probeStartMs = waitedMs();
+    runningProbes++;
     try {
       const value = await probe();
       if (value !== undefined && value !== false) return value;
     } catch (error) {
       problem = (error as Error).message;
+    } finally {
+      runningProbes--;
     }
     await sleep(systemClock, pauseAfter(waitedMs(), waitedMs() - probeStartMs));
   }
   throw new Error(`not within ${timeoutMs} ms: ${what} ${problem}`);
+}
+
+/** Calls `assertions` until it does not throw, and returns its result. Unlike `vi.waitFor`, it paces expensive calls. */
+export async function eventuallyPasses<T>(assertions: () => Promise<T> | T): Promise<T> {
+  const { result } = await eventually('the assertions pass', async () => ({ result: await assertions() }));
+  return result;
 }
