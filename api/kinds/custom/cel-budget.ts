@@ -8,10 +8,13 @@
 import { type Environment, Optional } from '@marcbachmann/cel-js';
 import { loopNames } from './cel-comprehensions.ts';
 import { type CelNode, type Evaluator, isCelNode } from './cel-extension.ts';
+import { linearMatch } from './cel-regex.ts';
 
 /** This many steps take one or two seconds on a slow machine. */
 const maxCost = 10_000_000;
 const charactersPerStep = 10;
+/** Kubernetes assumes the same number of characters for each state of a regular expression. */
+const patternCharactersPerState = 4;
 /** The length of the longest string that a function or an operator reads. It exceeds that of any request. */
 export const maxOperandLength = 8 * 1024 * 1024;
 
@@ -45,8 +48,8 @@ export class CelBudget {
 interface Run {
   budget: CelBudget;
   sizes: WeakMap<object, number>;
-  /** The left operands of the comparisons that are under way. */
-  leftOperands: Map<CelNode, unknown>;
+  /** For each comparison or search that is under way, the operand that was evaluated first. */
+  firstOperands: Map<CelNode, unknown>;
 }
 
 /** Returns the number of steps that it takes to produce or to use a node's value. */
@@ -75,7 +78,7 @@ export function meter(
     return value;
   };
   return (budget, evaluate) => {
-    current = { budget, sizes: new WeakMap(), leftOperands: new Map() };
+    current = { budget, sizes: new WeakMap(), firstOperands: new Map() };
     try {
       const value = evaluate();
       for (const cost of costs.get(root as CelNode) ?? []) budget.spend(cost(value, current));
@@ -128,7 +131,25 @@ function assignCallCosts(call: CelNode, charge: Charge): void {
   else {
     for (const operand of operands) charge(operand, deepSize);
     charge(call, shallowSize);
+    if (searches.has(name)) assignSearchCosts(call, operands, charge);
   }
+}
+
+const searches = new Set(['matches', linearMatch, 'find', 'findAll']);
+
+/** A search can take one step for each pair of a position in the text and a state of the pattern. */
+function assignSearchCosts(call: CelNode, [text, pattern]: CelNode[], charge: Charge): void {
+  if (!text || !pattern) return;
+  const lengthOf = (value: unknown): number => (typeof value === 'string' ? value.length : 0);
+  // The library evaluates the arguments of a call from the last to the first.
+  charge(pattern, (value, { firstOperands }) => {
+    firstOperands.set(call, value);
+    return 0;
+  });
+  charge(text, (value, { firstOperands }) => {
+    const states = lengthOf(firstOperands.get(call)) / patternCharactersPerState;
+    return (lengthOf(value) / charactersPerStep) * states;
+  });
 }
 
 function assignOperatorCosts(node: CelNode, charge: Charge): void {
@@ -152,11 +173,11 @@ function assignOperatorCosts(node: CelNode, charge: Charge): void {
     case '<=':
     case '>':
     case '>=':
-      charge(left, (value, { leftOperands }) => {
-        leftOperands.set(node, value);
+      charge(left, (value, { firstOperands }) => {
+        firstOperands.set(node, value);
         return 0;
       });
-      charge(right, (value, run) => comparisonCost(run.leftOperands.get(node), value, run));
+      charge(right, (value, run) => comparisonCost(run.firstOperands.get(node), value, run));
   }
 }
 

@@ -28,6 +28,9 @@ it.each([
   ['nested lists as an index', `self.map[${nested}]`],
   ['loops', 'self.list.all(a, self.list.all(b, self.list.all(c, true)))'],
   ['a function of a long string in a loop', "self.list.all(a, !self.text.contains('b'))"],
+  ['a long pattern on a long text', 'self.text.matches(self.text)'],
+  ['a long pattern in a function call', 'matches(self.text, self.text)'],
+  ['a search for a long pattern', 'self.text.findAll(self.text, 1)'],
   ['an error that || would absorb', `${nested} == ${nested} || true`],
 ])('the budget stops %s', (_name, expression) => {
   expect(() => run(expression)).toThrow('actual cost limit exceeded');
@@ -39,6 +42,10 @@ it.each([
   "self.list.all(a, self.?text.orValue('') != 'b')",
 ])('large operands cost nothing in %s, which does not read them', (expression) => {
   expect(run(expression)).toBe(true);
+});
+
+it('a short pattern on a long text stays within the budget, also when it is repeated', () => {
+  expect(run("[1, 2, 3].all(a, self.text.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$'))")).toBe(true);
 });
 
 it('join has a bounded result', () => {
