@@ -8,7 +8,8 @@
  */
 import { join } from 'node:path';
 import { messageOf } from '../../lib/errors.ts';
-import type { StartHook } from './hook.ts';
+import { shellQuoted } from '../../lib/shell-quote.ts';
+import type { Start, StartHook } from './hook.ts';
 import { isPlainProcess } from './hook.ts';
 import { nodeRuntime } from './node-runtime.ts';
 
@@ -34,24 +35,41 @@ export const fetchHook: StartHook = async (start) => {
       message: `cannot run the container's command: Gantry's helper program ${name} is not available on this node`,
     };
   const words = spec.args?.slice(1) ?? [];
-  if (isPlainProcess(start)) {
-    spec.args = [programs.node, join(programs.directory, program), ...words];
-    return undefined;
-  }
-  const runtime = await nodeRuntime(programs.node, place);
-  spec.mounts = [
-    ...(spec.mounts ?? []),
-    ...runtime.mounts,
-    { source: programs.directory, destination: `${place}/programs`, readOnly: true },
-  ];
-  spec.args = [...runtime.command, `${place}/programs/${program}`, ...words];
-  if (name !== fetchName || !words.includes('--cache')) return undefined;
+  spec.args = [...(await mountProgram(start, programs, program)), ...words];
+  if (isPlainProcess(start) || name !== fetchName || !words.includes('--cache')) return undefined;
   const cache = await node.fetchCaches?.open(record.task).catch((error: unknown) => {
     const message = `the node's download cache is unavailable, so ${fetchName} downloads the task's files without caching them: ${messageOf(error)}`;
     start.onEvent('Warning', 'FetchCacheUnavailable', message);
   });
   if (!cache) return undefined;
-  spec.mounts.push({ source: cache, destination: `${place}/cache`, readOnly: false });
+  spec.mounts = [...(spec.mounts ?? []), { source: cache, destination: `${place}/cache`, readOnly: false }];
   spec.env = [...(spec.env ?? []), `GANTRY_FETCH_CACHE=${place}/cache`];
   return undefined;
 };
+
+/** Sets the variable through which the scripts of a volume move run their helper program, if they declare it. */
+export const blockCopyHook: StartHook = async (start) => {
+  const { container, node, spec } = start;
+  const prefix = 'GANTRY_BLOCK_COPY=';
+  const index = spec.env?.findIndex((entry) => entry.startsWith(prefix)) ?? -1;
+  if (index < 0 || container.image !== undefined || !node.programs) return undefined;
+  const command = await mountProgram(start, node.programs, 'controllers/volumes/block-copy.js');
+  spec.env = spec.env?.with(index, prefix + command.map(shellQuoted).join(' '));
+  return undefined;
+};
+
+/** Mounts Node.js and the programs, and returns the words that start `program` in the container. */
+async function mountProgram(
+  start: Start,
+  { node, directory }: { node: string; directory: string },
+  program: string,
+): Promise<string[]> {
+  if (isPlainProcess(start)) return [node, join(directory, program)];
+  const runtime = await nodeRuntime(node, place);
+  start.spec.mounts = [
+    ...(start.spec.mounts ?? []),
+    ...runtime.mounts,
+    { source: directory, destination: `${place}/programs`, readOnly: true },
+  ];
+  return [...runtime.command, `${place}/programs/${program}`];
+}

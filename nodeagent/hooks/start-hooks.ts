@@ -17,7 +17,7 @@ import { devicesHook } from './devices.ts';
 import { environmentHook } from './environment.ts';
 import { executorHook } from './executor.ts';
 import { fenceHook } from './fence.ts';
-import { fetchHook } from './fetch.ts';
+import { blockCopyHook, fetchHook } from './fetch.ts';
 import type { Postponement, Start, StartHook } from './hook.ts';
 import { imageHook } from './image.ts';
 import { imageVolumesHook } from './image-volumes.ts';
@@ -61,6 +61,7 @@ export const startHooks: readonly StartHook[] = [
   pointInTimeHook,
   sharedDirectoriesHook,
   fetchHook,
+  blockCopyHook,
   namesHook,
   terminationHook,
   mountPointsHook,

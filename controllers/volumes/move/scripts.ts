@@ -2,6 +2,7 @@
  * The shell scripts of a move's two data tasks. The sender, on the source node, runs rsync over TLS to the
  * receiver, on the target node. Both mount the volumes in the directory `$VOLUMES`, have a scratch directory
  * `$WORK`, and accept only a peer that has the certificate and key in the file `$PEM`.
+ * `$GANTRY_BLOCK_COPY` is the command that runs blocks/main.ts. If it fails, rsync does its work more slowly.
  *
  * Invariant: the sender exits with 0 only if the copy is on the target's disk and equals the source.
  */
@@ -21,7 +22,8 @@ cd "$VOLUMES"
 /**
  * Serves one request per connection. `invalidate` reads sorted paths, and makes rsync copy those files even if
  * their size and time match. It removes those with several links, because rsync writes in place and the links
- * may no longer exist on the source.
+ * may no longer exist on the source. It gives the others an arbitrary time. That time is not 0 or 1, which the
+ * files of reproducible builds have.
  */
 export const receiverScript = `${setup}
 cat > "$WORK/serve" <<'END'
@@ -32,7 +34,9 @@ case $request in
   invalidate)
     cat > "$WORK/changed"
     find * -type f -links +1 -print0 | sort -z | comm -z -12 - "$WORK/changed" | xargs -0r rm --
-    find * -type f -print0 | sort -z | comm -z -12 - "$WORK/changed" | xargs -0r touch -m -d @1 -- ;;
+    find * -type f -print0 | sort -z | comm -z -12 - "$WORK/changed" | xargs -0r touch -m -d @271828 -- ;;
+  digest) eval "$GANTRY_BLOCK_COPY" 'digest "$WORK/digests"' ;;
+  patch) eval "$GANTRY_BLOCK_COPY patch" ;;
   sync) sync -f -- * ;;
   ping) ;;
   *) exit 1 ;;
@@ -65,27 +69,32 @@ exec 3<&0
 exec socat -b 262144 - "$ADDRESS" < "$pipe" 3<&-
 END
 fail() { echo "$1" >&2; exit 1; }
-request() { [ "$({ echo "$1"; cat; } | socat -t 86400 - "$ADDRESS")" = done ]; }
+call() { { echo "$1"; cat; } | socat -b 262144 -t 86400 - "$ADDRESS"; }
+request() { [ "$(call "$1")" = done ]; }
 flush() { request sync < /dev/null || fail "the target node could not write the copy to its disk"; }
-send() {
-  rsync -aAX --numeric-ids --inplace --no-whole-file --no-human-readable \
-    --filter='-x security.selinux' --filter='-x system.*' -e "sh $WORK/connect" "$@" peer:.
+copy() {
+  rsync -aAXH --sparse --delete-before --numeric-ids --inplace --no-whole-file --no-human-readable \
+    --filter='-x security.selinux' --filter='-x system.*' -e "sh $WORK/connect" "$@" -- * peer:.
 }
-copy() { send --hard-links --sparse --delete-before "$@" -- *; }
 list() { find * -type f "$@" -printf '%i %C@ %p\0' | sort -z; }
 tracks_changes() { ! stat -f -c %T -- * | grep -qvxE 'ext2/ext3|xfs|btrfs|overlayfs'; }
-invalidate() {
-  list > "$WORK/now"
-  comm -z -13 "$WORK/copied" "$WORK/now" | cut -z -d ' ' -f 3- | sort -z > "$WORK/changed"
-  request invalidate < "$WORK/changed" || fail "lost the connection to the target node"
+# Lists the files for the block copy: those above 1 MiB, of which at least a tenth is not holes.
+large() {
+  find * -type f -links 1 -size +1024k -printf '%S %p\0' | sed -znE 's/^([1-9]|0\.[1-9])[.0-9]* //p' | sort -z
 }
+changed() {
+  list > "$WORK/now"
+  comm -z -13 "$WORK/copied" "$WORK/now" | cut -z -d ' ' -f 3- | sort -z
+}
+invalidate() { request invalidate || fail "lost the connection to the target node"; }
 errors=0
 pass() {
   started=$(date +%s)
   sync -f -- *
   : > "$WORK/next"
   if tracks_changes; then list ! -newerct "@$((started - 2))" > "$WORK/next"; fi
-  invalidate
+  changed > "$WORK/changed"
+  invalidate < "$WORK/changed"
   code=0
   copy "$@" || code=$?
   # Files that vanish (24) or shrink (23) are normal while the volume is in use.
@@ -120,6 +129,7 @@ echo "progress $total $total"
 pass --checksum
 while :; do
   pass
+  large | call digest > /dev/null 2>&1 || true
   : > "$WORK/ready"
   waited=0
   until grep -qs true "$SIGNAL"; do
@@ -129,11 +139,16 @@ while :; do
   break
 done
 
-invalidate
-# --sparse nearly doubles the time that rsync needs for a file, so large files without holes go first, without it.
-find * -type f -links 1 -size +16M -printf '%S %p\0' | sed -zn 's/^1[.0-9]* //p' | sort -z |
-  comm -z -12 - "$WORK/changed" > "$WORK/large"
-if [ -s "$WORK/large" ]; then send --from0 --files-from="$WORK/large" . 2> /dev/null || invalidate; fi
+changed > "$WORK/changed"
+large | comm -z -12 - "$WORK/changed" > "$WORK/large"
+: > "$WORK/patched"
+if [ -s "$WORK/large" ]; then
+  # The last record of the response is "done", or a path that was cut off.
+  { call digest < "$WORK/large" | eval "$GANTRY_BLOCK_COPY diff" | call patch; } 2> /dev/null |
+    sed -z '$d' > "$WORK/patched"
+fi
+comm -z -23 "$WORK/changed" "$WORK/patched" > "$WORK/rest"
+invalidate < "$WORK/rest"
 # rsync verifies the checksum of each file that it updates.
 copy
 flush

@@ -128,7 +128,15 @@ function transferTask(
     purpose: 'move',
     node: node.metadata.name,
     script,
-    env: { ...env, VOLUMES: '/volumes', WORK: '/work', TMPDIR: '/work', PEM: '/key/pem' },
+    env: {
+      ...env,
+      VOLUMES: '/volumes',
+      WORK: '/work',
+      TMPDIR: '/work',
+      PEM: '/key/pem',
+      // The agent replaces this value with the program's command line.
+      GANTRY_BLOCK_COPY: 'false',
+    },
     mounts: {
       ...Object.fromEntries(volumes.map((one, index) => [`/volumes/${index}`, { persistentVolume: one }])),
       '/work': { emptyDir: {} },

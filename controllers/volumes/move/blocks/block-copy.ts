@@ -1,0 +1,152 @@
+/**
+ * Updates large files by comparing blocks at fixed offsets, in the last pass of a move (docs/design/0068). The
+ * three steps form a pipeline: `digest` on the target, `diff` on the source, and `patch` on the target. The
+ * target computes its digests before the tasks stop, so only the source reads the files during the downtime.
+ *
+ * Each stream lists files, and ends with an empty frame. A file is its path, further frames, and an empty frame.
+ *
+ * Invariant: `patch` prints a path only if each block of that file has the source's SHA-256 digest or was replaced.
+ */
+import { createHash } from 'node:crypto';
+import {
+  closeSync,
+  constants,
+  existsSync,
+  fstatSync,
+  ftruncateSync,
+  futimesSync,
+  lstatSync,
+  mkdirSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  realpathSync,
+  renameSync,
+  rmSync,
+} from 'node:fs';
+import { join } from 'node:path';
+import { framesFrom, readExactly, readFully, writeFrame, writeFully } from './frames.ts';
+
+const [input, output] = [0, 1];
+const blockBytes = 32 * 1024;
+const digestBytes = 32;
+/** One frame has the digests of this much data. */
+const chunk = Buffer.alloc(32 * blockBytes);
+const zeros = Buffer.alloc(blockBytes);
+
+/**
+ * Reads NUL-terminated paths, and writes the digests of those files that can be patched. The directory `cache`
+ * keeps the digests until a file's ctime changes.
+ */
+export function digest(cache: string): void {
+  mkdirSync(cache, { recursive: true });
+  const unused = new Set(readdirSync(cache));
+  // Latin-1 preserves the bytes of names that are not valid UTF-8.
+  const paths = readFileSync(input, 'latin1').split('\0').slice(0, -1);
+  for (const path of paths.map((name) => Buffer.from(name, 'latin1')).filter(isPlainFile)) {
+    const { dev, ino, ctimeNs } = lstatSync(path, { bigint: true });
+    const name = `${dev}-${ino}-${ctimeNs}`;
+    unused.delete(name);
+    if (!existsSync(join(cache, name))) saveDigests(path, join(cache, name));
+    writeFrame(output, path);
+    withFile(join(cache, name), 'r', (fd) => {
+      for (const data of chunksOf(fd)) writeFully(output, data);
+    });
+  }
+  writeFrame(output);
+  for (const name of unused) rmSync(join(cache, name));
+}
+
+/** Reads digests, and writes the blocks that differ, followed by each file's size and modification time. */
+export function diff(): void {
+  for (const path of framesFrom(input))
+    withFile(path, constants.O_RDONLY | constants.O_NOFOLLOW, (fd) => {
+      writeFrame(output, path);
+      const frames = framesFrom(input);
+      let offset = 0;
+      for (const data of chunksOf(fd)) {
+        const known = frames.next().value;
+        for (const [index, block] of blocksOf(data).entries()) {
+          // Zeros beyond the end of the target's file become a hole.
+          const isSame = known
+            ? digestOf(block).equals(known.subarray(index * digestBytes, (index + 1) * digestBytes))
+            : block.equals(zeros);
+          if (!isSame) writeFrame(output, encoded(offset), block);
+          offset += block.length;
+        }
+      }
+      while (!frames.next().done);
+      writeFrame(output);
+      const microseconds = Number(fstatSync(fd, { bigint: true }).mtimeNs / 1000n);
+      writeFully(output, Buffer.concat([encoded(offset), encoded(microseconds / 1e6)]));
+    });
+  writeFrame(output);
+}
+
+/** Reads the output of `diff`, updates the files, and writes their NUL-terminated paths. */
+export function patch(): void {
+  for (const path of framesFrom(input)) {
+    if (!isPlainFile(path)) throw new Error(`${path} is not a regular file of the volume`);
+    withFile(path, 'r+', (fd) => {
+      for (const frame of framesFrom(input)) writeFully(fd, frame.subarray(8), frame.readDoubleBE());
+      const end = readExactly(input, 16);
+      ftruncateSync(fd, end.readDoubleBE(0));
+      futimesSync(fd, fstatSync(fd).atime, end.readDoubleBE(8));
+    });
+    writeFully(output, Buffer.concat([path, Buffer.of(0)]));
+  }
+}
+
+/**
+ * Reports whether the path is the only name of a regular file below the working directory. An earlier pass may
+ * have copied a symbolic or hard link to where the source now has a directory or a separate file.
+ */
+function isPlainFile(path: Buffer): boolean {
+  try {
+    const stats = lstatSync(path);
+    const expected = Buffer.concat([Buffer.from(`${process.cwd()}/`), path]);
+    return stats.isFile() && stats.nlink === 1 && realpathSync.native(path, 'buffer').equals(expected);
+  } catch {
+    return false;
+  }
+}
+
+function saveDigests(path: Buffer, destination: string): void {
+  withFile(`${destination}.part`, 'w', (saved) => {
+    withFile(path, 'r', (fd) => {
+      for (const data of chunksOf(fd)) writeFrame(saved, ...blocksOf(data).map(digestOf));
+    });
+    writeFrame(saved);
+  });
+  renameSync(`${destination}.part`, destination);
+}
+
+function withFile(path: string | Buffer, flags: string | number, use: (fd: number) => void): void {
+  const fd = openSync(path, flags);
+  try {
+    use(fd);
+  } finally {
+    closeSync(fd);
+  }
+}
+
+/** Each chunk is valid until the next one is read. */
+function* chunksOf(fd: number): Generator<Buffer> {
+  for (let data = readFully(fd, chunk); data.length > 0; data = readFully(fd, chunk)) yield data;
+}
+
+function blocksOf(data: Buffer): Buffer[] {
+  return Array.from({ length: Math.ceil(data.length / blockBytes) }, (_none, index) =>
+    data.subarray(index * blockBytes, (index + 1) * blockBytes),
+  );
+}
+
+function digestOf(block: Buffer): Buffer {
+  return createHash('sha256').update(block).digest();
+}
+
+function encoded(value: number): Buffer {
+  const buffer = Buffer.alloc(8);
+  buffer.writeDoubleBE(value);
+  return buffer;
+}
