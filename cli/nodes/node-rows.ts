@@ -28,11 +28,6 @@ const drainFlags: readonly CommandFlag[] = [
   },
   { flags: '--timeout <duration>', description: 'give up after this time; the nodes stay cordoned' },
   { flags: '--force', description: 'also evict tasks that no controller would replace' },
-  {
-    flags: '--keep-volumes',
-    description:
-      'leave local volumes on the nodes instead of moving them; their tasks wait for the nodes to return',
-  },
 ];
 
 export const nodeRows: readonly CommandRow[] = [
@@ -53,7 +48,14 @@ export const nodeRows: readonly CommandRow[] = [
     arguments: '[node...]',
     summary:
       'cordon nodes, move their local volumes and evict their tasks, lowest priority band first, respecting disruption budgets',
-    flags: drainFlags,
+    flags: [
+      ...drainFlags,
+      {
+        flags: '--keep-volumes',
+        description:
+          'leave local volumes on the nodes instead of moving them; their tasks wait for the nodes to return',
+      },
+    ],
     examples:
       '  gantry drain n2 --timeout 10m\n  gantry drain n2 --deadline 2m\n  gantry drain n2 --keep-volumes    # before a reboot',
     load: async () => (await import('./drain.ts')).drain,
@@ -62,7 +64,13 @@ export const nodeRows: readonly CommandRow[] = [
     name: 'remove',
     arguments: '[node...]',
     summary: 'drain nodes and remove them from the cluster; rejoining requires a new token',
-    flags: drainFlags,
+    flags: [
+      ...drainFlags,
+      {
+        flags: '--keep-volumes',
+        description: 'leave local volumes on the machines instead of moving them; their claims become Lost',
+      },
+    ],
     examples: '  gantry remove node/n3\n  gantry remove n3 --deadline 2m',
     load: async () => (await import('./remove.ts')).remove,
   },

@@ -1,16 +1,22 @@
 /**
- * `gantry remove node/n3`: drains the node, moves all its local volumes, deletes it and revokes its certificates. If the machine is a
- * control plane server that is down, the command also removes the machine's etcd member.
+ * `gantry remove node/n3`: drains the node, moves all its local volumes, deletes it and revokes its certificates.
+ * If the machine is a control plane server that is down, the command also removes the machine's etcd member.
+ *
+ * Invariant: removing a ready node makes a claim Lost only with `--keep-volumes`.
  */
 import { serverPath } from '../../api/kinds/control-plane/control-plane.ts';
-import { Node, PersistentVolume } from '../../api/kinds/resources.ts';
-import { isSharedStore } from '../../api/kinds/storage/shared-storage.ts';
-import { nodeWithDataOf, volumeWithClaim } from '../../api/kinds/storage/volume-names.ts';
+import { Node } from '../../api/kinds/resources.ts';
+import { volumeWithClaim } from '../../api/kinds/storage/volume-names.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';
 import type { Client } from '../../client/client.ts';
 import { objectPath } from '../../client/resource-path.ts';
 import { parseTimeout } from '../../lib/terminal/age.ts';
+import {
+  refuseRemainingClaims,
+  refuseUnmovableClaims,
+  volumesWithDataOn,
+} from '../../operations/nodes/remaining-volumes.ts';
 import { waitUntilSpare } from '../../operations/volumes/shared-storage-health.ts';
 import type { CommandFunction } from '../command.ts';
 import { eachReported, exitCodes } from '../output/failure.ts';
@@ -30,25 +36,23 @@ export const remove: CommandFunction<DrainOptions> = async (context, args, optio
       if (wasServer instanceof ApiError) throw wasServer;
     });
     if (!node) return;
-    const { status } = node;
     // Do not drain a node that is not ready. The drain would hang, because the node's agent would never
     // report that the tasks terminated.
-    const isDrained =
-      !isConditionTrue(status.conditions, 'Ready') ||
-      (await drainNodes(context, [name], { ...options, volumes: 'all', avoid: nodeNames(args) })) === 0;
-    if (!isDrained) return void failed.push(name);
+    if (isConditionTrue(node.status.conditions, 'Ready')) {
+      if (!options.keepVolumes) await refuseUnmovableClaims(client, name);
+      const drainCode = await drainNodes(context, [name], {
+        ...options,
+        volumes: 'all',
+        avoid: nodeNames(args),
+      });
+      if (drainCode !== 0) return void failed.push(name);
+      if (!options.keepVolumes) await refuseRemainingClaims(client, name);
+    }
     // A node that is down was not drained, and may hold the last copy of shared data.
     const { clock, signal, io } = context;
     const timeoutMs = parseTimeout(options.timeout);
     await waitUntilSpare(name, { client, clock, signal, timeoutMs, onWait: (text) => io.err(`${text}\n`) });
-    // Ignore a Forbidden error here. A user may have permission to remove nodes but not to list volumes.
-    const volumes = await client.list(PersistentVolume, { fieldSelector: `spec.nodeName=${name}` }).then(
-      ({ items }) => items.filter((volume) => nodeWithDataOf(volume) !== undefined && !isSharedStore(volume)),
-      (error: unknown) => {
-        if (!hasReason(error, 'Forbidden')) throw error;
-        return [];
-      },
-    );
+    const volumes = await volumesWithDataOn(client, name);
     await client.raw(objectPath(Node, { name }, 'removal'), { method: 'POST', body: {} });
     context.io.out(`node/${name} removed; run 'gantry leave' on the machine to clean it up\n`);
     if (volumes.length > 0)

@@ -1,6 +1,7 @@
 /**
  * Runs the volume moves of a drain, a few at a time. A move evicts its own tasks. If it fails, the drain reports
- * that and evicts them like any other task, so they wait for the node to return.
+ * that and evicts them like any other task, so they wait for the node to return. If the node will not return,
+ * the drain stops instead.
  */
 import type { Task, VolumeMove } from '../../api/kinds/resources.ts';
 import { isMoveFinished, usersOf } from '../../api/kinds/storage/move-rules.ts';
@@ -40,9 +41,17 @@ const reportMs = 10_000;
 export class DrainMoves {
   readonly #context: MoveContext;
   readonly #open: Set<OpenMove>;
+  readonly #areRequired: boolean;
+  readonly #unmoved: string[];
 
-  constructor(context: MoveContext, planned: readonly PlannedMove[]) {
+  constructor(
+    context: MoveContext,
+    planned: readonly PlannedMove[],
+    { areRequired }: { areRequired: boolean },
+  ) {
     this.#context = context;
+    this.#areRequired = areRequired;
+    this.#unmoved = planned.flatMap(({ claims, node }) => (node === undefined ? claims : []));
     const reportedMs = context.clock.monotonicMs();
     this.#open = new Set(
       planned.flatMap(({ claims, node }) => (node === undefined ? [] : [{ claims, node, reportedMs }])),
@@ -52,6 +61,11 @@ export class DrainMoves {
   /** The claims whose moves have not ended. */
   get claims(): string[] {
     return [...this.#open].flatMap(({ claims }) => claims);
+  }
+
+  /** The claims that had to move and did not. The drain then only waits for the moves that are running. */
+  get failedClaims(): readonly string[] {
+    return this.#areRequired ? this.#unmoved : [];
   }
 
   /** Reports whether a move will evict the task. Moves leave tasks without a controller to the drain. */
@@ -65,7 +79,9 @@ export class DrainMoves {
     for (const open of this.#open) {
       const busy = [...this.#open].filter(({ move }) => move && move.status.phase !== 'Starting');
       const isBlocked = usersOf(open.claims, tasks).some((task) => !controllerOf(task));
-      if (!open.move && !isBlocked && busy.length < movesAtOnce) await this.#start(open);
+      if (open.move) continue;
+      if (this.failedClaims.length > 0) this.#open.delete(open);
+      else if (!isBlocked && busy.length < movesAtOnce) await this.#start(open);
     }
   }
 
@@ -104,6 +120,7 @@ export class DrainMoves {
 
   async #close(open: OpenMove, type: MoveEvent['type'], message: string): Promise<void> {
     this.#open.delete(open);
+    if (type === 'notMoved') this.#unmoved.push(...open.claims);
     this.#context.onEvent({ type, claims: open.claims, message });
     if (open.move && open.isOwn) await deleteMove(this.#context.client, open.move);
   }

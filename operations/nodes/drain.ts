@@ -27,6 +27,7 @@ import { claimsText, type VolumeScope } from '../plan/volume-moves.ts';
 import { waitUntilSpare } from '../volumes/shared-storage-health.ts';
 import { type CordonResult, setUnschedulable } from './cordon.ts';
 import { DrainMoves, type MoveEvent } from './drain-moves.ts';
+import { notMovedError } from './remaining-volumes.ts';
 import { replacementProblem } from './replacements.ts';
 
 export interface DrainRequest {
@@ -40,7 +41,10 @@ export interface DrainRequest {
   deadlineMs?: number;
   /** The time after which the drain fails. If unset, there is no timeout. */
   timeoutMs?: number;
-  /** Which local volumes to move to other nodes. Defaults to those that tasks use. */
+  /**
+   * Which local volumes to move to other nodes. Defaults to those that tasks use. `all` is for a node that will
+   * be removed, so the drain throws ApiError Conflict if one of them does not move.
+   */
   volumes?: VolumeScope['volumes'];
   /** The nodes that are drained next, and so must not receive volumes. */
   avoid?: readonly string[];
@@ -111,7 +115,7 @@ export async function drainNode(
   await new Drain(context, {
     name,
     staying,
-    moves: new DrainMoves(context, forecast.volumeMoves),
+    moves: new DrainMoves(context, forecast.volumeMoves, { areRequired: volumes === 'all' }),
     deadlineMs,
     timeoutMs: Math.min(timeoutMs, deadlineMs + lateMs),
   }).run();
@@ -195,15 +199,17 @@ class Drain {
    */
   async run(): Promise<void> {
     const { clock, signal } = this.#context;
-    const { moves, deadlineMs } = this.#node;
+    const { name, moves, deadlineMs } = this.#node;
     for (;;) {
-      const all = await tasksOn(this.#context.client, this.#node.name);
+      const all = await tasksOn(this.#context.client, name);
       const tasks = all.filter((task) => !this.#node.staying.has(jobOf(task)));
       if (this.#passedMs() >= deadlineMs) await moves.cancel('the deadline of the drain passed');
       await moves.advance(tasks);
+      const hasFailed = moves.failedClaims.length > 0;
+      if (hasFailed && moves.claims.length === 0) throw notMovedError(name, moves.failedClaims);
       if (tasks.length === 0 && moves.claims.length === 0) return;
       if (signal.aborted || this.#passedMs() >= this.#node.timeoutMs) throw this.#timeout(tasks);
-      await this.#drainNextBand(tasks.filter((task) => !this.#late.has(uidOf(task))));
+      if (!hasFailed) await this.#drainNextBand(tasks.filter((task) => !this.#late.has(uidOf(task))));
       await sleep(clock, pauseMs, signal);
     }
   }

@@ -1,6 +1,6 @@
 /** `gantry volume move`, and the commands that move volumes off a node. */
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { Job, VolumeMove } from '../../../api/kinds/resources.ts';
+import { Job, PersistentVolume, VolumeMove } from '../../../api/kinds/resources.ts';
 import { nodeOfVolume } from '../../../api/kinds/storage/volume-names.ts';
 import { MoveCluster } from '../../controllers/volumes/move/move-cluster.ts';
 
@@ -72,4 +72,31 @@ it('a volume that no task uses stays in a drain, and moves when its node is remo
   const { code, err } = await gantry('remove n1');
   expect([code, err.includes('stays on the removed machine')]).toEqual([0, false]);
   expect(await places()).toEqual([expect.stringMatching(/n[23]/)]);
+});
+
+it.each([
+  ['no node can take its volume', 'cannot move: task db-0-0', () => gantry('cordon n2 n3')],
+  ['the copy fails', 'did not move: the copy task', async () => (world.senderEnd = 'Failed')],
+])('remove keeps the node if %s, unless --keep-volumes is given', async (_what, cause, prepare) => {
+  await prepare();
+  const { code, out, err } = await gantry('remove n1');
+  expect([code, out.includes('evicted'), err]).toEqual([1, false, expect.stringContaining(cause)]);
+  expect(err).toMatch(/n1 was not removed .* claim default\/data did not move.* pass --keep-volumes/);
+  await gantry('uncordon n1');
+  await world.expectSettledOn('n1');
+  expect(await gantry('remove n1 --keep-volumes')).toMatchObject({
+    code: 0,
+    err: expect.stringContaining('stays on the removed machine'),
+  });
+});
+
+it('remove changes nothing if the node has a volume that an administrator created', async () => {
+  const [{ metadata }] = (await world.volumes()) as [PersistentVolume];
+  const body = { metadata: { annotations: { 'pv.kubernetes.io/provisioned-by': null } } };
+  await world.client.patch(PersistentVolume, metadata, { type: 'merge', body });
+  expect(await gantry('remove n1')).toMatchObject({
+    code: 1,
+    out: '',
+    err: expect.stringContaining('claim default/data has a volume that the provisioner'),
+  });
 });

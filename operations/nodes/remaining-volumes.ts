@@ -1,0 +1,64 @@
+/** Finds the volumes that would be lost with a node, and refuses its removal while claims still use them. */
+import { PersistentVolume, PersistentVolumeClaim } from '../../api/kinds/resources.ts';
+import { type ClaimedVolume, isEphemeral, whyNotMovable } from '../../api/kinds/storage/move-rules.ts';
+import { isSharedStore } from '../../api/kinds/storage/shared-storage.ts';
+import { isDataMissing, nodeWithDataOf } from '../../api/kinds/storage/volume-names.ts';
+import { ApiError, hasReason } from '../../api/meta/api-error.ts';
+import { keyOf } from '../../api/meta/object-meta.ts';
+import type { Client } from '../../client/client.ts';
+import { claimsText } from '../plan/volume-moves.ts';
+
+const overrideHint = 'To remove the node anyway, which makes its claims Lost, pass --keep-volumes';
+
+export async function volumesWithDataOn(client: Client, node: string): Promise<PersistentVolume[]> {
+  const volumes = await itemsIfAllowed(
+    client.list(PersistentVolume, { fieldSelector: `spec.nodeName=${node}` }),
+  );
+  return volumes.filter((volume) => nodeWithDataOf(volume) !== undefined && !isSharedStore(volume));
+}
+
+/** Throws ApiError Conflict if the node has a claim's volume that no drain can move. */
+export async function refuseUnmovableClaims(client: Client, node: string): Promise<void> {
+  const problems = (await claimsOn(client, node)).flatMap(({ claim, volume }) => {
+    const why = whyNotMovable(claim, volume);
+    return why === undefined ? [] : [`claim ${keyOf(claim)} ${why}`];
+  });
+  if (problems.length === 0) return;
+  throw new ApiError(
+    'Conflict',
+    `node ${node} was not removed, because its volumes cannot all move: ${problems.join('; ')}. Copy the data elsewhere and delete the claims. ${overrideHint}`,
+  );
+}
+
+/** Throws ApiError Conflict if the node still has a claim's volume after its drain. */
+export async function refuseRemainingClaims(client: Client, node: string): Promise<void> {
+  const claims = (await claimsOn(client, node)).map(({ claim }) => keyOf(claim));
+  if (claims.length > 0) throw notMovedError(node, claims);
+}
+
+export function notMovedError(node: string, claims: readonly string[]): ApiError {
+  return new ApiError(
+    'Conflict',
+    `node ${node} was not removed and stays cordoned, because ${claimsText(claims)} did not move. Fix the cause and run the command again. ${overrideHint}`,
+  );
+}
+
+/** Returns the claims that are meant to last, and have their data on the node. */
+async function claimsOn(client: Client, node: string): Promise<ClaimedVolume[]> {
+  const volumes = (await volumesWithDataOn(client, node)).filter((volume) => !isDataMissing(volume));
+  if (volumes.length === 0) return [];
+  return (await itemsIfAllowed(client.list(PersistentVolumeClaim))).flatMap((claim) => {
+    const volume = volumes.find(({ spec }) => spec.claimRef?.uid === claim.metadata.uid);
+    return volume && !isEphemeral(claim) && !claim.metadata.deletionTimestamp ? [{ claim, volume }] : [];
+  });
+}
+
+/** A user may have permission to remove nodes, but not to list volumes or claims. */
+async function itemsIfAllowed<T>(listing: Promise<{ items: T[] }>): Promise<T[]> {
+  try {
+    return (await listing).items;
+  } catch (error) {
+    if (!hasReason(error, 'Forbidden')) throw error;
+    return [];
+  }
+}
