@@ -4,6 +4,7 @@
  */
 
 import type { PersistentVolume, PersistentVolumeClaim, StorageClass } from '../api/kinds/resources.ts';
+import { holderOf } from '../api/kinds/storage/claim-hold.ts';
 import { isAvailable } from '../api/kinds/storage/volume-matching.ts';
 import { nodeOfVolume } from '../api/kinds/storage/volume-names.ts';
 import { keyOf } from '../api/meta/object-meta.ts';
@@ -19,6 +20,8 @@ interface ClaimListeners {
 export class ClusterClaims {
   readonly table: ClaimTable;
   readonly #listeners: ClaimListeners;
+  /** The claims that a move or a restore has held, and that have not been usable since. */
+  readonly #held = new Set<string>();
 
   constructor(table: ClaimTable, listeners: ClaimListeners) {
     this.table = table;
@@ -28,20 +31,28 @@ export class ClusterClaims {
   setClaim(claim: PersistentVolumeClaim, isDeleted = false): void {
     if (isDeleted) this.table.removeClaim(claim);
     else this.table.setClaim(claim);
-    this.#listeners.onEvent({ type: 'ClaimChanged', claim: keyOf(claim) });
+    if (isDeleted) this.#held.delete(keyOf(claim));
+    else if (holderOf(claim) !== undefined) this.#held.add(keyOf(claim));
+    this.#announce(keyOf(claim));
   }
 
   setVolume(volume: PersistentVolume, isDeleted = false): void {
     const claim = isDeleted ? this.table.removeVolume(volume) : this.table.setVolume(volume);
     // An available volume may match any claim.
-    if (claim !== undefined || (!isDeleted && isAvailable(volume)))
-      this.#listeners.onEvent({ type: 'ClaimChanged', claim });
+    if (claim !== undefined || (!isDeleted && isAvailable(volume))) this.#announce(claim);
     if (isDeleted) this.#listeners.onFree(nodeOfVolume(volume) ?? '');
   }
 
   setStorageClass(storageClass: StorageClass, isDeleted = false): void {
     if (isDeleted) this.table.removeClass(storageClass);
     else this.table.setClass(storageClass);
-    this.#listeners.onEvent({ type: 'ClaimChanged', claim: undefined });
+    this.#announce(undefined);
+  }
+
+  #announce(claim: string | undefined): void {
+    const endsHold =
+      claim !== undefined && this.#held.has(claim) && this.table.of(claim).problem === undefined;
+    if (endsHold) this.#held.delete(claim);
+    this.#listeners.onEvent({ type: 'ClaimChanged', claim, ...(endsHold ? { endsHold } : {}) });
   }
 }

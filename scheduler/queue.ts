@@ -262,6 +262,9 @@ export class SchedulingQueue {
    */
   wake(event: ClusterEvent): number {
     let woken = 0;
+    if (event.type === 'ClaimChanged' && event.endsHold)
+      for (const { task } of this.#tasks.values())
+        if (task.claims?.includes(event.claim ?? '') && this.activate(task.key)) woken++;
     for (const [key, { filters, tasks }] of this.#parked) {
       const [first] = tasks;
       if (first && !this.#hint(event, first.task, filters)) continue;

@@ -93,9 +93,10 @@ export type ClusterEvent =
   | SlotEvent
   /**
    * A PersistentVolumeClaim has changed, which affects the tasks that use it. If `claim` is undefined, all
-   * tasks that use any PersistentVolumeClaim are affected.
+   * tasks that use any PersistentVolumeClaim are affected. `endsHold` is set when the claim is usable again
+   * after a move or a restore. Its tasks are down until then, so they skip their backoff.
    */
-  | { type: 'ClaimChanged'; claim: string | undefined };
+  | { type: 'ClaimChanged'; claim: string | undefined; endsHold?: true };
 
 /** A change to one node or to the tasks on it. */
 export type SlotEvent =

@@ -36,7 +36,7 @@ it('claims that tasks use together move together, and the downtime is measured',
     phase: 'Succeeded',
     claims: ['data', 'wal', 'archive'],
     stoppedTasks: 2,
-    message: expect.stringMatching(/^moved to node n3; downtime \d\.\ds$/),
+    message: expect.stringMatching(/^moved to node n3; downtime 0\.\ds$/),
   });
   await world.expectSettledOn('n3');
 });
