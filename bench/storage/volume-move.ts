@@ -42,7 +42,7 @@ export async function run([size = '2048']: string[]): Promise<Table> {
     ],
     notes: [
       'By hand: rsync -a --inplace --no-whole-file and sync between two directories, without a network or a task.',
-      'VolumeMove: from the eviction until the new task is ready. Its first copy includes a full comparison.',
+      'VolumeMove: from the eviction until the new task is ready. Its first copy includes a full comparison, and the digests of the target.',
       'Target: at most 10 s of downtime for 2048 MiB.',
     ],
   };

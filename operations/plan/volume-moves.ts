@@ -35,9 +35,12 @@ export interface VolumeScope {
   volumes: 'used' | 'all' | 'none';
 }
 
-/** The assumed speeds: a gigabit network, and reading a changed file on both nodes. */
+/**
+ * The assumed speeds: a gigabit network, and hashing files on one node. The target hashes the files twice
+ * before the downtime, and the source once during it.
+ */
 const copyBytesPerSecond = 100 * 2 ** 20;
-const compareBytesPerSecond = 300 * 2 ** 20;
+const hashBytesPerSecond = 400 * 2 ** 20;
 const fixedSeconds = 2;
 
 /** Returns the moves, and the cluster's claims and volumes as they would be afterwards. */
@@ -58,8 +61,8 @@ export function planVolumeMoves(
       ...placements[index]!,
       claims: wanted[index]!.claims,
       bytes,
-      copySeconds: Math.ceil(fixedSeconds + bytes / copyBytesPerSecond + bytes / compareBytesPerSecond),
-      downtimeSeconds: Math.ceil(fixedSeconds + bytes / compareBytesPerSecond),
+      copySeconds: Math.ceil(fixedSeconds + bytes / copyBytesPerSecond + (2 * bytes) / hashBytesPerSecond),
+      downtimeSeconds: Math.ceil(fixedSeconds + bytes / hashBytesPerSecond),
     };
   });
   return { moves, claims: after.claims };

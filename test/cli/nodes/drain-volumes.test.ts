@@ -28,7 +28,7 @@ it('volume move reports the downtime, and deletes its VolumeMove', async () => {
 it('plan drain shows the bytes and the downtime, and changes nothing', async () => {
   const { code, out } = await gantry('plan drain n1');
   expect(out).toMatch(
-    /claim default\/data \(1024Mi\) can move to node n\d: about 16s of copying, then about 6s/,
+    /claim default\/data \(1024Mi\) can move to node n\d: about 18s of copying, then about 5s/,
   );
   expect([code, await places()]).toEqual([0, ['n1']]);
 });
