@@ -37,6 +37,7 @@ import { withoutFinalizer } from '../garbage-collector/decide.ts';
 import { ignoringChanges, isApiRejection } from '../ignoring-changes.ts';
 import { tasksThatMount } from '../volumes/claim-switch.ts';
 import { requiredNode } from '../volumes/required-node.ts';
+import { deletionOf, statusWrite } from '../writes.ts';
 import { type BackupStatus, failed, withoutHookTask } from './backup-status.ts';
 import type { ClaimFacts } from './claim-facts.ts';
 import { decideBackups } from './decide.ts';
@@ -45,7 +46,6 @@ import { type HookCall, type HookFailure, type OpenStream, runHook } from './hoo
 import { claimKeyOf, inputOf, writerName } from './restic-tasks.ts';
 import type { BackupStep } from './step.ts';
 import { saveTaskSecret } from './task-secret.ts';
-import { deletionOf, statusWrite } from './writes.ts';
 
 const byClaim = 'backup-claim';
 const hookRetryMs = 2_000;

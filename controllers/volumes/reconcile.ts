@@ -16,6 +16,7 @@ import {
 } from '../../api/kinds/resources.ts';
 import { isAvailable } from '../../api/kinds/storage/volume-matching.ts';
 import {
+  claimKeysOfVolume,
   claimProtection,
   dataTaskLabel,
   dataTaskVolumes,
@@ -53,8 +54,8 @@ const whenAvailable: Predicate<PersistentVolume> = (change) =>
 const whenItComesOrGoes: Predicate<Node> = ({ type }) => type !== 'updated';
 
 export const claimController = controller(PersistentVolumeClaim)
-  .watches(PersistentVolume, claimKeyOf)
-  .watches(Node, (node, caches) => volumesOn(node, caches).flatMap(claimKeyOf), whenItComesOrGoes)
+  .watches(PersistentVolume, claimKeysOfVolume)
+  .watches(Node, (node, caches) => volumesOn(node, caches).flatMap(claimKeysOfVolume), whenItComesOrGoes)
   .watches(Node, claimsThatSelect, ({ type }) => type === 'deleted')
   .watches(Task, claimKeysOf, whenItStopsUsing)
   .watches(StorageClass, pendingClaims)
@@ -76,10 +77,6 @@ function pendingClaims(_changed: unknown, { cache }: Caches): string[] {
     .list()
     .filter(({ status }) => status.phase === 'Pending')
     .map(keyOf);
-}
-
-function claimKeyOf({ spec: { claimRef } }: PersistentVolume): string[] {
-  return claimRef ? [`${claimRef.namespace}/${claimRef.name}`] : [];
 }
 
 /** Returns the volumes that were provisioned for a snapshot or a claim, which need not name them. */

@@ -4,13 +4,13 @@
  *
  * Invariant: existing keys and the identity of an existing Ceph cluster are never replaced.
  */
+
 import { randomUUID } from 'node:crypto';
 import {
   ClusterRole,
   ClusterRoleBinding,
   ConfigMap,
   Node,
-  type Resource,
   Role,
   RoleBinding,
   Secret,
@@ -24,10 +24,10 @@ import {
   sharedProvisioner,
   sharedStorage,
 } from '../../api/kinds/storage/shared-storage.ts';
-import { ApiError, hasReason } from '../../api/meta/api-error.ts';
-import type { KubeObject } from '../../api/meta/object-meta.ts';
+import { ApiError } from '../../api/meta/api-error.ts';
 import { isQuantity, wholeUnits } from '../../api/meta/quantity.ts';
 import type { Client, Draft } from '../../client/client.ts';
+import { createIfMissing } from '../../client/create-if-missing.ts';
 import { found } from '../../controllers/found.ts';
 import { configData, newKeyrings } from '../../controllers/shared-storage/ceph-config.ts';
 import { joinSecret } from '../../controllers/shared-storage/jobs.ts';
@@ -83,7 +83,7 @@ export async function enableSharedStorage(
   else if (nodeSize !== undefined)
     await client.update(ConfigMap, { ...config, data: configData({ ...settings, nodeSize }) });
   await grantPermissions(client);
-  await ensure(client, StorageClass, {
+  await createIfMissing(client, StorageClass, {
     metadata: { name: sharedClassName },
     provisioner: sharedProvisioner,
     allowVolumeExpansion: true,
@@ -106,7 +106,7 @@ async function createCluster(client: Client, nodeSize: string): Promise<void> {
     { metadata: joinSecret, stringData: { keyring: join } },
   ];
   const config: Draft<ConfigMap> = { metadata: sharedStorage, data };
-  await ensure(client, ServiceAccount, { metadata: sharedStorage });
+  await createIfMissing(client, ServiceAccount, { metadata: sharedStorage });
   await client.transact([
     ...secrets.map((draft) => ({ verb: 'create' as const, resource: Secret, draft })),
     { verb: 'create', resource: ConfigMap, draft: config },
@@ -117,26 +117,16 @@ async function grantPermissions(client: Client): Promise<void> {
   const name = roleName;
   const { namespace } = sharedStorage;
   const subjects = [{ kind: 'ServiceAccount' as const, ...sharedStorage }];
-  await ensure(client, ClusterRole, { metadata: { name }, rules: clusterRules });
-  await ensure(client, Role, { metadata: { name, namespace }, rules: namespaceRules });
-  await ensure(client, ClusterRoleBinding, {
+  await createIfMissing(client, ClusterRole, { metadata: { name }, rules: clusterRules });
+  await createIfMissing(client, Role, { metadata: { name, namespace }, rules: namespaceRules });
+  await createIfMissing(client, ClusterRoleBinding, {
     metadata: { name },
     subjects,
     roleRef: { kind: 'ClusterRole', name },
   });
-  await ensure(client, RoleBinding, {
+  await createIfMissing(client, RoleBinding, {
     metadata: { name, namespace },
     subjects,
     roleRef: { kind: 'Role', name },
-  });
-}
-
-async function ensure<T extends KubeObject>(
-  client: Client,
-  resource: Resource<T>,
-  draft: Draft<T>,
-): Promise<void> {
-  await client.create(resource, draft).catch((error: unknown) => {
-    if (!hasReason(error, 'AlreadyExists')) throw error;
   });
 }

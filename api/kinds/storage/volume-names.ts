@@ -167,6 +167,12 @@ export function holdsSnapshot({ spec }: Pick<PlacedVolume, 'spec'>): boolean {
   return spec.claimRef?.kind === 'VolumeSnapshotContent';
 }
 
+/** Returns the `namespace/name` of the claim that the volume is bound to or reserved for, as a list of at most one. */
+export function claimKeysOfVolume(volume: Pick<PlacedVolume, 'spec'> | undefined): string[] {
+  const claimRef = volume?.spec.claimRef;
+  return claimRef ? [`${claimRef.namespace}/${claimRef.name}`] : [];
+}
+
 /** Formats a volume and its claim for messages, such as `pvc-1 (claim default/data)`. */
 export function volumeWithClaim({ metadata, spec: { claimRef }, status }: PlacedVolume): string {
   if (!claimRef) return metadata.name;

@@ -23,7 +23,7 @@ import { messageOf } from '../../../lib/errors.ts';
 import { found } from '../../found.ts';
 import { ignoringChanges, isApiRejection } from '../../ignoring-changes.ts';
 import { holdClaim, releaseClaim, switchClaims, tasksThatMount } from '../../volumes/claim-switch.ts';
-import { deletionOf, statusWrite } from '../writes.ts';
+import { deletionOf, statusWrite } from '../../writes.ts';
 import {
   decideRestore,
   holderFor,

@@ -7,10 +7,10 @@ import type { Write } from '../../../client/client.ts';
 import { type Caches, controller, type ReconcileContext, type Result } from '../../../client/controller.ts';
 import { found } from '../../found.ts';
 import { ignoringChanges, isWritten } from '../../ignoring-changes.ts';
+import { deletionOf, statusWrite } from '../../writes.ts';
 import { dataNodes } from '../data-nodes.ts';
 import { checkTask, checkTaskName, inputOf } from '../restic-tasks.ts';
 import { saveTaskSecret } from '../task-secret.ts';
-import { deletionOf, statusWrite } from '../writes.ts';
 import { decideTarget } from './decide.ts';
 
 export const backupTargetController = controller(BackupTarget)

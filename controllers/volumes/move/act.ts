@@ -4,15 +4,16 @@ import { PersistentVolume, Secret, StorageClass, Task, VolumeMove } from '../../
 import { dynamicHostPorts } from '../../../api/kinds/tasks/task-request.ts';
 import { ApiError, hasReason } from '../../../api/meta/api-error.ts';
 import { withCondition } from '../../../api/meta/conditions.ts';
-import { type KubeObject, microTimestamp } from '../../../api/meta/object-meta.ts';
+import { microTimestamp } from '../../../api/meta/object-meta.ts';
 import { formatRoundedBytes } from '../../../api/meta/quantity.ts';
-import type { Write } from '../../../client/client.ts';
 import type { ReconcileContext } from '../../../client/controller.ts';
+import { createIfMissing } from '../../../client/create-if-missing.ts';
 import { evictTask } from '../../../client/evict-task.ts';
 import { objectPath } from '../../../client/resource-path.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import { isApiRejection } from '../../ignoring-changes.ts';
 import { selfSigned } from '../../ingress/proxy/self-signed.ts';
+import { statusWrite } from '../../writes.ts';
 import { holdWrite, switchClaims } from '../claim-switch.ts';
 import { holderName, type MoveStep } from './decide.ts';
 import { peerName } from './scripts.ts';
@@ -43,7 +44,7 @@ export async function actOnMove(move: VolumeMove, step: MoveStep, context: Conte
     case 'startSender':
       return starting(
         move,
-        () => ensure(client.create(Task, senderTask(step.transfer, step.receiver))),
+        () => createIfMissing(client, Task, senderTask(step.transfer, step.receiver)),
         context,
       );
     case 'readProgress':
@@ -59,15 +60,16 @@ export async function actOnMove(move: VolumeMove, step: MoveStep, context: Conte
     }
     case 'switch': {
       const switches = step.volumes.map(({ claim, volume, target }) => ({ claim, from: volume, to: target }));
-      const also = [statusWrite(move, { phase: 'Starting', switchTime: microTimestamp(clock.now()) })];
+      const also = [
+        statusWrite(VolumeMove, move, {
+          ...move.status,
+          phase: 'Starting',
+          switchTime: microTimestamp(clock.now()),
+        }),
+      ];
       return switchClaims(client, switches, { holder: holderName(move.metadata.name), also });
     }
   }
-}
-
-function statusWrite(move: VolumeMove, change: StatusChange): Write {
-  const object = { ...move, status: { ...move.status, ...change } };
-  return { verb: 'update', resource: VolumeMove, object, subresource: 'status' };
 }
 
 async function report(move: VolumeMove, change: StatusChange, context: Context): Promise<void> {
@@ -117,23 +119,17 @@ async function starting(move: VolumeMove, start: () => Promise<void>, context: C
   }
 }
 
-async function ensure(creation: Promise<KubeObject>): Promise<void> {
-  await creation.catch((error: unknown) => {
-    if (!hasReason(error, 'AlreadyExists')) throw error;
-  });
-}
-
 async function startReceiver(transfer: Transfer, { client, clock, random, cache }: Context): Promise<void> {
   const { move, volumes, target } = transfer;
   if (target.status.volumeDirectory === undefined)
     throw new ApiError('Conflict', `node ${target.metadata.name} has no directory for persistent volumes`);
   for (const one of volumes) {
     const storageClass = cache(StorageClass).get(one.claim.spec.storageClassName ?? '');
-    await ensure(client.create(PersistentVolume, targetVolume(transfer, one, storageClass)));
+    await createIfMissing(client, PersistentVolume, targetVolume(transfer, one, storageClass));
   }
-  await ensure(client.create(Secret, keySecret(move, await selfSigned(clock.now(), peerName))));
+  await createIfMissing(client, Secret, keySecret(move, await selfSigned(clock.now(), peerName)));
   const port = dynamicHostPorts.first + Math.floor(random.next() * dynamicHostPorts.count);
-  await ensure(client.create(Task, receiverTask(transfer, port)));
+  await createIfMissing(client, Task, receiverTask(transfer, port));
 }
 
 /** Reads the sender's progress from its log. Progress is only for display, so errors are ignored. */
@@ -163,7 +159,8 @@ async function hold(move: VolumeMove, { volumes, tasks }: Step<'hold'>, context:
   const stopTime = microTimestamp(clock.now());
   await client.transact([
     ...volumes.map(({ claim }) => holdWrite(claim, holderName(move.metadata.name))),
-    statusWrite(move, {
+    statusWrite(VolumeMove, move, {
+      ...move.status,
       phase: 'Stopping',
       message: 'stopping the tasks',
       stopTime,

@@ -5,6 +5,7 @@
  *
  *   source resolved ──▶ node chosen ──▶ unpopulated volume ──▶ data task ──▶ mark removed ──▶ Bound
  */
+
 import { isDeepStrictEqual } from 'node:util';
 import {
   Node,
@@ -21,6 +22,7 @@ import {
   waitsForConsumerReason,
 } from '../../../api/kinds/storage/data-source.ts';
 import {
+  claimKeysOfVolume,
   isBuiltInProvisioner,
   provisionedByAnnotation,
   selectedNodeAnnotation,
@@ -52,11 +54,6 @@ function waitsForData(claim: PersistentVolumeClaim): boolean {
   return dataSourceOf(claim) !== undefined && !isConditionTrue(claim.status.conditions, populatedCondition);
 }
 
-function claimKeyOf(volume: PersistentVolume | undefined): string[] {
-  const { namespace, name } = volume?.spec.claimRef ?? {};
-  return namespace === undefined ? [] : [`${namespace}/${name}`];
-}
-
 /** A change of any possible source may unblock the waiting claims of its namespace. */
 function waitingBeside({ metadata: { namespace = '' } }: KubeObject, { cache }: Caches): string[] {
   return cache(PersistentVolumeClaim).by(waitingIndex, namespace).map(keyOf);
@@ -68,9 +65,11 @@ export function populateController(): ControllerDefinition {
     .index(PersistentVolumeClaim, waitingIndex, (claim) =>
       waitsForData(claim) ? [claim.metadata.namespace ?? ''] : [],
     )
-    .index(PersistentVolume, claimIndex, claimKeyOf)
-    .watches(PersistentVolume, claimKeyOf)
-    .watches(Task, (task, { cache }) => claimKeyOf(cache(PersistentVolume).get(filledVolumeOf(task) ?? '')))
+    .index(PersistentVolume, claimIndex, claimKeysOfVolume)
+    .watches(PersistentVolume, claimKeysOfVolume)
+    .watches(Task, (task, { cache }) =>
+      claimKeysOfVolume(cache(PersistentVolume).get(filledVolumeOf(task) ?? '')),
+    )
     .watches(StorageClass, (_class, { cache }) =>
       cache(PersistentVolumeClaim).list().filter(waitsForData).map(keyOf),
     )

@@ -3,9 +3,10 @@
  * local volume to the requested size, raises the request of a claim that grows automatically, and warns before the
  * volume is full. Every step follows from the stored objects, so the controller can be killed between any two.
  */
+
 import { isDeepStrictEqual } from 'node:util';
 import { PersistentVolume, PersistentVolumeClaim, StorageClass } from '../../../api/kinds/resources.ts';
-import { isProvisioned } from '../../../api/kinds/storage/volume-names.ts';
+import { claimKeysOfVolume, isProvisioned } from '../../../api/kinds/storage/volume-names.ts';
 import { almostFullCondition } from '../../../api/kinds/storage/volume-size.ts';
 import { conditionOf } from '../../../api/meta/conditions.ts';
 import { formatBytes } from '../../../api/meta/quantity.ts';
@@ -19,9 +20,7 @@ import { annotationChanges, autoGrowSizes, withFullness } from './usage.ts';
 const retryMs = 30_000;
 
 export const claimSizeController = controller(PersistentVolumeClaim)
-  .watches(PersistentVolume, ({ spec: { claimRef } }) =>
-    claimRef ? [`${claimRef.namespace}/${claimRef.name}`] : [],
-  )
+  .watches(PersistentVolume, claimKeysOfVolume)
   .reads(StorageClass)
   .options({ name: 'claim-size' })
   .reconcile(async (claim, context) => {

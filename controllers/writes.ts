@@ -1,7 +1,7 @@
-/** Builds the writes that the backup controllers combine in transactions. Pure functions. */
-import { type Resource, Task } from '../../api/kinds/resources.ts';
-import type { KubeObject } from '../../api/meta/object-meta.ts';
-import type { Write } from '../../client/client.ts';
+/** Builds the writes that controllers combine in transactions. Pure functions. */
+import { type Resource, Task } from '../api/kinds/resources.ts';
+import type { KubeObject } from '../api/meta/object-meta.ts';
+import type { Write } from '../client/client.ts';
 
 /** The write fails with Conflict if the object has changed. */
 export function statusWrite<T extends KubeObject & { status: object }>(
