@@ -4,14 +4,10 @@
  * Invariant: no script deletes file data. A store that Ceph no longer lists is renamed instead.
  */
 
-/**
- * Without os-release, a manager logs errors continually. The allocator's cache has the size that Ceph's own services
- * set. A new local volume is writable by everyone.
- */
+/** Without os-release, a manager logs errors continually. A new local volume is writable by everyone. */
 const prologue = (program: string): string => `PATH=$PATH:/usr/sbin
 command -v ${program} >/dev/null || { echo "this node has no ${program}: run 'gantry storage install' on it" >&2; exit 1; }
 ln -s /usr/lib/os-release /etc/os-release 2>/dev/null || true
-export TCMALLOC_MAX_TOTAL_THREAD_CACHE_BYTES=134217728
 umask 077
 chmod 700 /store
 mkdir -p "/store/$FSID"
