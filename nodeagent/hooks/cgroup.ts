@@ -3,8 +3,9 @@
  * cgroup, and the parent of its containers' cgroups.
  */
 
+import { dataTaskLabel, isDataTask } from '../../api/kinds/storage/volume-names.ts';
 import type { NodeFacts } from '../node/node-facts.ts';
-import { wholeTaskLimits } from '../task/limits.ts';
+import { cpuShares, wholeTaskLimits } from '../task/limits.ts';
 import type { TaskRecord } from '../task/task-record.ts';
 import type { StartHook } from './hook.ts';
 
@@ -13,7 +14,11 @@ export const cgroupHook: StartHook = async ({ node, record, spec }) => {
   spec.cgroupPath = path;
   if (!node.cgroups) return undefined;
   await node.cgroups.createBelow(path);
-  await node.cgroups.limit(path, wholeTaskLimits(record.task.spec, node.memoryBytes));
+  const limits = wholeTaskLimits(record.task.spec, node.memoryBytes);
+  // The tasks of a move request no CPU, so that they fit on a full node. With the lowest weight, they would
+  // starve there while the workload is down.
+  const isMove = isDataTask(record.task) && record.task.metadata.labels?.[dataTaskLabel] === 'move';
+  await node.cgroups.limit(path, isMove ? { ...limits, cpuShares: cpuShares(1000) } : limits);
   return undefined;
 };
 
