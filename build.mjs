@@ -33,7 +33,7 @@ const entries = {
   'controllers/ingress/proxy/main': 'controllers/ingress/proxy/main.ts',
   'controllers/ingress/proxy/password-worker': 'controllers/ingress/proxy/auth/password-worker.ts',
   'controllers/shared-storage/main': 'controllers/shared-storage/operator/main.ts',
-  'controllers/volumes/block-copy': 'controllers/volumes/move/blocks/main.ts',
+  'controllers/volumes/block-copy/main': 'controllers/volumes/move/blocks/main.ts',
   'scheduler/main': 'scheduler/main.ts',
   'nodeagent/main': 'nodeagent/main.ts',
   'nodeagent/fetch/main': 'nodeagent/fetch/main.ts',

@@ -26,7 +26,8 @@ export const internalPrograms = {
   'cluster/machines/main': 'Supervises the components of a server or node.',
   'cluster/pool/main': 'Adds and removes the nodes of a node pool in a local cluster.',
   'cluster/releases/main': 'Switches a machine to another build during an upgrade.',
-  'controllers/volumes/block-copy': 'Copies the changed blocks of large files at the end of a volume move.',
+  'controllers/volumes/block-copy/main':
+    'Copies the changed blocks of large files at the end of a volume move.',
 };
 
 export function programs(): Program[] {

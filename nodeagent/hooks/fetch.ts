@@ -53,7 +53,7 @@ export const blockCopyHook: StartHook = async (start) => {
   const prefix = 'GANTRY_BLOCK_COPY=';
   const index = spec.env?.findIndex((entry) => entry.startsWith(prefix)) ?? -1;
   if (index < 0 || container.image !== undefined || !node.programs) return undefined;
-  const command = await mountProgram(start, node.programs, 'controllers/volumes/block-copy.js');
+  const command = await mountProgram(start, node.programs, 'controllers/volumes/block-copy/main.js');
   spec.env = spec.env?.with(index, prefix + command.map(shellQuoted).join(' '));
   return undefined;
 };

@@ -1,11 +1,11 @@
 /**
  * Moves a volume between real nodes while a task writes to it. With GANTRY_MOVE_FAILURES=1, components are also
- * killed and the network is cut during moves.
+ * killed, the network is cut, and the target loses power or is full.
  */
-import { existsSync, readdirSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { execa } from 'execa';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import type { PersistentVolume, Task, VolumeMove } from '../../api/kinds/resources.ts';
 import { isMoveFinished } from '../../api/kinds/storage/move-rules.ts';
 import { signal } from '../../cluster/host/process-identity.ts';
@@ -19,7 +19,7 @@ const cluster = new LocalCluster('moves');
 /** Appends numbers to a file, and records its starts and stops. Only the last pass can copy a stop. */
 const writer = `
 cd /data; echo start >> stops
-trap 'echo stop >> stops; exit 0' TERM
+trap 'while [ -e /tmp/linger ]; do sleep 0.1; done; echo stop >> stops; exit 0' TERM
 while :; do n=$(($(tail -n 1 numbers 2> /dev/null) + 1)); echo $n >> numbers; sleep 0.1; done`;
 
 const storageClass = (parameters: object) => ({
@@ -43,6 +43,7 @@ const container = {
   command: ['sh', '-c', writer.replaceAll('$', '$$$$')],
   volumeMounts: [{ name: 'data', mountPath: '/data' }],
 };
+const labels = { app: 'db' };
 const job = {
   apiVersion: 'gantry.dev/v1',
   kind: 'Job',
@@ -50,7 +51,7 @@ const job = {
   spec: {
     type: 'Service',
     identity: { volumeClaimTemplates: [claim] },
-    template: { spec: { containers: [container] } },
+    template: { metadata: { labels }, spec: { containers: [container], terminationGracePeriodSeconds: 300 } },
   },
 };
 
@@ -112,51 +113,96 @@ it('a drain moves the volume with its task', async () => {
   await cluster.succeed('uncordon', node);
 });
 
-describe('failures', needs(onRequest('GANTRY_MOVE_FAILURES')), () => {
+describe('failures', { timeout: 300_000, ...needs(onRequest('GANTRY_MOVE_FAILURES')) }, () => {
+  const phases = ['Copying', 'Stopping'] as const;
+  const budget = {
+    apiVersion: 'policy/v1',
+    kind: 'PodDisruptionBudget',
+    metadata: { name: 'db' },
+    spec: { maxUnavailable: 0, selector: { matchLabels: labels } },
+  };
   const current = () => cluster.json<VolumeMove>('get', 'volumemove', 'move');
-  async function moveUntil(phase: string): Promise<{ source: string; target: string }> {
+
+  async function startMove(): Promise<{ source: string; target: string }> {
     const source = await nodeOfTask();
     await cluster.succeed('delete', 'volumemove', 'move', '--ignore-not-found');
     const spec = { claimName: 'data-db-0' };
     await apply({ apiVersion: 'gantry.dev/v1', kind: 'VolumeMove', metadata: { name: 'move' }, spec });
-    const condition =
-      phase === 'Copying' ? 'jsonpath={.status.phase}=Copying' : 'jsonpath={.status.stoppedTasks}=1';
-    await cluster.succeed('wait', 'volumemove/move', `--for=${condition}`, '--timeout=100s');
     return { source, target: otherNode(source) };
   }
+
+  /** Starts a move that stays in the phase until `resume` is called. */
+  async function pausedIn(phase: (typeof phases)[number]) {
+    const isCopying = phase === 'Copying';
+    await (isCopying ? apply(budget) : inTask('touch /tmp/linger'));
+    const nodes = await startMove();
+    await eventually(`the move waits in ${phase}`, async () =>
+      (await current()).status.message?.includes(isCopying ? 'cannot be evicted' : 'to terminate'),
+    );
+    // The task may end before exec has reported the result.
+    const resume = () =>
+      cluster.gantry(isCopying ? ['delete', 'pdb', 'db'] : ['exec', 'db-0', '--', 'rm', '/tmp/linger']);
+    return { ...nodes, resume };
+  }
+
   async function ended(): Promise<VolumeMove['status']> {
-    await eventually('the move ends', async () => isMoveFinished(await current()), 120_000);
+    await eventually('the move ends', async () => isMoveFinished(await current()), 150_000);
     return (await current()).status;
   }
 
-  it.each(['Copying', 'Stopping'])(
-    'a move survives the kill of all agents and controllers in %s',
-    async (phase) => {
-      const { target } = await moveUntil(phase);
-      for (const [name, part] of Object.entries(cluster.parts.parts))
-        if (/^(node-|controllers)/.test(name)) signal(part, 'SIGKILL');
-      expect(await ended()).toMatchObject({ phase: 'Succeeded' });
-      await expectOnlyCopyOn(target);
-    },
-  );
+  it.each(phases)('a move survives the kill of all agents and controllers in %s', async (phase) => {
+    const { target, resume } = await pausedIn(phase);
+    for (const [name, part] of Object.entries(cluster.parts.parts))
+      if (/^(node-|controllers)/.test(name)) signal(part, 'SIGKILL');
+    await eventually('the agent is back', () => inTask('echo running'));
+    await resume();
+    expect(await ended()).toMatchObject({ phase: 'Succeeded' });
+    await expectOnlyCopyOn(target);
+  });
 
-  it('a move fails if the network to the target is cut', async () => {
-    const { source, target } = await moveUntil('Copying');
+  it.each(['first', 'last'])('a move fails if the disk of the target fills in the %s pass', async (pass) => {
+    const target = otherNode(await nodeOfTask());
+    const directory = join(cluster.directory, 'nodes', target, 'persistent');
+    const { pid } = cluster.parts.parts[`node-${target}`]!;
+    const onTarget = (...words: string[]) => execa('nsenter', ['-t', String(pid), '-m', ...words]);
+    mkdirSync(directory, { recursive: true });
+    await onTarget('mount', '-t', 'tmpfs', '-o', 'size=4M', 'small', directory);
+    onTestFinished(async () => void (await onTarget('umount', '--lazy', directory)));
+    await inTask('head -c 2M /dev/urandom > large');
+    const paused = pass === 'last' ? await pausedIn('Copying') : undefined;
+    const checksum = await inTask('head -c 8M /dev/urandom >> large; cksum large');
+    await paused?.resume();
+    const { source } = paused ?? (await startMove());
+    expect(await ended()).toMatchObject({
+      phase: 'Failed',
+      message: expect.stringContaining('the disk of the target node is full'),
+    });
+    await expectOnlyCopyOn(source);
+    expect(await inTask('cksum large; rm large')).toBe(checksum);
+  });
+
+  it.each(phases)('a move fails if the network to the target is cut in %s', async (phase) => {
+    const { source, target, resume } = await pausedIn(phase);
     const namespace = `gantry-${cluster.machineName}-${target}`;
     const nft = (rules: string) => execa('ip', ['netns', 'exec', namespace, 'nft', rules]);
     await nft(
       'table inet cut { chain incoming { type filter hook prerouting priority -500; iif != lo drop; }; }',
     );
+    if (phase === 'Stopping') await resume();
     const status = await ended();
     await nft('delete table inet cut');
+    if (phase === 'Copying') await resume();
     expect(status).toMatchObject({ phase: 'Failed' });
+    await cluster.succeed('wait', `node/${target}`, '--for=condition=Ready', '--timeout=100s');
     await expectOnlyCopyOn(source);
   });
 
-  it('a move fails if the target loses power', async () => {
-    const { source, target } = await moveUntil('Copying');
+  it.each(phases)('a move fails if the target loses power in %s', async (phase) => {
+    const { source, target, resume } = await pausedIn(phase);
     await powerOffNode(cluster, target);
+    await resume();
     expect(await ended()).toMatchObject({ phase: 'Failed' });
+    await eventually('the task runs again while the target is down', () => inTask('echo running'));
     await cluster.up('--nodes', '2');
     await expectOnlyCopyOn(source);
   });

@@ -36,8 +36,9 @@ case $request in
     find * -type f -links +1 -print0 | sort -z | comm -z -12 - "$WORK/changed" | xargs -0r rm --
     find * -type f -print0 | sort -z | comm -z -12 - "$WORK/changed" | xargs -0r touch -m -d @271828 -- ;;
   digest) eval "$GANTRY_BLOCK_COPY" 'digest "$WORK/digests"' ;;
-  patch) eval "$GANTRY_BLOCK_COPY patch" ;;
+  patch) eval "$GANTRY_BLOCK_COPY" 'patch "$WORK/digests"' ;;
   sync) sync -f -- * ;;
+  full) df --output=pcent,ipcent -- * | grep -qE '(99|100)%' ;;
   ping) ;;
   *) exit 1 ;;
 esac
@@ -65,7 +66,7 @@ shift
 pipe=$WORK/pipe-$$
 mkfifo "$pipe"
 exec 3<&0
-{ rm "$pipe"; echo "$*"; exec cat; } <&3 > "$pipe" &
+{ rm "$pipe"; echo "$*"; exec cat; } <&3 > "$pipe" 2> /dev/null &
 exec socat -b 262144 - "$ADDRESS" < "$pipe" 3<&-
 END
 fail() { echo "$1" >&2; exit 1; }
@@ -73,8 +74,16 @@ call() { { echo "$1"; cat; } | socat -b 262144 -t 86400 - "$ADDRESS"; }
 request() { [ "$(call "$1")" = done ]; }
 flush() { request sync < /dev/null || fail "the target node could not write the copy to its disk"; }
 copy() {
+  status=0
   rsync -aAXH --sparse --delete-before --numeric-ids --inplace --no-whole-file --no-human-readable \
-    --filter='-x security.selinux' --filter='-x system.*' -e "sh $WORK/connect" "$@" -- * peer:.
+    --filter='-x security.selinux' --filter='-x system.*' -e "sh $WORK/connect" "$@" -- * peer:. 2> "$WORK/error" ||
+    status=$?
+  # When the receiver's rsync cannot write, it often closes the connection before its message arrives.
+  if [ $status -ne 0 ] && [ $status -ne 24 ] && request full < /dev/null 2> /dev/null; then
+    echo "the new volume or the disk of the target node is full" >&2
+  fi
+  cat "$WORK/error" >&2
+  return $status
 }
 list() { find * -type f "$@" -printf '%i %C@ %p\0' | sort -z; }
 tracks_changes() { ! stat -f -c %T -- * | grep -qvxE 'ext2/ext3|xfs|btrfs|overlayfs'; }
@@ -82,21 +91,31 @@ tracks_changes() { ! stat -f -c %T -- * | grep -qvxE 'ext2/ext3|xfs|btrfs|overla
 large() {
   find * -type f -links 1 -size +1024k -printf '%S %p\0' | sed -znE 's/^([1-9]|0\.[1-9])[.0-9]* //p' | sort -z
 }
-changed() {
+# Updates the large files that have changed, and marks the other changed files for rsync.
+update_changed() {
   list > "$WORK/now"
-  comm -z -13 "$WORK/copied" "$WORK/now" | cut -z -d ' ' -f 3- | sort -z
+  comm -z -13 "$WORK/copied" "$WORK/now" | cut -z -d ' ' -f 3- | sort -z > "$WORK/changed"
+  large | comm -z -12 - "$WORK/changed" > "$WORK/large"
+  : > "$WORK/patched"
+  if [ -s "$WORK/large" ]; then
+    # The last record of the response is "done", or a path that was cut off.
+    { call digest < "$WORK/large" | eval "$GANTRY_BLOCK_COPY diff" | call patch; } 2> /dev/null |
+      sed -z '$d' > "$WORK/patched"
+  fi
+  comm -z -23 "$WORK/changed" "$WORK/patched" > "$WORK/rest"
+  request invalidate < "$WORK/rest" || fail "lost the connection to the target node"
 }
-invalidate() { request invalidate || fail "lost the connection to the target node"; }
 errors=0
 pass() {
   started=$(date +%s)
   sync -f -- *
   : > "$WORK/next"
   if tracks_changes; then list ! -newerct "@$((started - 2))" > "$WORK/next"; fi
-  changed > "$WORK/changed"
-  invalidate < "$WORK/changed"
+  update_changed
+  # rsync would read a patched file again if a task has written to it since.
+  sed -z 's/[][*?\\]/\\&/g; s,^,/,' "$WORK/patched" > "$WORK/excluded"
   code=0
-  copy "$@" || code=$?
+  copy --from0 --exclude-from="$WORK/excluded" "$@" || code=$?
   # Files that vanish (24) or shrink (23) are normal while the volume is in use.
   case $code in
     0 | 24) errors=0; mv "$WORK/next" "$WORK/copied" ;;
@@ -139,16 +158,7 @@ while :; do
   break
 done
 
-changed > "$WORK/changed"
-large | comm -z -12 - "$WORK/changed" > "$WORK/large"
-: > "$WORK/patched"
-if [ -s "$WORK/large" ]; then
-  # The last record of the response is "done", or a path that was cut off.
-  { call digest < "$WORK/large" | eval "$GANTRY_BLOCK_COPY diff" | call patch; } 2> /dev/null |
-    sed -z '$d' > "$WORK/patched"
-fi
-comm -z -23 "$WORK/changed" "$WORK/patched" > "$WORK/rest"
-invalidate < "$WORK/rest"
+update_changed
 # rsync verifies the checksum of each file that it updates.
 copy
 flush

@@ -1,5 +1,5 @@
 /**
- * Updates large files by comparing blocks at fixed offsets, in the last pass of a move (docs/design/0068). The
+ * Updates large files by comparing blocks at fixed offsets, in the passes of a move (docs/design/0068). The
  * three steps form a pipeline: `digest` on the target, `diff` on the source, and `patch` on the target. The
  * target computes its digests before the tasks stop, so only the source reads the files during the downtime.
  *
@@ -18,8 +18,8 @@ import {
   lstatSync,
   mkdirSync,
   openSync,
-  readdirSync,
   readFileSync,
+  readlinkSync,
   realpathSync,
   renameSync,
   rmSync,
@@ -36,17 +36,14 @@ const zeros = Buffer.alloc(blockBytes);
 
 /**
  * Reads NUL-terminated paths, and writes the digests of those files that can be patched. The directory `cache`
- * keeps the digests until a file's ctime changes.
+ * keeps the digests of each version of a file, which its inode and ctime identify.
  */
 export function digest(cache: string): void {
   mkdirSync(cache, { recursive: true });
-  const unused = new Set(readdirSync(cache));
   // Latin-1 preserves the bytes of names that are not valid UTF-8.
   const paths = readFileSync(input, 'latin1').split('\0').slice(0, -1);
   for (const path of paths.map((name) => Buffer.from(name, 'latin1')).filter(isPlainFile)) {
-    const { dev, ino, ctimeNs } = lstatSync(path, { bigint: true });
-    const name = `${dev}-${ino}-${ctimeNs}`;
-    unused.delete(name);
+    const name = cacheName(path);
     if (!existsSync(join(cache, name))) saveDigests(path, join(cache, name));
     writeFrame(output, path);
     withFile(join(cache, name), 'r', (fd) => {
@@ -54,39 +51,63 @@ export function digest(cache: string): void {
     });
   }
   writeFrame(output);
-  for (const name of unused) rmSync(join(cache, name));
 }
 
 /** Reads digests, and writes the blocks that differ, followed by each file's size and modification time. */
 export function diff(): void {
-  for (const path of framesFrom(input))
-    withFile(path, constants.O_RDONLY | constants.O_NOFOLLOW, (fd) => {
+  for (const path of framesFrom(input)) {
+    const digests = framesFrom(input);
+    const fd = openIfRegular(path);
+    if (fd !== undefined) {
       writeFrame(output, path);
-      const frames = framesFrom(input);
-      let offset = 0;
-      for (const data of chunksOf(fd)) {
-        const known = frames.next().value;
-        for (const [index, block] of blocksOf(data).entries()) {
-          // Zeros beyond the end of the target's file become a hole.
-          const isSame = known
-            ? digestOf(block).equals(known.subarray(index * digestBytes, (index + 1) * digestBytes))
-            : block.equals(zeros);
-          if (!isSame) writeFrame(output, encoded(offset), block);
-          offset += block.length;
-        }
-      }
-      while (!frames.next().done);
-      writeFrame(output);
-      const microseconds = Number(fstatSync(fd, { bigint: true }).mtimeNs / 1000n);
-      writeFully(output, Buffer.concat([encoded(offset), encoded(microseconds / 1e6)]));
-    });
+      writeChanges(fd, digests);
+      closeSync(fd);
+    }
+    while (!digests.next().done);
+  }
   writeFrame(output);
 }
 
+function writeChanges(fd: number, digests: Iterator<Buffer, undefined>): void {
+  let offset = 0;
+  for (const data of chunksOf(fd)) {
+    const known = digests.next().value;
+    for (const [index, block] of blocksOf(data).entries()) {
+      // Zeros beyond the end of the target's file become a hole.
+      const isSame = known
+        ? digestOf(block).equals(known.subarray(index * digestBytes, (index + 1) * digestBytes))
+        : block.equals(zeros);
+      if (!isSame) writeFrame(output, encoded(offset), block);
+      offset += block.length;
+    }
+  }
+  writeFrame(output);
+  const microseconds = Number(fstatSync(fd, { bigint: true }).mtimeNs / 1000n);
+  writeFully(output, Buffer.concat([encoded(offset), encoded(microseconds / 1e6)]));
+}
+
+/** A running task can delete the file at any time, or replace a part of its path with a link or a pipe. */
+function openIfRegular(path: Buffer): number | undefined {
+  let fd: number;
+  try {
+    fd = openSync(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
+  } catch {
+    return undefined;
+  }
+  if (fstatSync(fd).isFile() && readlinkSync(`/proc/self/fd/${fd}`, 'buffer').equals(absolute(path)))
+    return fd;
+  closeSync(fd);
+  return undefined;
+}
+
+const absolute = (path: Buffer): Buffer => Buffer.concat([Buffer.from(`${process.cwd()}/`), path]);
+
 /** Reads the output of `diff`, updates the files, and writes their NUL-terminated paths. */
-export function patch(): void {
+export function patch(cache: string): void {
   for (const path of framesFrom(input)) {
     if (!isPlainFile(path)) throw new Error(`${path} is not a regular file of the volume`);
+    // With coarse timestamps, the writes may not change the ctime.
+    rmSync(join(cache, cacheName(path)), { force: true });
     withFile(path, 'r+', (fd) => {
       for (const frame of framesFrom(input)) writeFully(fd, frame.subarray(8), frame.readDoubleBE());
       const end = readExactly(input, 16);
@@ -104,11 +125,15 @@ export function patch(): void {
 function isPlainFile(path: Buffer): boolean {
   try {
     const stats = lstatSync(path);
-    const expected = Buffer.concat([Buffer.from(`${process.cwd()}/`), path]);
-    return stats.isFile() && stats.nlink === 1 && realpathSync.native(path, 'buffer').equals(expected);
+    return stats.isFile() && stats.nlink === 1 && realpathSync.native(path, 'buffer').equals(absolute(path));
   } catch {
     return false;
   }
+}
+
+function cacheName(path: Buffer): string {
+  const { dev, ino, ctimeNs } = lstatSync(path, { bigint: true });
+  return `${dev}-${ino}-${ctimeNs}`;
 }
 
 function saveDigests(path: Buffer, destination: string): void {
@@ -121,7 +146,7 @@ function saveDigests(path: Buffer, destination: string): void {
   renameSync(`${destination}.part`, destination);
 }
 
-function withFile(path: string | Buffer, flags: string | number, use: (fd: number) => void): void {
+function withFile(path: string | Buffer, flags: string, use: (fd: number) => void): void {
   const fd = openSync(path, flags);
   try {
     use(fd);
@@ -132,7 +157,12 @@ function withFile(path: string | Buffer, flags: string | number, use: (fd: numbe
 
 /** Each chunk is valid until the next one is read. */
 function* chunksOf(fd: number): Generator<Buffer> {
-  for (let data = readFully(fd, chunk); data.length > 0; data = readFully(fd, chunk)) yield data;
+  for (;;) {
+    const data = readFully(fd, chunk);
+    if (data.length > 0) yield data;
+    // If the file grew now, further chunks would not be aligned.
+    if (data.length < chunk.length) return;
+  }
 }
 
 function blocksOf(data: Buffer): Buffer[] {

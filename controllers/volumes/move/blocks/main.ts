@@ -9,6 +9,6 @@ runProcess(async () => {
   const [command, cache] = process.argv.slice(2);
   if (command === 'digest' && cache !== undefined) digest(cache);
   else if (command === 'diff') diff();
-  else if (command === 'patch') patch();
-  else throw new Error(`unknown command "${command}"; use digest DIRECTORY, diff or patch`);
+  else if (command === 'patch' && cache !== undefined) patch(cache);
+  else throw new Error(`unknown command "${command}"; use digest DIRECTORY, diff or patch DIRECTORY`);
 });

@@ -107,6 +107,18 @@ it('the copy equals the source, including changes that keep size and time', asyn
   expect(readFileSync(at('outside/file')).equals(outside)).toBe(true);
 });
 
+it('a large file that changes during every pass is copied', async () => {
+  await inVolume('source', `head -c 3M /dev/urandom > 'a[1]*'; echo small > a1`);
+  const writer = inVolume(
+    'source',
+    `until [ -e ../../stop ]; do head -c 9000 /dev/urandom >> 'a[1]*'; chmod 640 a*; sleep 0.02; done`,
+  );
+  const { finish } = await copyUntilReady().finally(() => writeFileSync(at('stop'), ''));
+  await writer;
+  expect(await finish()).toMatchObject({ exitCode: 0, stderr: '' });
+  expect(inSeconds(await listing('target'))).toBe(inSeconds(await listing('source')));
+});
+
 it('rsync copies the large files if the block copy stops midway', async () => {
   const fill = 'for name in a b; do head -c 2M /dev/urandom > $name; done; touch -d @1000 a b';
   await inVolume('source', fill);
