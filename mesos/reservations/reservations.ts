@@ -10,6 +10,7 @@ import { ApiError, hasReason, undefinedIfNotFound } from '../../api/meta/api-err
 import { addAmounts, type ResourceAmounts } from '../../api/meta/quantity.ts';
 import type { Client } from '../../client/client.ts';
 import { type Clock, sleep } from '../../lib/clock.ts';
+import { KeyedQueue } from '../../lib/keyed-queue.ts';
 import type { ClusterCache } from '../master/cluster-cache.ts';
 import { claimDraft } from '../tasks/claims.ts';
 import { ownerOf, reservedAs, reservedResources, withoutReservations } from './reserved-resources.ts';
@@ -39,11 +40,8 @@ const maxTries = 10;
 
 export class Reservations {
   readonly #options: ReservationsOptions;
-  /**
-   * For each agent, a promise for the most recently requested change to its reserved resources. Each change
-   * waits for the previous one, so an agent's changes run one at a time.
-   */
-  readonly #changes = new Map<string, Promise<void>>();
+  /** Runs one change at a time for each agent. */
+  readonly #changes = new KeyedQueue();
 
   constructor(options: ReservationsOptions) {
     this.#options = options;
@@ -53,15 +51,8 @@ export class Reservations {
    * Reserves or releases resources on a Mesos agent. Positive amounts in `change` are reserved, and negative
    * amounts are released. Throws ApiError Conflict if the agent lacks the capacity.
    */
-  async change(agent: string, change: ResourceAmounts): Promise<void> {
-    const before = this.#changes.get(agent) ?? Promise.resolve();
-    const own = before.catch(() => {}).then(() => this.#change(agent, change));
-    this.#changes.set(agent, own);
-    try {
-      await own;
-    } finally {
-      if (this.#changes.get(agent) === own) this.#changes.delete(agent);
-    }
+  change(agent: string, change: ResourceAmounts): Promise<void> {
+    return this.#changes.run(agent, () => this.#change(agent, change));
   }
 
   async #change(agent: string, change: ResourceAmounts): Promise<void> {

@@ -23,6 +23,7 @@ import type { HostPathType } from '../../api/kinds/tasks/task-volumes.ts';
 import type { Client } from '../../client/client.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
+import { KeyedQueue } from '../../lib/keyed-queue.ts';
 import { allDone } from '../task/all-done.ts';
 import { withApiTimeout } from './api-timeout.ts';
 import { forgetVolume, persistentDirectoryIn, recordVolume, volumeNamesIn } from './stored-volumes.ts';
@@ -42,8 +43,8 @@ export class ClaimDirectories {
   /** The parent directory of all local PersistentVolumes on this node. */
   readonly directory: string;
   readonly #options: ClaimDirectoriesOptions;
-  /** The last operation on each volume's path. The next one waits for it. */
-  readonly #operations = new Map<string, Promise<unknown>>();
+  /** Runs one operation at a time on each volume's path. */
+  readonly #operations = new KeyedQueue();
   /** Why a new volume did not get the hard limit that it should have, by name. */
   readonly #fallbackReasons = new Map<string, string>();
 
@@ -63,11 +64,11 @@ export class ClaimDirectories {
    */
   async open(path: string): Promise<string | undefined> {
     if (!this.#isOwn(path)) return undefined;
-    const existing = await this.#inTurn(path, () => findData(path));
+    const existing = await this.#operations.run(path, () => findData(path));
     if (existing !== undefined) return existing;
     const { node, clock } = this.#options;
     const volume = await this.#volumeAt(path);
-    const directory = await this.#inTurn(path, async () => {
+    const directory = await this.#operations.run(path, async () => {
       // Another task may have created the directory in the meantime.
       const found = await findData(path);
       if (found === undefined && volume && hasData(volume)) throw new Error(lossOf(volume, node));
@@ -115,13 +116,13 @@ export class ClaimDirectories {
   /** Grows the file system of a volume with a hard limit to the volume's capacity. */
   grow(volume: PersistentVolume): Promise<void> {
     const { path = '' } = volume.spec.local ?? {};
-    return this.#inTurn(path, () => growImage(path, bytesOf(volume)));
+    return this.#operations.run(path, () => growImage(path, bytesOf(volume)));
   }
 
   /** Mounts every image on the node, so that retained data without a PersistentVolume is reachable too. */
   async mountImages(): Promise<void> {
     const paths = (await volumeNamesIn(this.directory)).map((name) => join(this.directory, name));
-    await allDone(paths.map(async (path) => void (await this.#inTurn(path, () => findData(path)))));
+    await allDone(paths.map(async (path) => void (await this.#operations.run(path, () => findData(path)))));
   }
 
   /**
@@ -161,7 +162,7 @@ export class ClaimDirectories {
     const { path = '' } = spec.local ?? {};
     if (!this.#isOwn(path)) return;
     const { rootDirectory, client } = this.#options;
-    const [found] = await Promise.allSettled([this.#inTurn(path, () => findData(path))]);
+    const [found] = await Promise.allSettled([this.#operations.run(path, () => findData(path))]);
     const exists = found.status === 'fulfilled' && found.value !== undefined;
     const isMissing = hasData(volume) && !exists;
     const annotations = {
@@ -183,21 +184,11 @@ export class ClaimDirectories {
   /** Permanently deletes a volume's data. */
   async remove(name: string): Promise<void> {
     const path = join(this.directory, name);
-    await this.#inTurn(path, async () => {
+    await this.#operations.run(path, async () => {
       await removeImage(path);
       await removeTaskDirectory(path);
     });
     await forgetVolume(this.#options.rootDirectory, name);
-  }
-
-  #inTurn<T>(path: string, operation: () => Promise<T>): Promise<T> {
-    const result = (this.#operations.get(path) ?? Promise.resolve()).then(operation, operation);
-    const forget = (): void => {
-      if (this.#operations.get(path) === result) this.#operations.delete(path);
-    };
-    this.#operations.set(path, result);
-    result.then(forget, forget);
-    return result;
   }
 
   #isOwn(path: string): boolean {

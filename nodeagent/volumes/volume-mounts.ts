@@ -18,6 +18,7 @@ import type { Client } from '../../client/client.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { InFlightLimit } from '../../lib/in-flight-limit.ts';
+import { KeyedQueue } from '../../lib/keyed-queue.ts';
 import { LinkedAbort } from '../../lib/linked-abort.ts';
 import { tryCommand } from '../command.ts';
 import { withApiTimeout } from './api-timeout.ts';
@@ -58,8 +59,8 @@ export class VolumeMounts {
   readonly #uses: Set<VolumeUse>;
   /** The uses whose files have been given to the task's fsGroup. */
   readonly #grouped = new WeakSet<VolumeUse>();
-  /** The last queued call for each volume, by the volume's name. */
-  readonly #queues = new Map<string, Promise<unknown>>();
+  /** Runs one call at a time for each mount point. */
+  readonly #queue = new KeyedQueue();
   /** Changing groups accesses volumes in this process, so it may take only half of Node.js's four threads. */
   readonly #groupSlots = new InFlightLimit(2);
   readonly #calls = new Set<LinkedAbort>();
@@ -192,17 +193,15 @@ export class VolumeMounts {
     const abort = new LinkedAbort(signal);
     if (this.#isStopped) abort.abort();
     this.#calls.add(abort);
-    const result = (this.#queues.get(mountPoint) ?? Promise.resolve()).then(() => {
-      abort.signal.throwIfAborted();
-      return call(abort.signal);
+    return this.#queue.run(mountPoint, async () => {
+      try {
+        abort.signal.throwIfAborted();
+        return await call(abort.signal);
+      } finally {
+        abort.release();
+        this.#calls.delete(abort);
+      }
     });
-    const settled: Promise<void> = Promise.allSettled([result]).then(() => {
-      abort.release();
-      this.#calls.delete(abort);
-      if (this.#queues.get(mountPoint) === settled) this.#queues.delete(mountPoint);
-    });
-    this.#queues.set(mountPoint, settled);
-    return result;
   }
 }
 

@@ -4,6 +4,8 @@
  *
  * Invariant: no container is added to a sandbox while the agent is deciding whether to remove that sandbox.
  */
+
+import { KeyedQueue } from '../../../lib/keyed-queue.ts';
 import type { ContainerSpec } from '../runtime.ts';
 import { containerGroup, labels, sandboxConfig, taskOf } from './cri-config.ts';
 import { type ContainerConfig, type ListedContainer, sandboxReady } from './cri-messages.ts';
@@ -11,11 +13,8 @@ import type { Engine } from './engine.ts';
 
 export class TaskSandboxes {
   readonly #engine: Engine;
-  /**
-   * For each task, a promise for the most recently queued operation on its pod sandbox. The next operation
-   * waits for that promise, so that a task's operations run one at a time.
-   */
-  readonly #queues = new Map<string, Promise<void>>();
+  /** Runs one operation at a time on each task's pod sandbox. */
+  readonly #operations = new KeyedQueue();
 
   constructor(engine: Engine) {
     this.#engine = engine;
@@ -23,7 +22,7 @@ export class TaskSandboxes {
 
   /** Creates a container in its task's sandbox, creating the sandbox first if needed. */
   create(spec: ContainerSpec, config: ContainerConfig): Promise<void> {
-    return this.#serialize(taskOf(spec), () => this.#createInside(spec, config));
+    return this.#operations.run(taskOf(spec), () => this.#createInside(spec, config));
   }
 
   /**
@@ -37,7 +36,7 @@ export class TaskSandboxes {
   async removeEmpty(cid: string, containers: readonly ListedContainer[]): Promise<void> {
     for (const { id, labels: its } of await this.#engine.sandboxes()) {
       const isOfIt = its[labels.cid] === cid || containers.some(({ podSandboxId }) => podSandboxId === id);
-      if (isOfIt) await this.#serialize(its[labels.task] ?? '', () => this.#removeIfEmpty(id));
+      if (isOfIt) await this.#operations.run(its[labels.task] ?? '', () => this.#removeIfEmpty(id));
     }
   }
 
@@ -57,16 +56,5 @@ export class TaskSandboxes {
     if (containers.some((container) => container.podSandboxId === podSandboxId)) return;
     await this.#engine.call('StopPodSandbox', { podSandboxId });
     await this.#engine.call('RemovePodSandbox', { podSandboxId });
-  }
-
-  async #serialize(task: string, work: () => Promise<void>): Promise<void> {
-    const before = this.#queues.get(task);
-    const turn = before ? before.catch(() => {}).then(work) : work();
-    this.#queues.set(task, turn);
-    try {
-      await turn;
-    } finally {
-      if (this.#queues.get(task) === turn) this.#queues.delete(task);
-    }
   }
 }

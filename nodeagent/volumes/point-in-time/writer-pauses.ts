@@ -8,6 +8,7 @@ import type { PersistentVolume } from '../../../api/kinds/resources.ts';
 import { pathOfVolume } from '../../../api/kinds/storage/volume-names.ts';
 import { claimSourceOf } from '../../../api/kinds/tasks/task-claims.ts';
 import { type Clock, sleep } from '../../../lib/clock.ts';
+import { InFlightLimit } from '../../../lib/in-flight-limit.ts';
 import type { Freezer } from '../../cgroup/control-groups.ts';
 import { liveCid, type TaskRecord } from '../../task/task-record.ts';
 import { thaw, whileFrozen } from './freezer.ts';
@@ -24,7 +25,7 @@ const startPolls = 100;
 
 export class WriterPauses {
   readonly #options: WriterPausesOptions;
-  #queue: Promise<unknown> = Promise.resolve();
+  readonly #oneAtATime = new InFlightLimit(1);
   readonly #pauses = new Set<{ volume: PersistentVolume }>();
   /** When each task was last frozen, on the monotonic clock. The time is infinite while the task is frozen. */
   readonly #frozenUntilMs = new WeakMap<TaskRecord, number>();
@@ -45,7 +46,7 @@ export class WriterPauses {
   /** Thaws the tasks that an earlier agent process left frozen, because it was killed with all its children. */
   async thawAll(): Promise<void> {
     const { records, freezerOf } = this.#options;
-    await this.#inTurn(() => thaw(records().map(freezerOf)));
+    await this.#oneAtATime.run(() => thaw(records().map(freezerOf)));
   }
 
   /** Runs `work` while nothing writes to the volume. Throws if that could not be ensured until its end. */
@@ -70,7 +71,7 @@ export class WriterPauses {
     const running = writers().filter(({ containers }) => containers.some(liveCid));
     // Work on an idle volume has no time limit, so it must not make the pauses of other volumes wait.
     if (running.length === 0) await work(new AbortController().signal);
-    else await this.#inTurn(() => this.#freeze(running, work));
+    else await this.#oneAtATime.run(() => this.#freeze(running, work));
     // A start that had passed `holdsBack` just before the pause can still have gone ahead.
     if (writers().some((record) => startsOf(record) > (starts.get(record.uid) ?? 0)))
       throw new Error('a task that writes to the volume started during the copy');
@@ -84,12 +85,6 @@ export class WriterPauses {
         for (const record of running) this.#frozenUntilMs.set(record, clock.monotonicMs());
       },
     );
-  }
-
-  #inTurn(work: () => Promise<void>): Promise<void> {
-    const done = this.#queue.then(work);
-    this.#queue = done.catch(() => {});
-    return done;
   }
 }
 
