@@ -40,7 +40,7 @@ export async function createSnapshot(
   });
 }
 
-/** Throws at the snapshot's first error, although the controller keeps trying. */
+/** Throws at the snapshot's first error, although the controller tries again. */
 export async function untilSnapshotReady(
   name: string,
   { client, namespace, ...wait }: CopyScope,
@@ -119,7 +119,7 @@ async function snapshotModel(name: string, { client, namespace }: CopyScope): Pr
 
 /**
  * Returns the claim once it is filled, or unfinished if an external provisioner serves it, which may wait for a
- * task. Throws at the first problem, although the controller keeps trying.
+ * task. Throws at the first problem, although the controller tries again.
  */
 export async function untilCloned(
   name: string,
@@ -166,6 +166,6 @@ async function boundClaim(
 function unfinished(object: string, cause: string): ApiError {
   return new ApiError(
     'Conflict',
-    `${object} is not complete: ${cause}. Gantry keeps trying until you delete it`,
+    `${object} is not complete: ${cause}. Gantry tries again unless you delete it`,
   );
 }

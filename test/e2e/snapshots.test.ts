@@ -3,6 +3,7 @@
  * with the Pod security level `restricted`.
  */
 import {
+  existsSync,
   lstatSync,
   mkdirSync,
   mkdtempSync,
@@ -11,6 +12,7 @@ import {
   readlinkSync,
   rmSync,
   symlinkSync,
+  truncateSync,
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -146,6 +148,24 @@ describe("a tenant's volume", () => {
       await anna('wait', 'pvc/interrupted', '--for=jsonpath={.status.phase}=Bound', '--timeout=90s');
       await expectFaithfulCopy('interrupted');
       await inImage('rm -r /data/many');
+    });
+
+    it('is not paused again by a copy whose pause was too long', async () => {
+      const inDirectory = (script: string) => anna('exec', 'directory', '--', 'sh', '-c', script);
+      const { spec } = await cluster.json<PersistentVolumeClaim>('get', 'pvc', 'directory', '-n', 'team');
+      const huge = join(nodeDirectory(), 'persistent', spec.volumeName!, 'huge');
+      const snapshot = cluster.gantry([...asAnna, 'volume', 'snapshot', 'directory', '--as', 'slow']);
+      // The file appears after the first pass has listed its directory, so only the paused pass reads it.
+      await eventually('the first pass has begun', async () =>
+        (await storedViews(nodeDirectory())).some(({ directory }) =>
+          readdirSync(directory).some((view) => existsSync(join(directory, view, 'data/db'))),
+        ),
+      );
+      writeFileSync(huge, '');
+      truncateSync(huge, 2 ** 40);
+      expect((await snapshot).stderr).toMatch(/failed and will be repeated: .*paused for over 10 s/);
+      await inDirectory('rm /data/huge');
+      await anna('delete', 'volumesnapshot', 'slow');
     });
 
     it('gets the space of a view back when it is nearly full', async () => {

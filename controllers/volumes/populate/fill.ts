@@ -1,6 +1,6 @@
 /**
- * Fills a new PersistentVolume from a source by running a data task, and repeats the task until it succeeds.
- * Claims with a data source and local snapshots both use this.
+ * Fills a new PersistentVolume from a source by running a data task, and repeats the task until it succeeds or
+ * has no attempt left (paused-attempts.ts). Claims with a data source and local snapshots both use this.
  *
  * Invariant: a data task starts only on a volume that is marked as unpopulated, and the mark is removed only
  * after a data task has copied and synced everything.
@@ -21,6 +21,7 @@ import { found } from '../../found.ts';
 import { ignoringChanges, isApiRejection } from '../../ignoring-changes.ts';
 import { dataTask, fillPurpose } from '../data-task.ts';
 import { chooseNode } from './node-choice.ts';
+import { failedCopiesAnnotation, failureAnnotations, whyAbandoned } from './paused-attempts.ts';
 import { isProblem, type SourceData, type SourceProblem, targetPath } from './source.ts';
 
 export interface FillState extends SourceProblem {
@@ -70,26 +71,32 @@ export async function fillVolume(
   source: SourceData | SourceProblem,
   context: ReconcileContext,
 ): Promise<FillState> {
-  const { client, clock } = context;
+  const { clock } = context;
   const task = fillTaskOf(volume, context);
+  const abandoned = whyAbandoned(volume);
+  if (abandoned !== undefined) {
+    if (task) await deleteTask(task, context);
+    return { reason: 'CopyAbandoned', message: abandoned, isWarning: true };
+  }
   if (!task) return isProblem(source) ? { ...source, isWarning: true } : startTask(volume, source, context);
   const { spec, status } = task;
   const { waiting, terminated } = status.containerStatuses?.[0]?.state ?? {};
   if (status.phase === 'Succeeded') {
-    if (await areVolumesIntact(task, context)) {
-      const metadata = { uid: volume.metadata.uid, annotations: { [unpopulatedAnnotation]: null } };
-      await client.patch(
-        PersistentVolume,
-        { name: volume.metadata.name },
-        { type: 'merge', body: { metadata } },
-      );
-    } else await deleteTask(task, context);
+    if (await areVolumesIntact(task, context))
+      await annotate(volume, { [unpopulatedAnnotation]: null, [failedCopiesAnnotation]: null }, context);
+    else await deleteTask(task, context);
   } else if (status.phase === 'Failed') {
     const cause = (terminated?.message || status.message || `exit code ${terminated?.exitCode}`)
       .trim()
       .slice(-600);
     const message = `the copy on node ${spec.nodeName} failed and will be repeated: ${cause}`;
     const failed = { reason: 'CopyFailed', message, isWarning: true };
+    const annotations = failureAnnotations(volume, task, cause);
+    if (annotations) {
+      // The change of the volume triggers the next step.
+      await annotate(volume, annotations, context);
+      return copying(spec.nodeName);
+    }
     const waitMs =
       Date.parse(status.finishTime ?? task.metadata.creationTimestamp ?? '') + retryMs - clock.now();
     if (waitMs > 0) return { ...failed, requeueAfterMs: waitMs };
@@ -103,6 +110,14 @@ export async function fillVolume(
     return { reason: 'CopyWaiting', message, isWarning: true };
   }
   return copying(spec.nodeName);
+}
+
+async function annotate(
+  { metadata: { name, uid } }: PersistentVolume,
+  annotations: Record<string, string | null>,
+  { client }: ReconcileContext,
+): Promise<void> {
+  await client.patch(PersistentVolume, { name }, { type: 'merge', body: { metadata: { uid, annotations } } });
 }
 
 const copying = (node = ''): FillState => ({
@@ -125,7 +140,8 @@ async function startTask(
   }
   // The task empties the volume. A stale cache must not start it on a volume that is already in use.
   const live = await client.get(PersistentVolume, { name: volume.metadata.name });
-  if (!isUnpopulated(live) || live.metadata.uid !== volume.metadata.uid) return copying(node);
+  if (!isUnpopulated(live) || live.metadata.uid !== volume.metadata.uid || whyAbandoned(live))
+    return copying(node);
   const name = taskNameOf(volume);
   if (await found(() => client.get(Task, { namespace: systemNamespace, name }))) return copying(node);
   const work = await source.work({ name, node, volume: volume.metadata.name }, context);

@@ -54,7 +54,9 @@ export async function whileFrozen(
   holder.stdin.end();
   if ((await ended).exitCode !== 0) {
     await thaw(freezers);
-    throw new PauseTooLong(`the tasks that write to the volume would be paused for over ${maxSeconds} s`);
+    throw new PauseTooLong(
+      `the tasks that write to the volume would be paused for over ${maxSeconds} s; stop them during the copy, or give the volume a hard size limit and 15% free space`,
+    );
   }
   if (failure) throw failure.error;
 }

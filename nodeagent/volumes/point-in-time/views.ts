@@ -16,6 +16,7 @@ import type { Eviction, TaskRecord } from '../../task/task-record.ts';
 import { withApiTimeout } from '../api-timeout.ts';
 import { spaceOf, spareBytes } from '../disk-reserve.ts';
 import { removeFiles } from '../task-directory.ts';
+import { PauseTooLong } from './freezer.ts';
 import { makeView } from './make-view.ts';
 import { storedViews } from './view-places.ts';
 import { isNearlyFull } from './view-space.ts';
@@ -132,7 +133,7 @@ export class Views {
     { record: { uid }, name, open, onEvent, ...request }: ViewRequest,
     signal: AbortSignal,
   ): Promise<View> {
-    const { node, rootDirectory, bootId, client, clock } = this.#options;
+    const { node, rootDirectory, bootId, client, clock, evict } = this.#options;
     const volume = await withApiTimeout(clock, client.get(PersistentVolume, { name: request.volume }));
     if (nodeOfVolume(volume) !== node) {
       const message = `other nodes can write to volume ${request.volume}, so this task sees its current files instead of a point-in-time view`;
@@ -140,11 +141,25 @@ export class Views {
       return {};
     }
     const source = await open();
-    const paused = (work: (thawed: AbortSignal) => Promise<void>) => this.pauses.run(volume, work);
-    // Nothing syncs a view, so one from before a reboot may be incomplete.
-    return {
-      directory: await makeView({ rootDirectory, source, uid, name: `${name}.${bootId}`, paused, signal }),
-    };
+    let hasPaused = false;
+    const paused = (work: (thawed: AbortSignal) => Promise<void>) =>
+      this.pauses.run(volume, (thawed) => {
+        hasPaused = true;
+        return work(thawed);
+      });
+    try {
+      // Nothing syncs a view, so one from before a reboot may be incomplete.
+      return {
+        directory: await makeView({ rootDirectory, source, uid, name: `${name}.${bootId}`, paused, signal }),
+      };
+    } catch (error) {
+      // Each further attempt would pause the writers again. The task's controller decides whether that is worth it.
+      if ((hasPaused || error instanceof PauseTooLong) && !signal.aborted) {
+        const message = `no point-in-time view of volume ${request.volume}: ${messageOf(error)}`;
+        evict(uid, { reason: 'Evicted', message });
+      }
+      throw error;
+    }
   }
 
   /** Deletes stray views, and ends each task whose view is about to fill its volume or the node's disk. */

@@ -77,6 +77,23 @@ describe('a clone', () => {
     await cluster.untilBound('copy');
   });
 
+  it('stops pausing its source after three failed copies, also across restarts', async () => {
+    await cluster.boundClaim('data');
+    await cluster.createClaim('copy', clone);
+    for (const attempt of [1, 2, 3]) {
+      await cluster.finish(await cluster.untilDataTask(), 'Failed', `cause ${attempt}`);
+      await cluster.untilReason('copy', attempt < 3 ? 'CopyFailed' : 'CopyAbandoned');
+      await cluster.plane.stopControllers();
+      cluster.startControllers();
+      await cluster.cell.cluster.clock.advance(30_000);
+    }
+    await cluster.until(async () => (await cluster.dataTasks()).length === 0);
+    await cluster.cell.cluster.clock.advance(30_000);
+    const { message } = await cluster.untilReason('copy', 'CopyAbandoned');
+    expect(message).toMatch(/failed 3 times and will not be repeated.*: cause 3$/);
+    expect(await cluster.dataTasks()).toEqual([]);
+  });
+
   it("keeps the source's data until the copy ends, even if the source is deleted", async () => {
     const name = await cluster.boundClaim('data');
     await cluster.createClaim('copy', clone);
