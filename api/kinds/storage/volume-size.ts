@@ -39,6 +39,12 @@ export const volumeNodeAnnotation = 'gantry.dev/volume-node';
 /** The annotation on a claim that turns on automatic growth. Its value is the largest size, such as `100Gi`. */
 export const autoGrowAnnotation = 'gantry.dev/auto-grow-max';
 
+/**
+ * The annotation on a claim that has grown automatically: the size that its user last requested. A manifest that
+ * still has that size is not a request to shrink.
+ */
+export const grownFromAnnotation = 'gantry.dev/auto-grown-from';
+
 /** The condition of a claim whose volume is about to fill up. */
 export const almostFullCondition = 'AlmostFull';
 

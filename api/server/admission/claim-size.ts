@@ -1,14 +1,15 @@
 /**
  * Admits changes to the size of a PersistentVolumeClaim, and of the claim templates of a Job or StatefulSet. A
  * request may grow if the claim's StorageClass allows expansion. It may be lowered only to withdraw an expansion
- * that has not happened, because volumes cannot shrink.
+ * that has not happened, because volumes cannot shrink. A manifest that automatic growth has overtaken is accepted
+ * with a warning, and leaves the size as it is.
  */
 import { forbidden } from '../../kinds/causes.ts';
 import { claimNameOf } from '../../kinds/jobs/claim-names.ts';
 import { names } from '../../kinds/names.ts';
 import type { Job, PersistentVolume, PersistentVolumeClaim, StorageClass } from '../../kinds/resources.ts';
 import { provisionedByAnnotation } from '../../kinds/storage/volume-names.ts';
-import { storageBytes } from '../../kinds/storage/volume-size.ts';
+import { annotatedBytes, grownFromAnnotation, storageBytes } from '../../kinds/storage/volume-size.ts';
 import type { StatefulSet } from '../../kinds/workloads/stateful-set.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
@@ -38,7 +39,10 @@ function admitResize(call: Call, claim: PersistentVolumeClaim, old: PersistentVo
   if (wanted === before) return;
   if (wanted < before) {
     const problem = whyNotLowered(call, old, wanted);
-    if (problem !== undefined) throw invalidError(call.served.kind, name, [forbidden(sizeField, problem)]);
+    if (problem === undefined) return;
+    if (wanted < (annotatedBytes(old, grownFromAnnotation) ?? Number.POSITIVE_INFINITY))
+      throw invalidError(call.served.kind, name, [forbidden(sizeField, problem)]);
+    keepGrownSize(call, claim, old);
     return;
   }
   const problem = whyNotExpanded(call, old);
@@ -48,6 +52,23 @@ function admitResize(call: Call, claim: PersistentVolumeClaim, old: PersistentVo
     throw new ApiError('Forbidden', message, { kind: plural, name });
   }
   admitLimits(call, claim);
+  // The user has now chosen the size, so a smaller one is a request to shrink again.
+  if (call.user.name !== componentNames.controllers && claim.metadata.annotations) {
+    const { [grownFromAnnotation]: _from, ...annotations } = claim.metadata.annotations;
+    claim.metadata.annotations = annotations;
+  }
+}
+
+function keepGrownSize({ warnings }: Call, claim: PersistentVolumeClaim, old: PersistentVolumeClaim): void {
+  const { storage = '' } = old.spec.resources.requests;
+  const { resources } = claim.spec;
+  warnings.push(
+    `${sizeField}: the claim has grown automatically, so it keeps ${storage} instead of ${resources.requests['storage']}`,
+  );
+  claim.spec = { ...claim.spec, resources: { ...resources, requests: { ...resources.requests, storage } } };
+  // A manifest that replaces the whole claim lacks the annotation.
+  const from = old.metadata.annotations?.[grownFromAnnotation] ?? '';
+  claim.metadata.annotations = { ...claim.metadata.annotations, [grownFromAnnotation]: from };
 }
 
 function admitTemplates(call: Call, object: AnyObject, old: AnyObject): void {

@@ -7,7 +7,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { PersistentVolume, PersistentVolumeClaim, StorageClass } from '../../../api/kinds/resources.ts';
 import { claimKeysOfVolume, isProvisioned } from '../../../api/kinds/storage/volume-names.ts';
-import { almostFullCondition } from '../../../api/kinds/storage/volume-size.ts';
+import { almostFullCondition, grownFromAnnotation } from '../../../api/kinds/storage/volume-size.ts';
 import { conditionOf } from '../../../api/meta/conditions.ts';
 import { formatBytes } from '../../../api/meta/quantity.ts';
 import { controller, type ReconcileContext, type Result } from '../../../client/controller.ts';
@@ -95,9 +95,11 @@ async function expand(
  */
 async function growAutomatically(claim: PersistentVolumeClaim, context: ReconcileContext): Promise<boolean> {
   let refusal: string | undefined;
+  const from = claim.metadata.annotations?.[grownFromAnnotation] ?? claim.spec.resources.requests['storage'];
+  const metadata = { annotations: { [grownFromAnnotation]: from } };
   for (const storage of autoGrowSizes(claim).map(formatBytes)) {
     try {
-      await patchClaim(claim, { spec: { resources: { requests: { storage } } } }, context);
+      await patchClaim(claim, { metadata, spec: { resources: { requests: { storage } } } }, context);
       const message = `raised the request to ${storage}, because the volume is filling up`;
       context.events.record(claim, { type: 'Normal', reason: 'AutoGrow', message });
       return true;

@@ -263,6 +263,19 @@ describe('automatic growth', () => {
     expect((await claim()).spec.resources.requests).toEqual({ storage: '4Gi' });
   });
 
+  it('accepts the original manifest afterwards, but no size that the user has not had', async () => {
+    await boundClaim({ storage: '2Gi', annotations: { [autoGrowAnnotation]: '4Gi' } });
+    await use(1.65);
+    await capacityIs('3Gi');
+    await use(2.5);
+    await capacityIs('4Gi');
+    const requested = async (storage: string) => (await request(storage)).spec.resources.requests['storage'];
+    expect([await requested('2Gi'), await requested('3Gi')]).toEqual(['4Gi', '4Gi']);
+    await expect(request('1Gi')).rejects.toThrow('cannot shrink');
+    await request('5Gi');
+    await expect(request('2Gi')).rejects.toThrow('cannot shrink');
+  });
+
   it('takes a smaller step within a quota, and then reports the quota', async () => {
     await quota('1200Mi');
     await boundClaim({ annotations: { [autoGrowAnnotation]: '4Gi' } });
