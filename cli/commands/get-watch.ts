@@ -2,6 +2,7 @@
 import { skip } from 'rxjs';
 import { TableWriter } from '../../lib/terminal/table.ts';
 import type { Query, RowEvent, TableColumn } from '../../operations/objects/table-source.ts';
+import { volumeColumns, volumeRow } from '../../operations/volumes/volume-table.ts';
 import { forEachInOrder } from '../../operations/watch/streams.ts';
 import { tableChanges } from '../../operations/watch/table-changes.ts';
 import type { CommandContext } from '../command.ts';
@@ -15,6 +16,8 @@ interface WatchCall {
   query: Query;
   format: OutputFormat;
   options: GetOptions;
+  /** Whether the objects are claims, to be shown with the columns of `gantry get volumes`. */
+  showsVolumes?: boolean;
 }
 
 /**
@@ -26,7 +29,7 @@ export async function watchObjects(
   session: Session,
   call: WatchCall,
 ): Promise<number> {
-  const query = { ...call.query, wholeObjects: call.format.type !== 'table' };
+  const query = { ...call.query, wholeObjects: call.showsVolumes || call.format.type !== 'table' };
   const show = presenter(context, call);
   const changes = tableChanges({ ...context, client: session.client }, query);
   await forEachInOrder(changes.pipe(skip(call.options.watchOnly ? 1 : 0)), async (change) => {
@@ -39,8 +42,16 @@ export async function watchObjects(
 
 type Show = (events: readonly RowEvent[]) => Promise<void>;
 
-function presenter(context: CommandContext, { query, format, options }: WatchCall): Show {
-  if (format.type === 'table') return tablePresenter(context, options, format.wide);
+function presenter(context: CommandContext, { query, format, options, showsVolumes }: WatchCall): Show {
+  if (format.type === 'table') {
+    const show = tablePresenter(context, options, format.wide);
+    const asVolume = ({ type, row }: RowEvent): RowEvent => ({
+      type,
+      columns: volumeColumns,
+      row: volumeRow(row, context.clock.now()),
+    });
+    return showsVolumes ? (events) => show(events.map(asVolume)) : show;
+  }
   const { resource } = query;
   return async (events) => {
     for (const { row } of events) {

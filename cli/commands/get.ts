@@ -25,9 +25,9 @@ export const get: CommandFunction<GetOptions> = async (context, args, given) => 
   checkSelectors(targets, options);
   if (options.watch || options.watchOnly) {
     if (options.at !== undefined) throw new UsageError('--at cannot be combined with -w');
-    if (claims) throw new UsageError("volumes cannot be watched; use 'gantry get pvc -o wide -w'");
     const { watchObjects } = await import('./get-watch.ts');
-    return watchObjects(context, session, { query: onlyQuery(targets, session, options), format, options });
+    const query = onlyQuery(targets, session, options);
+    return watchObjects(context, session, { query, format, options, showsVolumes: claims !== undefined });
   }
   return format.type === 'table'
     ? getTables({ context, session, targets, options, wide: format.wide, showsVolumes: claims !== undefined })

@@ -31,7 +31,23 @@ interface Copy {
   remote: string;
 }
 
-export const copy: CommandFunction<CopyOptions> = async (context, args, { container }) => {
+export const copy: CommandFunction<CopyOptions> = async (context, args, options) => {
+  try {
+    const exitCode = await copyFiles(context, args, options);
+    if (exitCode === exitCodes.ok || !context.signal.aborted) return exitCode;
+  } catch (error) {
+    // Ctrl-C closes the stream, which then fails in whichever step was reading it.
+    if (!context.signal.aborted) throw error;
+  }
+  context.io.err('interrupted; the copy is incomplete\n');
+  return exitCodes.interrupted;
+};
+
+async function copyFiles(
+  context: CommandContext,
+  args: readonly string[],
+  { container }: CopyOptions,
+): Promise<number> {
   const places = args.map(parseCopyLocation);
   const [from, to] = places;
   if (!from || !to || places.length > 2 || (from.task === undefined) === (to.task === undefined))
@@ -49,7 +65,7 @@ export const copy: CommandFunction<CopyOptions> = async (context, args, { contai
   if (claim === undefined) return transfer({ task: await taskNamed(word, session), container }, remote);
   if (container !== undefined) throw new UsageError('--container applies only to tasks, not to claims');
   return throughClaim({ context, session }, { claim, path: remote, isWrite }, transfer);
-};
+}
 
 /** The time that the command has after Ctrl-C to delete the task that mounts the claim. */
 const cleanUpMs = 5000;

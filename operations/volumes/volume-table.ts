@@ -13,7 +13,7 @@ import {
 import { isConditionTrue } from '../../api/meta/conditions.ts';
 import { humanDuration } from '../../lib/duration.ts';
 import type { Discovery } from '../objects/discovery.ts';
-import type { Table } from '../objects/table-source.ts';
+import type { Table, TableColumn, TableRow } from '../objects/table-source.ts';
 
 /**
  * If the arguments of `gantry get` name the type `volumes`, returns the same arguments for claims. A custom
@@ -65,18 +65,20 @@ const columns: Record<string, (claim: PersistentVolumeClaim, nowMs: number) => s
   'Last Backup': lastBackupOf,
 };
 
-/** Converts a table of claims, whose rows contain the whole objects. */
+export const volumeColumns: TableColumn[] = Object.keys(columns).map((name) => ({
+  name,
+  type: 'string',
+  ...(name === 'Name' ? { format: 'name' } : {}),
+}));
+
+/** Converts the row of a claim, which must contain the whole object. */
+export function volumeRow({ object }: TableRow, nowMs: number): TableRow {
+  const cells = Object.values(columns).map(
+    (cell) => cell(object as PersistentVolumeClaim, nowMs) || '<none>',
+  );
+  return { object, cells };
+}
+
 export function volumeTable(claims: Table, nowMs: number): Table {
-  return {
-    ...claims,
-    columns: Object.keys(columns).map((name) => ({
-      name,
-      type: 'string',
-      ...(name === 'Name' ? { format: 'name' } : {}),
-    })),
-    rows: claims.rows.map(({ object }) => ({
-      object,
-      cells: Object.values(columns).map((cell) => cell(object as PersistentVolumeClaim, nowMs) || '<none>'),
-    })),
-  };
+  return { ...claims, columns: volumeColumns, rows: claims.rows.map((row) => volumeRow(row, nowMs)) };
 }

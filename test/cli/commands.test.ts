@@ -1,5 +1,13 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { CronJob, Event, Job, Node, Service, Task } from '../../api/kinds/resources.ts';
+import {
+  CronJob,
+  Event,
+  Job,
+  Node,
+  PersistentVolumeClaim,
+  Service,
+  Task,
+} from '../../api/kinds/resources.ts';
 import { type CommandLine, commandLine } from './command-line.ts';
 
 let line: CommandLine;
@@ -227,6 +235,26 @@ describe('get', () => {
     expect((await line.gantry('get jobs -o custom-columns=N:.metadata.name,R:.spec.replicas')).out).toBe(
       'N     R\nweb   2\n',
     );
+  });
+
+  it('volumes -w prints the columns of volumes for each change of a claim', async () => {
+    const { client } = line.cluster;
+    const key = { namespace: 'default', name: 'data' };
+    await client.create(PersistentVolumeClaim, {
+      metadata: key,
+      spec: { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Gi' } } },
+    });
+    const interrupt = new AbortController();
+    let deletion: Promise<unknown> | undefined;
+    const { out } = await line.gantry('get volumes -w', {
+      signal: interrupt.signal,
+      onOut: (soFar) => {
+        deletion ??= client.delete(PersistentVolumeClaim, key);
+        if (soFar.split('\n').length > 3) interrupt.abort();
+      },
+    });
+    await deletion;
+    expect(out).toMatch(/^NAME .* HEALTH +LAST BACKUP\ndata .* 1Gi .* Pending .*\ndata .* 1Gi /);
   });
 
   it('-w prints existing objects, then every change and deletion', async () => {
