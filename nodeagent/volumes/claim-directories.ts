@@ -23,9 +23,11 @@ import type { HostPathType } from '../../api/kinds/tasks/task-volumes.ts';
 import type { Client } from '../../client/client.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
+import { InFlightLimit } from '../../lib/in-flight-limit.ts';
 import { KeyedQueue } from '../../lib/keyed-queue.ts';
 import { allDone } from '../task/all-done.ts';
 import { withApiTimeout } from './api-timeout.ts';
+import { checkImageSurplus } from './image-surplus.ts';
 import { forgetVolume, persistentDirectoryIn, recordVolume, volumeNamesIn } from './stored-volumes.ts';
 import { removeTaskDirectory } from './task-directory.ts';
 import { createImage, dataOfImage, growImage, hasImage, mountImage, removeImage } from './volume-image.ts';
@@ -45,6 +47,8 @@ export class ClaimDirectories {
   readonly #options: ClaimDirectoriesOptions;
   /** Runs one operation at a time on each volume's path. */
   readonly #operations = new KeyedQueue();
+  /** Images are created and grown one at a time, so that each sees the disk space that the others have left. */
+  readonly #allocations = new InFlightLimit(1);
   /** Why a new volume did not get the hard limit that it should have, by name. */
   readonly #fallbackReasons = new Map<string, string>();
 
@@ -67,12 +71,13 @@ export class ClaimDirectories {
     const existing = await this.#operations.run(path, () => findData(path));
     if (existing !== undefined) return existing;
     const { node, clock } = this.#options;
-    const volume = await this.#volumeAt(path);
+    const volumes = await this.#volumes();
+    const volume = volumes.find((each) => pathOfVolume(each) === path);
     const directory = await this.#operations.run(path, async () => {
       // Another task may have created the directory in the meantime.
       const found = await findData(path);
       if (found === undefined && volume && hasData(volume)) throw new Error(lossOf(volume, node));
-      return found ?? this.#create(path, volume);
+      return found ?? this.#create(path, volume, volumes);
     });
     // Annotate the PersistentVolume to record that its directory exists. Ignore a failure, because the
     // background loop in LocalVolumes retries later.
@@ -80,14 +85,21 @@ export class ClaimDirectories {
     return directory;
   }
 
-  async #create(path: string, volume: PersistentVolume | undefined): Promise<string> {
+  async #create(
+    path: string,
+    volume: PersistentVolume | undefined,
+    volumes: readonly PersistentVolume[],
+  ): Promise<string> {
     // The link of a lost image remains if the user has let the volume start empty.
     if ((await lstat(path).catch(() => undefined))?.isSymbolicLink()) await rm(path);
     await mkdir(this.directory, { recursive: true, mode: 0o711 });
     if (volume && isProvisioned(volume) && volume.metadata.annotations?.[sizeLimitAnnotation] !== 'soft') {
       try {
         if (!this.#options.mountsImages) throw new Error('the agent is not permitted to mount file systems');
-        await createImage(path, bytesOf(volume));
+        await this.#allocations.run(async () => {
+          await checkImageSurplus(bytesOf(volume), { directory: this.directory, volumes });
+          await createImage(path, bytesOf(volume));
+        });
         return dataOfImage(path);
       } catch (error) {
         if (await hasImage(path)) throw error;
@@ -116,7 +128,7 @@ export class ClaimDirectories {
   /** Grows the file system of a volume with a hard limit to the volume's capacity. */
   grow(volume: PersistentVolume): Promise<void> {
     const { path = '' } = volume.spec.local ?? {};
-    return this.#operations.run(path, () => growImage(path, bytesOf(volume)));
+    return this.#operations.run(path, () => this.#allocations.run(() => growImage(path, bytesOf(volume))));
   }
 
   /** Mounts every image on the node, so that retained data without a PersistentVolume is reachable too. */
@@ -131,7 +143,8 @@ export class ClaimDirectories {
    */
   async typeOf(path: string): Promise<HostPathType> {
     if ((await stat(path).catch(() => undefined))?.isDirectory()) return 'Directory';
-    const hostPath = (await this.#volumeAt(path))?.spec.hostPath as { type?: HostPathType } | undefined;
+    const volume = (await this.#volumes()).find((each) => pathOfVolume(each) === path);
+    const hostPath = volume?.spec.hostPath as { type?: HostPathType } | undefined;
     return hostPath ? (hostPath.type ?? '') : 'Directory';
   }
 
@@ -141,10 +154,6 @@ export class ClaimDirectories {
     const path = volume && pathOfVolume(volume);
     if (path !== undefined) return path;
     throw new Error(`PersistentVolume ${name} is not on node ${this.#options.node}`);
-  }
-
-  async #volumeAt(path: string): Promise<PersistentVolume | undefined> {
-    return (await this.#volumes()).find((volume) => pathOfVolume(volume) === path);
   }
 
   async #volumes(): Promise<PersistentVolume[]> {
