@@ -15,6 +15,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { execa } from 'execa';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { PersistentVolume, type PersistentVolumeClaim } from '../../api/kinds/resources.ts';
 import {
@@ -27,6 +28,7 @@ import type { Client } from '../../client/client.ts';
 import { systemClock } from '../../lib/clock.ts';
 import { runCommand } from '../../nodeagent/command.ts';
 import { ClaimDirectories } from '../../nodeagent/volumes/claim-directories.ts';
+import { spaceOf } from '../../nodeagent/volumes/disk-reserve.ts';
 import { storedVolumes, volumesOfStoppedNode } from '../../nodeagent/volumes/stored-volumes.ts';
 import { mountsBelow, removeTaskDirectory, unmountBelow } from '../../nodeagent/volumes/task-directory.ts';
 import {
@@ -37,6 +39,7 @@ import {
 } from '../../nodeagent/volumes/volume-image.ts';
 import { FakeCluster } from '../client/fake-cluster.ts';
 import { eventually } from '../kit/eventually.ts';
+import { needs, onRequest } from '../kit/prerequisites.ts';
 import { LocalCluster } from './local-cluster.ts';
 
 const mebibyte = 2 ** 20;
@@ -57,8 +60,9 @@ describe('the image of a volume', () => {
   const reboot = () => unmountBelow(rootDirectory);
   const available = (): number => statfsSync(path).bavail * statfsSync(path).bsize;
 
-  async function define(storage: string): Promise<void> {
-    const metadata = { name: 'pvc-1', annotations: { [provisionedByAnnotation]: localProvisioner } };
+  async function define(storage: string, name = 'pvc-1'): Promise<void> {
+    const path = join(rootDirectory, 'persistent', name);
+    const metadata = { name, annotations: { [provisionedByAnnotation]: localProvisioner } };
     const spec = { nodeName: 'n1', local: { path }, capacity: { storage } };
     await client.create(PersistentVolume, { metadata, spec } as never);
   }
@@ -170,6 +174,81 @@ describe('the image of a volume', () => {
     await claims.open(path);
     expect([lstatSync(path).isDirectory(), existsSync(imageDirectoryOf(path))]).toEqual([true, false]);
     expect(claims.takeFallbackReason('pvc-1')).toContain('can spare only');
+  });
+
+  describe('during a failure', needs(onRequest('GANTRY_VOLUME_FAILURES')), () => {
+    /** Returns false once the operation has no such step, and therefore ends normally. */
+    async function isKilled(operation: string, storage: string, step: number): Promise<boolean> {
+      const program = join(import.meta.dirname, 'killed-image-step.ts');
+      const args = ['--import', 'tsx', program, operation, path, `${wholeUnits(storage)}`, `${step}`];
+      const { signal, stderr } = await execa(process.execPath, args, { reject: false });
+      expect(stderr).toBe('');
+      return signal === 'SIGKILL';
+    }
+
+    async function expectOneDirectDevice(): Promise<void> {
+      const devices = () =>
+        runCommand('losetup', ['--list', '--noheadings', '--raw', '--output', 'DIO,BACK-FILE']);
+      const own = await eventually('one loop device is left', async () => {
+        const lines = (await devices()).split('\n').filter((line) => line.includes(rootDirectory));
+        return lines.length === 1 ? lines : undefined;
+      });
+      expect(own).toEqual([`1 ${imageFileOf(path)}`]);
+    }
+
+    it('is completed by the next agent after a kill at any step of its creation', async () => {
+      let step = 0;
+      for (; await isKilled('createImage', '8Mi', step); step++) {
+        await written();
+        expectRoomFor('8Mi');
+        await expectOneDirectDevice();
+        await agent().remove('pvc-1');
+        await client.delete(PersistentVolume, { name: 'pvc-1' });
+      }
+      expect(step).toBeGreaterThan(10);
+    });
+
+    it.each(['a restart of the agent', 'a power loss'])(
+      'grows after a kill at any step, and %s',
+      async (then) => {
+        await written();
+        execFileSync('sync', [join(path, 'rows'), path]);
+        const size = (step: number): string => `${100 + step * 40}Mi`;
+        let step = 0;
+        for (; await isKilled('growImage', size(step), step); step++) {
+          if (then === 'a power loss') {
+            await runCommand('xfs_io', ['-x', '-c', 'shutdown', mountOfImage(path)]);
+            await reboot();
+          }
+          await agent().mountImages();
+          await growImage(path, wholeUnits(size(step)));
+          expectRoomFor(size(step));
+          expect(readFileSync(join(path, 'rows'), 'utf8')).toBe('precious');
+          await expectOneDirectDevice();
+        }
+        expect(step).toBeGreaterThan(5);
+        await reboot();
+        await runCommand('xfs_repair', ['-n', '-f', imageFileOf(path)]);
+      },
+    );
+
+    it("leaves the node's disk to larger claims, and its reserve free, when many start at once", async () => {
+      const [disk, persistent] = [join(rootDirectory, 'disk'), join(rootDirectory, 'persistent')];
+      await runCommand('mkfs.xfs', ['-q', '-d', `file,name=${disk},size=8g`]);
+      await runCommand('mount', ['--mkdir', '-o', 'loop', disk, persistent]);
+      const claims = agent();
+      const imagesOf = async (storage: string, count: number): Promise<number> => {
+        const names = Array.from({ length: count }, (_, at) => `${storage.toLowerCase()}-${at}`);
+        for (const name of names) await define(storage, name);
+        await Promise.all(names.map((name) => claims.open(join(persistent, name))));
+        return names.filter((name) => existsSync(imageFileOf(join(persistent, name)))).length;
+      };
+      expect(await imagesOf('1Mi', 30)).toBe(2);
+      expect(claims.takeFallbackReason('1mi-29')).toContain('request at least 150Mi');
+      expect(await imagesOf('2Gi', 4)).toBe(3);
+      const { sizeBytes, freeBytes } = await spaceOf(persistent);
+      expect(freeBytes).toBeGreaterThanOrEqual(sizeBytes / 10);
+    });
   });
 });
 
