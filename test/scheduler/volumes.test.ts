@@ -122,7 +122,7 @@ describe('a task with claims', () => {
     expect(cell.answer(mounts('big'))).toBe('n2');
     cell.state.claims.setVolume(volumeOf('other', 'n2'));
     expect(cell.answer(mounts('big'))).toBe(
-      '0/3 nodes are available: 2 insufficient ephemeral-storage for volumes, 1 without a volume directory in which to provision local volumes; closest node n1 needs 2Gi more ephemeral-storage (8Gi requested, 6Gi allocatable)',
+      '0/3 nodes are available: 2 insufficient ephemeral-storage for volumes, 1 without a volume directory for local volumes (rootless nodes have none); closest node n1 needs 2Gi more ephemeral-storage (8Gi requested, 6Gi allocatable)',
     );
   });
 

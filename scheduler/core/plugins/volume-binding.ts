@@ -133,7 +133,7 @@ function rejectionOf(
   if (limit) return { reason: `at the limit of ${limit.count} for ${limit.type} volumes` };
   if (!needsProvisioning) return undefined;
   if (provisionsVolumes[slot] !== 1)
-    return { reason: 'without a volume directory in which to provision local volumes' };
+    return { reason: 'without a volume directory for local volumes (rootless nodes have none)' };
   const missing = requested + bytes - Math.max(0, disk?.free[slot] ?? 0);
   if (missing <= 0) return undefined;
   const allocatable = disk?.allocatable[slot] ?? 0;
