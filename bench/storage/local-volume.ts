@@ -1,6 +1,6 @@
 /**
  * Compares a local volume that has a hard size limit with a directory on the same disk, with fio and pgbench. The
- * random workloads also run on a loop device without a file system, which is the most that any image can reach. The
+ * random workloads also run on a loop device without a file system, which shows that device's share of the cost. The
  * sides alternate, so that background load affects them equally. Needs root, fio and PostgreSQL.
  *
  *   npm run bench -- local-volume [--seconds 4] [--rounds 3] [--size 256] [--directory /var/tmp]
