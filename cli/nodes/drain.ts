@@ -20,9 +20,9 @@ export const drain: CommandFunction<DrainOptions> = (context, args, options) =>
 export async function drainNodes(
   context: CommandContext,
   nodes: readonly string[],
-  options: DrainOptions & Required<Pick<DrainRequest, 'volumes' | 'avoid'>>,
+  options: DrainOptions & Required<Pick<DrainRequest, 'volumes' | 'avoid'>> & Pick<DrainRequest, 'stopsIf'>,
 ): Promise<number> {
-  const { deadline, timeout, force, avoid } = options;
+  const { deadline, timeout, force, avoid, stopsIf } = options;
   const volumes = options.keepVolumes ? 'none' : options.volumes;
   const { io, clock, signal } = context;
   const deadlineMs =
@@ -36,7 +36,7 @@ export async function drainNodes(
   return eachReported(context, nodes, async (node) => {
     const result = await drainNode(
       { client, clock, signal, onEvent },
-      { node, force, deadlineMs, timeoutMs, volumes, avoid },
+      { node, force, deadlineMs, timeoutMs, volumes, avoid, stopsIf },
     );
     io.out(`${drainedMessage(result)}\n`);
   });

@@ -2,7 +2,8 @@
  * `gantry remove node/n3`: drains the node, moves all its local volumes, deletes it and revokes its certificates.
  * If the machine is a control plane server that is down, the command also removes the machine's etcd member.
  *
- * Invariant: removing a ready node makes a claim Lost only with `--keep-volumes`.
+ * Without `--keep-volumes`, a move that fails keeps the node in the cluster. So does a volume that cannot move, but
+ * only at a terminal: released scripts rely on the removal of such a node, and its data stays on the machine.
  */
 import { serverPath } from '../../api/kinds/control-plane/control-plane.ts';
 import { Node } from '../../api/kinds/resources.ts';
@@ -39,14 +40,16 @@ export const remove: CommandFunction<DrainOptions> = async (context, args, optio
     // Do not drain a node that is not ready. The drain would hang, because the node's agent would never
     // report that the tasks terminated.
     if (isConditionTrue(node.status.conditions, 'Ready')) {
-      if (!options.keepVolumes) await refuseUnmovableClaims(client, name);
+      const isStrict = !options.keepVolumes && context.terminal.isInteractive;
+      if (isStrict) await refuseUnmovableClaims(client, name);
       const drainCode = await drainNodes(context, [name], {
         ...options,
         volumes: 'all',
+        stopsIf: isStrict ? 'unmoved' : 'failed',
         avoid: nodeNames(args),
       });
       if (drainCode !== 0) return void failed.push(name);
-      if (!options.keepVolumes) await refuseRemainingClaims(client, name);
+      if (isStrict) await refuseRemainingClaims(client, name);
     }
     // A node that is down was not drained, and may hold the last copy of shared data.
     const { clock, signal, io } = context;

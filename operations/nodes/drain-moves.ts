@@ -38,19 +38,22 @@ interface OpenMove {
 const movesAtOnce = 2;
 const reportMs = 10_000;
 
+/**
+ * When a drain stops: after a move that started and `failed`, or whenever a volume stays `unmoved`, for example
+ * because no node can take it. If unset, the drain continues in both cases.
+ */
+export type StopRule = 'failed' | 'unmoved' | undefined;
+
 export class DrainMoves {
   readonly #context: MoveContext;
   readonly #open: Set<OpenMove>;
-  readonly #areRequired: boolean;
+  readonly #stopsIf: StopRule;
   readonly #unmoved: string[];
+  readonly #failed: string[] = [];
 
-  constructor(
-    context: MoveContext,
-    planned: readonly PlannedMove[],
-    { areRequired }: { areRequired: boolean },
-  ) {
+  constructor(context: MoveContext, planned: readonly PlannedMove[], stopsIf: StopRule) {
     this.#context = context;
-    this.#areRequired = areRequired;
+    this.#stopsIf = stopsIf;
     this.#unmoved = planned.flatMap(({ claims, node }) => (node === undefined ? claims : []));
     const reportedMs = context.clock.monotonicMs();
     this.#open = new Set(
@@ -65,7 +68,8 @@ export class DrainMoves {
 
   /** The claims that had to move and did not. The drain then only waits for the moves that are running. */
   get failedClaims(): readonly string[] {
-    return this.#areRequired ? this.#unmoved : [];
+    if (this.#stopsIf === undefined) return [];
+    return this.#stopsIf === 'failed' ? this.#failed : this.#unmoved;
   }
 
   /** Reports whether a move will evict the task. Moves leave tasks without a controller to the drain. */
@@ -111,6 +115,7 @@ export class DrainMoves {
     const { client, clock, onEvent } = this.#context;
     open.move = await refreshMove(client, known);
     const { phase, message = '' } = open.move.status;
+    if (phase === 'Failed') this.#failed.push(...open.claims);
     if (isMoveFinished(open.move))
       return this.#close(open, phase === 'Failed' ? 'notMoved' : 'moved', message);
     if (clock.monotonicMs() - open.reportedMs < reportMs) return;

@@ -26,7 +26,7 @@ import { type DrainForecast, forecastDrain } from '../plan/loss-plan.ts';
 import { claimsText, type VolumeScope } from '../plan/volume-moves.ts';
 import { waitUntilSpare } from '../volumes/shared-storage-health.ts';
 import { type CordonResult, setUnschedulable } from './cordon.ts';
-import { DrainMoves, type MoveEvent } from './drain-moves.ts';
+import { DrainMoves, type MoveEvent, type StopRule } from './drain-moves.ts';
 import { notMovedError } from './remaining-volumes.ts';
 import { replacementProblem } from './replacements.ts';
 
@@ -41,11 +41,10 @@ export interface DrainRequest {
   deadlineMs?: number;
   /** The time after which the drain fails. If unset, there is no timeout. */
   timeoutMs?: number;
-  /**
-   * Which local volumes to move to other nodes. Defaults to those that tasks use. `all` is for a node that will
-   * be removed, so the drain throws ApiError Conflict if one of them does not move.
-   */
+  /** Which local volumes to move to other nodes. Defaults to those that tasks use. */
   volumes?: VolumeScope['volumes'];
+  /** For a node that will be removed: when the drain throws ApiError Conflict because of a volume. */
+  stopsIf?: StopRule;
   /** The nodes that are drained next, and so must not receive volumes. */
   avoid?: readonly string[];
 }
@@ -96,6 +95,7 @@ export async function drainNode(
     node: name,
     force,
     volumes = 'used',
+    stopsIf,
     avoid,
     deadlineMs = Number.POSITIVE_INFINITY,
     timeoutMs = Number.POSITIVE_INFINITY,
@@ -115,7 +115,7 @@ export async function drainNode(
   await new Drain(context, {
     name,
     staying,
-    moves: new DrainMoves(context, forecast.volumeMoves, { areRequired: volumes === 'all' }),
+    moves: new DrainMoves(context, forecast.volumeMoves, stopsIf),
     deadlineMs,
     timeoutMs: Math.min(timeoutMs, deadlineMs + lateMs),
   }).run();

@@ -26,6 +26,8 @@ export interface RunOptions {
   /** The user who runs the command. Defaults to an administrator. */
   user?: Parameters<TestCluster['clientAs']>[0];
   stdin?: string;
+  /** Whether standard input and output are terminals. */
+  isInteractive?: boolean;
   /** Aborting this signal simulates Ctrl-C. */
   signal?: AbortSignal;
   /** Called on each write to standard output, with all output so far. */
@@ -68,11 +70,14 @@ export async function commandLine(options: TestClusterOptions = {}): Promise<Com
       env: {},
       signal: options.signal ?? new AbortController().signal,
       stdin: async () => Buffer.from(options.stdin ?? ''),
-      terminal: processTerminal({
-        stdin: Readable.from(options.stdin === undefined ? [] : [Buffer.from(options.stdin)]),
-        stdout: new PassThrough(),
-        stderr: new PassThrough(),
-      }),
+      terminal: {
+        ...processTerminal({
+          stdin: Readable.from(options.stdin === undefined ? [] : [Buffer.from(options.stdin)]),
+          stdout: new PassThrough(),
+          stderr: new PassThrough(),
+        }),
+        isInteractive: options.isInteractive ?? false,
+      },
       setExitTimeout: () => {},
       connect: async (_context, { namespace = 'default' }) => ({
         client: withLogs(options.user ? cluster.clientAs(options.user) : cluster.client, logs),

@@ -75,28 +75,35 @@ it('a volume that no task uses stays in a drain, and moves when its node is remo
 });
 
 it.each([
-  ['no node can take its volume', 'cannot move: task db-0-0', () => gantry('cordon n2 n3')],
-  ['the copy fails', 'did not move: the copy task', async () => (world.senderEnd = 'Failed')],
-])('remove keeps the node if %s, unless --keep-volumes is given', async (_what, cause, prepare) => {
-  await prepare();
-  const { code, out, err } = await gantry('remove n1');
-  expect([code, out.includes('evicted'), err]).toEqual([1, false, expect.stringContaining(cause)]);
-  expect(err).toMatch(/n1 was not removed .* claim default\/data did not move.* pass --keep-volumes/);
-  await gantry('uncordon n1');
-  await world.expectSettledOn('n1');
-  expect(await gantry('remove n1 --keep-volumes')).toMatchObject({
-    code: 0,
-    err: expect.stringContaining('stays on the removed machine'),
-  });
-});
+  ['no node can take its volume', 'cannot move: task db-0-0', true, () => gantry('cordon n2 n3')],
+  ['the copy fails', 'did not move: the copy task', false, async () => (world.senderEnd = 'Failed')],
+])(
+  'remove keeps the node if %s, unless --keep-volumes is given',
+  async (_what, cause, isInteractive, prepare) => {
+    await prepare();
+    const { code, out, err } = await world.line.gantry('remove n1', { isInteractive });
+    expect([code, out.includes('evicted'), err]).toEqual([1, false, expect.stringContaining(cause)]);
+    expect(err).toMatch(/n1 was not removed .* claim default\/data did not move.* pass --keep-volumes/);
+    await gantry('uncordon n1');
+    await world.expectSettledOn('n1');
+    expect(await gantry('remove n1 --keep-volumes')).toMatchObject({
+      code: 0,
+      err: expect.stringContaining('stays on the removed machine'),
+    });
+  },
+);
 
-it('remove changes nothing if the node has a volume that an administrator created', async () => {
+it('remove refuses a node with a volume that an administrator created, but only at a terminal', async () => {
   const [{ metadata }] = (await world.volumes()) as [PersistentVolume];
   const body = { metadata: { annotations: { 'pv.kubernetes.io/provisioned-by': null } } };
   await world.client.patch(PersistentVolume, metadata, { type: 'merge', body });
-  expect(await gantry('remove n1')).toMatchObject({
+  expect(await world.line.gantry('remove n1', { isInteractive: true })).toMatchObject({
     code: 1,
     out: '',
     err: expect.stringContaining('claim default/data has a volume that the provisioner'),
+  });
+  expect(await gantry('remove n1')).toMatchObject({
+    code: 0,
+    err: expect.stringContaining('stays on the removed machine'),
   });
 });
