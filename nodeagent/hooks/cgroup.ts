@@ -3,7 +3,7 @@
  * cgroup, and the parent of its containers' cgroups.
  */
 
-import { dataTaskLabel, isDataTask } from '../../api/kinds/storage/volume-names.ts';
+import { isDataTask } from '../../api/kinds/storage/volume-names.ts';
 import type { NodeFacts } from '../node/node-facts.ts';
 import { cpuShares, wholeTaskLimits } from '../task/limits.ts';
 import type { TaskRecord } from '../task/task-record.ts';
@@ -15,10 +15,10 @@ export const cgroupHook: StartHook = async ({ node, record, spec }) => {
   if (!node.cgroups) return undefined;
   await node.cgroups.createBelow(path);
   const limits = wholeTaskLimits(record.task.spec, node.memoryBytes);
-  // The tasks of a move request no CPU, so that they fit on a full node. With the lowest weight, they would
-  // starve there while the workload is down.
-  const isMove = isDataTask(record.task) && record.task.metadata.labels?.[dataTaskLabel] === 'move';
-  await node.cgroups.limit(path, isMove ? { ...limits, cpuShares: cpuShares(1000) } : limits);
+  // Data tasks request no CPU, so that they fit on a full node. With the lowest weight, they would starve there
+  // while a workload waits for a move or a restore.
+  const weight = isDataTask(record.task) ? { cpuShares: cpuShares(1000) } : {};
+  await node.cgroups.limit(path, { ...limits, ...weight });
   return undefined;
 };
 
