@@ -11,8 +11,8 @@ let visitor: SeparateMachine;
 let remove: (() => Promise<void>) | undefined;
 
 beforeAll(async () => {
-  const made = await separateMachines('first', 'second', 'visitor');
-  ({ first, second, visitor } = made.machines);
+  const made = await separateMachines('six1', 'six2', 'six3');
+  ({ six1: first, six2: second, six3: visitor } = made.machines);
   remove = made.remove;
   const { stdout } = await first.run('server', '--node-name', 'six1', '--address', first.ipv6Address);
   const [, token = ''] = /--token (\S+)/.exec(stdout) ?? [];

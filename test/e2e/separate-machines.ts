@@ -1,6 +1,7 @@
 /**
  * Simulated machines for tests. Each has its own directories and a network namespace with an address on a
- * shared link, and runs only the commands that a user would run.
+ * shared link, and runs only the commands that a user would run. The machines share the host's cgroups, so no
+ * two test files may use the same node name (test/structure/node-names.test.ts).
  */
 import {
   existsSync,

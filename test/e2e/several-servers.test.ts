@@ -143,7 +143,7 @@ it('removing a lost server removes its etcd member', async () => {
 it('a server without an agent runs a Probe of a task that has its own address', async () => {
   const { stdout } = await first.gantry('token', 'create');
   const [token = ''] = /[\w-]+\.[\w-]+\.[\w-]+/.exec(stdout) ?? [];
-  await third.run('join', first.address, '--token', token, '--node-name', 'n1');
+  await third.run('join', first.address, '--token', token, '--node-name', 's4');
   const metadata = { name: 'web', labels: { app: 'web' } };
   const containers = [{ name: 'main', command: ['busybox', 'httpd', '-f', '-p', '8080', '-h', '/tmp'] }];
   const items = [

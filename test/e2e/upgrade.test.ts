@@ -13,8 +13,8 @@ let node: SeparateMachine;
 let remove: (() => Promise<void>) | undefined;
 
 beforeAll(async () => {
-  const made = await separateMachines('server', 'node');
-  ({ server, node } = made.machines);
+  const made = await separateMachines('up1', 'up2');
+  ({ up1: server, up2: node } = made.machines);
   remove = made.remove;
   const { stdout } = await server.run('server', '--node-name', 'up1');
   const [, token = ''] = /--token (\S+)/.exec(stdout) ?? [];

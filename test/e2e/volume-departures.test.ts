@@ -34,7 +34,7 @@ it('a machine that leaves keeps its image unmounted and usable, until it is dele
   const { machines, remove } = await separateMachines('only');
   onTestFinished(remove);
   const { only: machine } = machines;
-  await machine.run('server', '--node-name', 'n1');
+  await machine.run('server', '--node-name', machine.name);
   await machine.apply(listOf(...podWithClaim('db'), ...podWithClaim('unused')));
   await machine.gantry('wait', 'pod/db', 'pod/unused', '--for=condition=Ready', '--timeout=90s');
   await machine.gantry(...writeRows);

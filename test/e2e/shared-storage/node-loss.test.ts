@@ -10,7 +10,7 @@ import { needs, onRequest, program } from '../../kit/prerequisites.ts';
 import { type SeparateMachine, separateMachines } from '../separate-machines.ts';
 import { listOf, podWithClaim, sharedClaim } from './objects.ts';
 
-const nodes = ['s1', 's2', 's3'] as const;
+const nodes = ['d1', 'd2', 'd3'] as const;
 const slowMs = 280_000;
 const postgresPath = 'PATH=$PATH:$(echo /usr/lib/postgresql/*/bin | tr " " :)';
 
@@ -32,7 +32,7 @@ describe('shared storage on machines that fail', {
   ...needs(onRequest('GANTRY_STORAGE_FAILURES'), program('ceph-osd'), program('pgbench')),
   timeout: 900_000,
 }, () => {
-  let machines: Record<'server' | 's1' | 's2' | 's3' | 's4', SeparateMachine>;
+  let machines: Record<'server' | 'd1' | 'd2' | 'd3' | 'd4', SeparateMachine>;
   let remove: () => Promise<void>;
   let joinArguments: string[];
   let [victim, survivor, bystander]: (typeof nodes)[number][] = [];
@@ -70,7 +70,7 @@ describe('shared storage on machines that fail', {
   const syncedCount = async (pod: string): Promise<number> => Number(await run(pod, 'wc -l </tmp/synced'));
 
   beforeAll(async () => {
-    ({ machines, remove } = await separateMachines('server', ...nodes, 's4'));
+    ({ machines, remove } = await separateMachines('server', 'd1', 'd2', 'd3', 'd4'));
     const { server } = machines;
     const flags = ['--address', server.address, '--node-name', 'server', '--no-agent'];
     const [, token = ''] = /--token (\S+)/.exec((await server.run('server', ...flags)).stdout) ?? [];
@@ -87,7 +87,7 @@ describe('shared storage on machines that fail', {
   }
 
   it('keeps serving when a machine loses power', async () => {
-    const active = await ceph('s1', 'mds', 'stat');
+    const active = await ceph('d1', 'mds', 'stat');
     const isActive = (node: string): number => Number(active.includes(`0=node-${node}-`));
     [victim, survivor, bystander] = [...nodes].sort((a, b) => isActive(b) - isActive(a));
     await create(
@@ -139,15 +139,15 @@ describe('shared storage on machines that fail', {
 
   it('rebuilds the copies and the monitor on a new machine', async () => {
     await machines.server.gantry('remove', `node/${victim}`);
-    await joinNode('s4');
-    await untilStatus(/Healthy\n[\s\S]*s4 +Up +Up/);
+    await joinNode('d4');
+    await untilStatus(/Healthy\n[\s\S]*d4 +Up +Up/);
     await eventually('the lost node is forgotten', async () => !(await status()).includes(victim!));
   });
 
   it('has every synced file with its checksum', async () => {
     await run(survivor!, 'touch /tmp/stop');
     const sums = [...synced, await run(survivor!, 'cat /tmp/synced')].join('\n');
-    await create(podWithClaim('reader', { node: 's4', claim: 'files' }));
+    await create(podWithClaim('reader', { node: 'd4', claim: 'files' }));
     await kubectl('wait', 'pod/reader', '--for=condition=Ready', '--timeout=120s');
     const file = join(machines.server.directory, 'sums');
     writeFileSync(file, `${sums}\n`);
@@ -158,8 +158,8 @@ describe('shared storage on machines that fail', {
   });
 
   it('has every committed transaction, in a database without corruption', async () => {
-    await startDatabase('recovered', 's4');
-    expect(await kubectl('get', 'volumeattachments', '-o', 'jsonpath={.items[*].spec.nodeName}')).toBe('s4');
+    await startDatabase('recovered', 'd4');
+    expect(await kubectl('get', 'volumeattachments', '-o', 'jsonpath={.items[*].spec.nodeName}')).toBe('d4');
     const value = async (query: string): Promise<number> =>
       Number(await run('recovered', `psql -Atc '${query}'`));
     expect(await value(`select count(*) from acknowledged where id <= ${committed}`)).toBe(committed);
