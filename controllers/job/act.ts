@@ -14,6 +14,7 @@ import type { Client, DeleteParameters, Draft, Write } from '../../client/client
 import { messageOf } from '../../lib/errors.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
 import { type Events, withReplicaSetEvents } from '../workloads/owner-events.ts';
+import { withIndexEnv } from './batch/index-env.ts';
 import { jobFor } from './canary.ts';
 import { createClaims, markClaimsForDeletion } from './claims.ts';
 import {
@@ -318,7 +319,7 @@ export async function deleteJob<T extends KubeObject>(
 
 export function draftOf(job: Job, action: CreateTask): Draft<Task> {
   const before = action.isBefore ? previousVersion(job) : undefined;
-  return taskDraft(before ?? jobFor(job, action.index), action);
+  return withIndexEnv(taskDraft(before ?? jobFor(job, action.index), action), action.variables);
 }
 
 /**

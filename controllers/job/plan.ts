@@ -39,6 +39,8 @@ export interface CreateTask {
   isBefore?: boolean;
   /** The name of the ReplicaSet that the task is for, if the job has `spec.update.replicaSets`. */
   replicaSet?: string;
+  /** The environment variables of the index, if the job has `spec.indexEnv`. */
+  variables?: Readonly<Record<string, string>>;
 }
 
 export interface DeleteTask {
@@ -69,6 +71,7 @@ export interface Outcome {
     | 'BackoffLimitExceeded'
     | 'DeadlineExceeded'
     | 'PodFailurePolicy'
+    | 'InvalidOutput'
     | 'MaxFailedIndexesExceeded'
     | 'FailedIndexes';
   message: string;

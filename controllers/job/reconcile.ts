@@ -11,7 +11,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { isFinished } from '../../api/kinds/jobs/job-state.ts';
 import { ConfigMap, Job, Node, PersistentVolumeClaim, Secret, Task } from '../../api/kinds/resources.ts';
-import { type ApiError, asApiError, hasReason } from '../../api/meta/api-error.ts';
+import { ApiError, asApiError, hasReason } from '../../api/meta/api-error.ts';
 import { type Condition, conditionOf } from '../../api/meta/conditions.ts';
 import type { Client } from '../../client/client.ts';
 import {
@@ -23,6 +23,8 @@ import {
 import { withOwnerEvents, workloadOf } from '../workloads/owner-events.ts';
 import { act } from './act.ts';
 import { releasesQueueCapacity } from './admission.ts';
+import { withIndexVariables } from './batch/index-env.ts';
+import { saveOutputs } from './batch/job-outputs.ts';
 import { expandClaims, syncClaimOwners } from './claims.ts';
 import { decideJob } from './decide.ts';
 import {
@@ -103,6 +105,7 @@ export async function reconcileJob(
   const isQuiet = expected.actions.length === 0 && !releasesQueueCapacity(job, expected.status);
   const decided: Decided | undefined = isQuiet ? { job, decision: expected } : await actOnLive(job, context);
   if (!decided) return undefined;
+  if (isQuiet) await saveOutputsOrReport({ job, tasks }, context);
   await syncClaimOwners(job, context);
   const areExpanded = await expandClaims(job, { ...context, events: withOwnerEvents(context.events, job) });
   const retry = areExpanded ? undefined : { requeueAfterMs: expandAgainMs };
@@ -111,6 +114,23 @@ export async function reconcileJob(
   const isNoOp = !isQuiet && decided.decision.actions.length === 0;
   pacer.note(key, { tasks: tasks.length, isQuiet, isNoOp, nowMs: clock.monotonicMs() });
   return result;
+}
+
+/** If this throws, the status must not count the tasks as succeeded, so it only gains the reason. */
+async function saveOutputsOrReport(
+  { job, tasks }: { job: Job; tasks: readonly Task[] },
+  context: ReconcileContext,
+): Promise<void> {
+  try {
+    await saveOutputs(job, tasks, context);
+  } catch (thrown) {
+    const { reason, message } = asApiError(thrown);
+    const error = new ApiError(reason, `cannot store the outputs of the job: ${message}`);
+    context.events.record(job, { type: 'Warning', reason: 'FailedCreate', message: error.message });
+    const status = withFailure(job, { status: job.status, error, nowMs: context.clock.now() });
+    if (!isDeepStrictEqual(status, job.status)) await writeStatus({ ...job, status }, context.client);
+    throw error;
+  }
 }
 
 function nodesFor({ spec }: Job, context: ReconcileContext): Node[] {
@@ -138,8 +158,10 @@ async function actOnLive(cached: Job, context: ReconcileContext): Promise<Decide
   const nowMs = context.clock.now();
   const nodes = nodesFor(live.job, context);
   const decision = decideJob(live.job, { tasks: live.tasks, nodes }, nowMs);
+  await saveOutputsOrReport(live, context);
   try {
-    const job = await act(live.job, decision, { client, events: withOwnerEvents(events, live.job) });
+    const withVariables = await withIndexVariables(live.job, decision, context);
+    const job = await act(live.job, withVariables, { client, events: withOwnerEvents(events, live.job) });
     return { job, decision: job === live.job ? decision : { ...decision, status: job.status } };
   } catch (thrown) {
     const error = asApiError(thrown);

@@ -21,6 +21,7 @@ import { controllerOf, ownerReference } from '../../api/meta/object-meta.ts';
 import type { Draft } from '../../client/client.ts';
 import { withSortedKeys } from '../sort-keys.ts';
 import { withCompletionIndex } from './batch/completion-index.ts';
+import { outputFieldsOf } from './batch/job-outputs.ts';
 import { pinnedToNode } from './node-fit.ts';
 import { type CreateTask, taskName } from './plan.ts';
 import { replicaSetNamed } from './replica-sets.ts';
@@ -96,6 +97,7 @@ export function taskDraft(job: Job, action: CreateTask): Draft<Task> {
       job: job.metadata.name,
       ...(job.spec.gang ? { gang: job.spec.gang } : {}),
       ...(job.spec.runPolicy === 'AtMostOnce' ? { runPolicy: job.spec.runPolicy } : {}),
+      ...outputFieldsOf(job),
       index,
       attempt,
     },

@@ -15,6 +15,7 @@ import { hasApiAccess } from '../volumes/api-access.ts';
 import { referredValue, variablesFrom } from './config-variables.ts';
 import { fieldValue, resourceValue } from './downward-values.ts';
 import type { Start, StartHook } from './hook.ts';
+import { outputVariables } from './outputs.ts';
 import { serviceVariables, variableName } from './service-variables.ts';
 import { withVariables } from './variable-references.ts';
 
@@ -31,6 +32,7 @@ export const environmentHook: StartHook = async (start) => {
   for (const [name, value] of Object.entries(variablesOfServices(start))) variables.set(name, value);
   for (const [name, value] of Object.entries(ownVariables(record, container, node)))
     variables.set(name, value);
+  for (const [name, value] of Object.entries(outputVariables(start))) variables.set(name, value);
   const directory = container.workingDir ?? '/';
   for (const [name, value] of Object.entries(executorVariables(record, { node: node.name, directory })))
     variables.set(name, value);

@@ -27,6 +27,7 @@ import { logHook } from './logs.ts';
 import { mountPointsHook } from './mount-points.ts';
 import { namesHook } from './names.ts';
 import { networkHook } from './network.ts';
+import { outputsHook } from './outputs.ts';
 import { pointInTimeHook } from './point-in-time.ts';
 import { portsHook } from './ports.ts';
 import { processHook } from './process.ts';
@@ -64,6 +65,7 @@ export const startHooks: readonly StartHook[] = [
   blockCopyHook,
   namesHook,
   terminationHook,
+  outputsHook,
   mountPointsHook,
   fenceHook,
   cgroupHook,

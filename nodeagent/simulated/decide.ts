@@ -6,9 +6,11 @@
  * for the given time. Any other command runs for one second. A task that is marked for deletion is removed.
  */
 import type { Task } from '../../api/kinds/resources.ts';
+import { invalidOutputReason } from '../../api/kinds/tasks/output-values.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { withCondition } from '../../api/meta/conditions.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
+import { simulatedOutputs } from './outputs.ts';
 
 export type SimulatedStep =
   | { type: 'report'; status: Task['status'] }
@@ -25,7 +27,14 @@ export function decideSimulated(task: Task, nowMs: number): SimulatedStep {
   const endMs = Date.parse(status.startTime ?? '') + lifeMs(spec);
   if (endMs > nowMs)
     return Number.isFinite(endMs) ? { type: 'none', afterMs: endMs - nowMs } : { type: 'none' };
-  return { type: 'report', status: statusOf(task, 'Succeeded', nowMs) };
+  return { type: 'report', status: { ...statusOf(task, 'Succeeded', nowMs), ...outcomeOf(task) } };
+}
+
+function outcomeOf(task: Task): Partial<Task['status']> {
+  const outputs = simulatedOutputs(task);
+  if (!outputs) return {};
+  if ('texts' in outputs) return { outputs: outputs.texts };
+  return { phase: 'Failed', reason: invalidOutputReason, message: outputs.problem };
 }
 
 const unitSeconds: Readonly<Record<string, number>> = { '': 1, s: 1, m: 60, h: 3600, d: 86_400 };

@@ -7,12 +7,13 @@
 
 import type { Happening } from '../../client/event-recorder.ts';
 import type { Clock } from '../../lib/clock.ts';
+import { readOutputs } from '../hooks/outputs.ts';
 import { readTerminationMessage, removeTerminationMessage } from '../hooks/termination.ts';
 import type { NodeFacts } from '../node/node-facts.ts';
 import type { Runtime } from '../runtime/runtime.ts';
 import type { TaskVolumes } from '../volumes/task-volumes.ts';
 import { decideAfterExit } from './decide-after-exit.ts';
-import { stopOf } from './task-order.ts';
+import { isMain, stopOf } from './task-order.ts';
 import { type ContainerRecord, containerSpec, type TaskRecord, type Termination } from './task-record.ts';
 import { failedToStart } from './terminations.ts';
 
@@ -71,6 +72,9 @@ export class ContainerTerminator {
       cid,
       exitCode,
     });
+    // Read the outputs first, because the task counts as finished as soon as its last container has ended.
+    if (record.task.spec.outputs && isMain(container) && exitCode === 0)
+      record.outputs = await readOutputs(node, record);
     const facts = { end, terminationText: words, nowMs: clock.now() };
     const { changes, warnings } = decideAfterExit(record, container, facts);
     Object.assign(container, changes);

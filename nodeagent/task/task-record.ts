@@ -6,6 +6,7 @@
  * record references is an orphan and is removed.
  */
 import type { Task } from '../../api/kinds/resources.ts';
+import type { TaskOutputs } from '../../api/kinds/tasks/output-values.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import type { PluginAllocation } from '../cpus-and-devices/device-plugins/plugin-allocation.ts';
@@ -201,6 +202,8 @@ export interface TaskRecord {
   fenced?: string;
   /** Set if the task is a Mesos executor. The executor connects to this endpoint to reach the node agent. */
   executor?: Endpoint;
+  /** The task's outputs, as they were when the latest of its main containers succeeded. */
+  outputs?: TaskOutputs;
   /** Whether all of the task's resources on the node, except this record and its logs, have been removed. */
   cleaned?: boolean;
 }

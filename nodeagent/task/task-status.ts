@@ -2,6 +2,7 @@
  * Derives a task's API status from the agent's stored state of the task. Pure functions; the caller sends the
  * status to the API server when it changes.
  */
+import { invalidOutputReason } from '../../api/kinds/tasks/output-values.ts';
 import type { ContainerStatus, Task, TaskStatus } from '../../api/kinds/tasks/task.ts';
 import { disruptionCondition, type TaskPhase } from '../../api/kinds/tasks/task-phase.ts';
 import { resizeInProgress } from '../../api/kinds/tasks/task-resize.ts';
@@ -43,6 +44,9 @@ export function taskStatus(record: TaskRecord, node: Addresses, nowMs: number): 
     ...(ephemeral.length > 0
       ? { ephemeralContainerStatuses: ephemeral.map((container) => containerStatus(record, container)) }
       : {}),
+    ...(phase === 'Succeeded' && record.outputs && 'texts' in record.outputs
+      ? { outputs: record.outputs.texts }
+      : {}),
     qosClass: qosClass(task.spec),
     ...hostStatus(node),
     addresses: allAddresses(record.address === undefined ? node : record),
@@ -62,7 +66,7 @@ function phaseOf(record: TaskRecord): TaskPhase {
   const { containers } = record;
   if (allContainersTerminated(record))
     return containers.every(hasSucceeded) &&
-      (record.eviction ?? record.fenced ?? record.refusal) === undefined
+      (record.eviction ?? record.fenced ?? record.refusal ?? outputProblem(record)) === undefined
       ? 'Succeeded'
       : 'Failed';
   // A container that is waiting to restart does not move a running task back to Pending.
@@ -71,16 +75,18 @@ function phaseOf(record: TaskRecord): TaskPhase {
   return containers.filter(isMain).every(hasRun) ? 'Running' : 'Pending';
 }
 
-function reasonOf(
-  { containers, eviction, fenced, refusal }: TaskRecord,
-  phase: TaskPhase,
-): { reason?: string; message?: string } {
+function outputProblem({ outputs }: TaskRecord): string | undefined {
+  return outputs && 'problem' in outputs ? outputs.problem : undefined;
+}
+
+function reasonOf(record: TaskRecord, phase: TaskPhase): { reason?: string; message?: string } {
+  const { containers, eviction, fenced, refusal } = record;
   if (phase !== 'Failed') return {};
   if (fenced !== undefined) return { reason: 'Fenced', message: fenced };
   const given = eviction ?? refusal;
   if (given) return { reason: given.reason, message: given.message };
   const failed = firstFailure(containers);
-  if (!failed) return {};
+  if (!failed) return { reason: invalidOutputReason, message: outputProblem(record) };
   const message = failed.message ?? `a container exited with code ${failed.exitCode}`;
   return { reason: failed.reason, message };
 }

@@ -1,6 +1,7 @@
 /** Validates which fields and restart policies are allowed for each job type. */
 import type { Cause } from '../../meta/api-error.ts';
 import { policyFields } from './batch-policies.ts';
+import { jobDataFields } from './job-data.ts';
 
 type JobType = 'Service' | 'PerNode' | 'Batch';
 
@@ -16,6 +17,7 @@ const batchOnly = [
   'activeDeadlineSeconds',
   'ttlSecondsAfterFinished',
   ...Object.keys(policyFields),
+  ...Object.keys(jobDataFields),
 ];
 
 const disallowedFields: Readonly<Record<JobType, readonly string[]>> = {

@@ -42,6 +42,7 @@ import { specWarnings } from '../tasks/task-warnings.ts';
 import { policyFields } from './batch-policies.ts';
 import { policyCauses } from './batch-policy-rules.ts';
 import { withClaims } from './claim-names.ts';
+import { jobDataCauses, jobDataFields } from './job-data.ts';
 import {
   jobNameLabel,
   maxJobNameLength,
@@ -130,6 +131,7 @@ export const jobSpecShape = closedObject(
       ),
     ),
     ...policyFields,
+    ...jobDataFields,
     suspend: optional(flag('If true, running tasks are stopped and no new ones are started.')),
     priorityClassName: optional(
       text("The PriorityClass of the job's tasks. A priorityClassName in the template takes precedence."),
@@ -370,6 +372,7 @@ export function validateJob(job: WithSpec, old?: WithSpec): Cause[] {
     ...identityCauses(job, old),
     ...gangSizeCauses(job),
     ...policyCauses(job.spec),
+    ...jobDataCauses(job.spec),
     ...sizingCauses(job.spec),
     ...notifyCauses(job.spec.notify, 'spec.notify'),
     ...(old ? changeCauses(job, old) : []),
@@ -418,5 +421,7 @@ function changeCauses({ spec }: WithSpec, { spec: old }: WithSpec): Cause[] {
   if (spec.completions !== old.completions && spec.completionMode !== 'Indexed')
     forbid('spec.completions', ofBatch);
   if (!isDeepStrictEqual(spec.template, old.template)) forbid('spec.template', ofBatch);
+  for (const field of ['outputs', 'skipIndexes'] as const)
+    if (!isDeepStrictEqual(spec[field], old[field])) forbid(`spec.${field}`, ofBatch);
   return causes;
 }

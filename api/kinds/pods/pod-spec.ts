@@ -28,6 +28,8 @@ export const taskOnlyFields = [
   'executorOf',
   'reservation',
   'unit',
+  'outputs',
+  'maxOutputBytes',
 ] as const;
 
 /** The Pod volume types that Gantry's nodes do not support. */

@@ -7,7 +7,7 @@ import { isDeepStrictEqual } from 'node:util';
 type Json = Record<string, unknown>;
 
 /** The Task status fields that have no equivalent in a Pod. */
-const hiddenFields = ['pending', 'finishTime', 'usage', 'addresses', 'executorStatus'];
+const hiddenFields = ['pending', 'finishTime', 'usage', 'addresses', 'executorStatus', 'outputs'];
 
 const statusLists = ['containerStatuses', 'initContainerStatuses', 'ephemeralContainerStatuses'];
 

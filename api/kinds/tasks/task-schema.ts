@@ -21,6 +21,7 @@ import { gangShape } from './gang.ts';
 import { runPolicyShape } from './run-policy.ts';
 import { resourcesShape } from './task-container.ts';
 import { ephemeralContainerShape } from './task-ephemeral.ts';
+import { outputsShape } from './task-outputs.ts';
 import { taskPhases } from './task-phase.ts';
 import { templateSpecFields } from './task-spec.ts';
 
@@ -139,6 +140,19 @@ export const taskSpecShape = closedObject(
     offline: optional(
       flag(
         'If true, the task has no network access: it has only a loopback interface. Requires hostNetwork: false.',
+      ),
+    ),
+    outputs: optional(
+      outputsShape(
+        'The small results that the containers write to the files $GANTRY_OUTPUTS/NAME. The task fails if one is missing or invalid.',
+      ),
+    ),
+    maxOutputBytes: optional(
+      count(
+        'The limit for the total size of the outputs, as JSON. Defaults to 512 KiB, which is also the maximum.',
+        {
+          maximum: 512 * 1024,
+        },
       ),
     ),
     executor: optional(executorShape),
@@ -355,6 +369,11 @@ export const taskStatusShape = closedObject(
       ),
     ),
     usage: optional(usageShape),
+    outputs: optional(
+      stringMap(
+        'The outputs of a task that has succeeded. A string is plain text, and any other type is JSON.',
+      ),
+    ),
     hostIP: optional(text('The IP address of the node.')),
     hostIPs: optional(
       list(Type.String(), 'The IP addresses of the node, one per IP family on a dual-stack node.', {

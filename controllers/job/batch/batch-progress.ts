@@ -5,6 +5,7 @@
 import { parseRanges, sizeOfRanges } from '../../../api/kinds/jobs/index-ranges.ts';
 import { desiredTaskCount, isWorkQueue } from '../../../api/kinds/jobs/job-state.ts';
 import type { Job } from '../../../api/kinds/resources.ts';
+import { invalidOutputReason } from '../../../api/kinds/tasks/output-values.ts';
 import type { Outcome } from '../plan.ts';
 import { failuresOf, type RetryPolicy, slotsOf } from '../slots.ts';
 import type { TaskFacts } from '../task-facts.ts';
@@ -22,6 +23,8 @@ export interface BatchProgress {
   failedRuns: number;
   /** The failure message, if a podFailurePolicy rule with action FailJob has matched. */
   fatal?: string;
+  /** Describes the first task that failed because of an output. Such a task is not retried. */
+  invalidOutput?: string;
   /** Whether any of the job's tasks may still be running. */
   isActive: boolean;
 }
@@ -32,7 +35,7 @@ export function batchProgress(job: Job, facts: readonly TaskFacts[]): BatchProgr
   // In a work queue job (one with no fixed completion count), also count indexes above the current
   // parallelism, because the parallelism may have been higher earlier.
   const below = isWorkQueue(spec) ? Number.POSITIVE_INFINITY : desiredTaskCount(job);
-  const completed = parseRanges(status.completedIndexes ?? '', below);
+  const completed = parseRanges(`${status.completedIndexes ?? ''},${spec.skipIndexes ?? ''}`, below);
   const givenUp = parseRanges(status.failedIndexes ?? '', below);
   for (const { succeeded, index } of facts) if (succeeded && index < below) completed.add(index);
   let failures = 0;
@@ -47,6 +50,12 @@ export function batchProgress(job: Job, facts: readonly TaskFacts[]): BatchProgr
     if (verdict?.action === 'FailJob') fatal ??= verdict.message;
     if (verdict?.action === 'FailIndex') givenUp.add(index);
   }
+  let invalidOutput: string | undefined;
+  for (const { task, index, failed } of spec.outputs ? facts : []) {
+    if (!failed || task.status.reason !== invalidOutputReason || completed.has(index)) continue;
+    invalidOutput ??= `task ${task.metadata.name}: ${task.status.message}`;
+    givenUp.add(index);
+  }
   for (const index of completed) givenUp.delete(index);
   return {
     completed,
@@ -54,6 +63,7 @@ export function batchProgress(job: Job, facts: readonly TaskFacts[]): BatchProgr
     failures,
     failedRuns: facts.reduce((sum, fact) => sum + fact.failedRuns, 0),
     ...(fatal === undefined ? {} : { fatal }),
+    ...(invalidOutput === undefined ? {} : { invalidOutput }),
     isActive: facts.some(({ own, mayRun }) => own && mayRun),
   };
 }
@@ -73,6 +83,8 @@ export function outcomeOf(
     return { type: 'Complete', reason: 'CompletionsReached', message };
   }
   if (fatal !== undefined) return { type: 'Failed', reason: 'PodFailurePolicy', message: fatal };
+  if (progress.invalidOutput !== undefined && job.spec.backoffLimitPerIndex === undefined)
+    return { type: 'Failed', reason: invalidOutputReason, message: progress.invalidOutput };
   if (failures + failedRuns > backoffLimit) {
     const failed = failures + failedRuns;
     const message = `${failed} task ${failed === 1 ? 'attempt' : 'attempts'} failed, which exceeds the job's backoffLimit of ${backoffLimit}.`;
@@ -85,15 +97,16 @@ export function outcomeOf(
   return indexOutcome(job, progress) ?? earlySuccess(job, progress);
 }
 
-function indexOutcome(job: Job, { completed, givenUp }: BatchProgress): Outcome | undefined {
+function indexOutcome(job: Job, { completed, givenUp, invalidOutput }: BatchProgress): Outcome | undefined {
   if (givenUp.size === 0) return undefined;
+  const example = invalidOutput === undefined ? '' : ` For example, ${invalidOutput}`;
   const { maxFailedIndexes } = job.spec;
   if (maxFailedIndexes !== undefined && givenUp.size > maxFailedIndexes) {
-    const message = `${givenUp.size} indexes failed; the limit is ${maxFailedIndexes}.`;
+    const message = `${givenUp.size} indexes failed; the limit is ${maxFailedIndexes}.${example}`;
     return { type: 'Failed', reason: 'MaxFailedIndexesExceeded', message };
   }
   const isOver = completed.size + givenUp.size >= desiredTaskCount(job);
-  const message = `${givenUp.size} indexes failed.`;
+  const message = `${givenUp.size} indexes failed.${example}`;
   return isOver ? { type: 'Failed', reason: 'FailedIndexes', message } : undefined;
 }
 

@@ -1,0 +1,104 @@
+/**
+ * Gives a task that declares outputs a directory for them, and reads the files when its containers have exited.
+ *
+ * Invariant: the task controls the entries of the directory, so the agent reads only regular files, follows no
+ * symbolic link, and reads a bounded number of bytes.
+ */
+import { chmod, type FileHandle, mkdir, open } from 'node:fs/promises';
+import {
+  checkOutputs,
+  maxTaskOutputBytes,
+  type OutputFile,
+  type TaskOutputs,
+  tooLarge,
+} from '../../api/kinds/tasks/output-values.ts';
+import { messageOf } from '../../lib/errors.ts';
+import type { NodeFacts } from '../node/node-facts.ts';
+import type { TaskRecord } from '../task/task-record.ts';
+import { handlePath, openBelow } from '../volumes/safe-path.ts';
+import { hasCode } from '../volumes/system-errors.ts';
+import { taskDirectory, taskVolumeDirectory } from '../volumes/task-directory.ts';
+import { isPlainProcess, type Start, type StartHook } from './hook.ts';
+
+const mountPath = '/var/run/gantry/outputs';
+
+/** Indented JSON is larger than the compact form to which the limit applies. */
+const maxFileBytes = 4 * maxTaskOutputBytes;
+
+type Node = Pick<NodeFacts, 'volumeDirectory'>;
+
+/** The directory is among the task's volumes, so it counts as ephemeral storage. No volume can have its name. */
+export function outputsDirectory(node: Node, uid: string): string {
+  return taskVolumeDirectory(taskDirectory(node, uid), '.outputs');
+}
+
+export function outputVariables(start: Start): Record<string, string> {
+  const { node, record } = start;
+  if (!record.task.spec.outputs) return {};
+  return { GANTRY_OUTPUTS: isPlainProcess(start) ? outputsDirectory(node, record.uid) : mountPath };
+}
+
+export const outputsHook: StartHook = async (start) => {
+  const { node, record, spec } = start;
+  if (!record.task.spec.outputs) return undefined;
+  const source = outputsDirectory(node, record.uid);
+  await mkdir(source, { recursive: true, mode: 0o711 });
+  // The container may run as any user.
+  await chmod(source, 0o777);
+  if (!isPlainProcess(start))
+    spec.mounts = [...(spec.mounts ?? []), { source, destination: mountPath, readOnly: false }];
+  return undefined;
+};
+
+export async function readOutputs(
+  node: Node,
+  { uid, task: { spec } }: Pick<TaskRecord, 'uid' | 'task'>,
+): Promise<TaskOutputs> {
+  const files: OutputFile[] = [];
+  for (const { name } of spec.outputs ?? []) {
+    const maxBytes = spec.maxOutputBytes ?? maxTaskOutputBytes;
+    files.push(await readOutput(outputsDirectory(node, uid), name, maxBytes));
+  }
+  return checkOutputs(spec, files);
+}
+
+async function readOutput(directory: string, name: string, maxBytes: number): Promise<OutputFile> {
+  let entry: FileHandle | undefined;
+  try {
+    // This handle only identifies the entry. Really opening a FIFO or a device could block or have side effects.
+    entry = await openBelow(directory, name);
+    const stats = await entry.stat();
+    if (!stats.isFile()) {
+      const kind = stats.isDirectory() ? 'a directory' : stats.isFIFO() ? 'a FIFO' : 'a socket or device';
+      return { problem: `is ${kind}, but must be a regular file` };
+    }
+    if (stats.size > maxFileBytes) return { problem: tooLarge(maxBytes) };
+    return decode(await readStart(entry, stats.size));
+  } catch (error) {
+    if (hasCode(error, 'ENOENT'))
+      return { problem: `is missing: the task did not write the file $GANTRY_OUTPUTS/${name}` };
+    if (hasCode(error, 'ELOOP')) return { problem: 'is a symbolic link, but must be a regular file' };
+    return { problem: `cannot be read: ${messageOf(error)}` };
+  } finally {
+    await entry?.close();
+  }
+}
+
+async function readStart(entry: FileHandle, size: number): Promise<Buffer> {
+  const file = await open(handlePath(entry));
+  try {
+    const { buffer, bytesRead } = await file.read(Buffer.alloc(size), 0, size, 0);
+    return buffer.subarray(0, bytesRead);
+  } finally {
+    await file.close();
+  }
+}
+
+function decode(bytes: Buffer): OutputFile {
+  const encoding = bytes[0] === 0xff && bytes[1] === 0xfe ? 'utf-16le' : 'utf-8';
+  try {
+    return { content: new TextDecoder(encoding, { fatal: true }).decode(bytes) };
+  } catch {
+    return { problem: 'is not UTF-8 text; pass binary data as files' };
+  }
+}
