@@ -59,6 +59,7 @@ import { persistentVolumeKind } from './storage/persistent-volume.ts';
 import { persistentVolumeClaimKind } from './storage/persistent-volume-claim.ts';
 import { secretKind } from './storage/secret.ts';
 import { storageClassKind } from './storage/storage-class.ts';
+import { uploadKind } from './storage/upload.ts';
 import { volumeMoveKind } from './storage/volume-move.ts';
 import { flowSchemaKind, priorityLevelKind, runtimeClassKind } from './stored-only/cluster-policies.ts';
 import {
@@ -103,6 +104,7 @@ export const builtinKinds: readonly AnyKind[] = [
   anyKind(volumeBackupScheduleKind),
   anyKind(volumeRestoreKind),
   anyKind(volumeMoveKind),
+  anyKind(uploadKind),
   anyKind(frameworkKind),
   anyKind(offerKind),
   anyKind(deploymentKind),

@@ -45,6 +45,8 @@ export type NodePool = import('./autoscaling/node-pool.ts').NodePool;
 export type Machine = import('./autoscaling/node-pool.ts').Machine;
 export const VolumeMove = resource<import('./storage/volume-move.ts').VolumeMove>(names.VolumeMove);
 export type VolumeMove = import('./storage/volume-move.ts').VolumeMove;
+export const Upload = resource<import('./storage/upload.ts').Upload>(names.Upload);
+export type Upload = import('./storage/upload.ts').Upload;
 export const Probe = resource<import('./probes/probe.ts').Probe>(names.Probe);
 export type Probe = import('./probes/probe.ts').Probe;
 export const BackupTarget = resource<import('./backups/backup-target.ts').BackupTarget>(names.BackupTarget);
@@ -273,6 +275,7 @@ export const builtinResources: readonly Resource<KubeObject>[] = [
   VolumeBackupSchedule,
   VolumeRestore,
   VolumeMove,
+  Upload,
   Service,
   Endpoints,
   EndpointSlice,

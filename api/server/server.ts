@@ -58,6 +58,7 @@ import { defaultServiceCidr } from './reconcilers/kubernetes-service-names.ts';
 import { raiseLimitsOfLargeNamespaces } from './reconcilers/large-namespaces.ts';
 import { QuotaStatus } from './reconcilers/quota-status.ts';
 import { type SaveTokenKeys, TokenKeyExchange } from './reconcilers/token-keys.ts';
+import { UnusedUploads } from './reconcilers/unused-uploads.ts';
 import { Expiry } from './transactions/expiry.ts';
 import { KeyedLock } from './transactions/keyed-lock.ts';
 import { TransactionBatcher, type WriteStore } from './transactions/transaction-batcher.ts';
@@ -144,6 +145,7 @@ export function createApiServer(options: ApiServerOptions): ApiServer {
   const customKinds = new CustomKinds(backend);
   const announcements = certificateExpiryWarnings(backend);
   const quotaStatus = new QuotaStatus(backend);
+  const unusedUploads = new UnusedUploads(backend);
   const measurements = new MeasurementRecorder(backend);
   let closing = false;
   const pipeline: Pipeline = {
@@ -184,6 +186,7 @@ export function createApiServer(options: ApiServerOptions): ApiServer {
       await cache.waitUntilCurrent();
       announcements.start();
       quotaStatus.start();
+      unusedUploads.start();
       backend.history.start();
       backend.journal.start();
       measurements.start();
@@ -214,6 +217,7 @@ export function createApiServer(options: ApiServerOptions): ApiServer {
           customKinds,
           announcements,
           quotaStatus,
+          unusedUploads,
           backend.history,
           backend.secretKeys,
           backend.journal,

@@ -37,8 +37,9 @@ import { keyOfOwner, OwnerLookup, resourceOf } from './owner-lookup.ts';
  * owner or a dependent.
  */
 export function garbageCollectors(resources: readonly Resource<KubeObject>[]): ControllerDefinition[] {
-  // Exclude Events from garbage collection, because they have no owners and expire automatically.
-  const collected = resources.filter(({ kind, group }) => kind !== 'Event' || group !== '');
+  // Events and Uploads have no owners and expire automatically. Caching them would only cost memory.
+  const excluded = ['/Event', 'gantry.dev/Upload'];
+  const collected = resources.filter(({ kind, group }) => !excluded.includes(`${group}/${kind}`));
   const owners = new OwnerLookup(collected);
   const queues: Collector['queues'] = new Map();
   return collected.map((resource) => collectorOf({ resource, owners, collected, queues }));

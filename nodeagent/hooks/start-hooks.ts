@@ -34,6 +34,7 @@ import { processHook } from './process.ts';
 import { sharedDirectoriesHook } from './shared-directories.ts';
 import { allowedSysctlsHook, sysctlsHook } from './sysctls.ts';
 import { terminationHook } from './termination.ts';
+import { uploadsHook } from './uploads.ts';
 import { usersHook } from './users.ts';
 import { volumesHook } from './volumes.ts';
 
@@ -47,6 +48,7 @@ export const startHooks: readonly StartHook[] = [
   devicesHook,
   imageVolumesHook,
   imageHook,
+  uploadsHook,
   processHook,
   networkHook,
   usersHook,

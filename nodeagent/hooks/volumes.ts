@@ -24,7 +24,10 @@ export const volumesHook: StartHook = async (start) => {
   const volumeMounts = [...(container.volumeMounts ?? []), ...access];
   const variables = variablesOf(spec.env ?? []);
   if (volumeMounts.length === 0) return undefined;
-  if (isPlainProcess(start)) return showSandbox(start, volumeMounts);
+  if (isPlainProcess(start))
+    return isWorkingDirectory(start, volumeMounts)
+      ? enterUpload(start, volumeMounts)
+      : showSandbox(start, volumeMounts);
   const user = terminatingClaimUser(record, start.tasks());
   if (user) {
     const message = `PersistentVolumeClaim ${JSON.stringify(user.claim)} is still in use by task ${user.task}, which is terminating`;
@@ -60,6 +63,20 @@ function awaitMounters(
     return { reason: life.reason, message: life.message ?? '', retryAtMs };
   const message = `waiting for volumes to be mounted: ${needed.map(({ name }) => name).join(', ')}`;
   return { reason: 'ContainerCreating', message, retryAtMs };
+}
+
+/** Returns whether the only mount is an `upload` volume that the container uses as its working directory. */
+function isWorkingDirectory({ record, spec }: Start, [mount, ...others]: readonly VolumeMount[]): boolean {
+  if (!mount || others.length > 0 || mount.subPath || mount.mountPath !== spec.workingDir) return false;
+  return record.task.spec.volumes?.some(({ name, upload }) => name === mount.name && upload) ?? false;
+}
+
+/** A plain process cannot have mounts, so it starts in the volume's directory on the node. */
+async function enterUpload(
+  { cid, spec, volumes }: Start,
+  mounts: readonly VolumeMount[],
+): Promise<undefined> {
+  for (const { source } of await volumes.mount(cid, mounts)) spec.workingDir = source;
 }
 
 /**

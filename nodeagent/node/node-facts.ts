@@ -19,6 +19,7 @@ import type { FetchCaches } from '../volumes/fetch-caches.ts';
 import type { AllowedPath } from '../volumes/host-path.ts';
 import type { Views } from '../volumes/point-in-time/views.ts';
 import type { TaskCertificates } from '../volumes/task-certificates.ts';
+import type { UploadSource } from '../volumes/upload-source.ts';
 import type { VolumeMounts } from '../volumes/volume-mounts.ts';
 
 export interface AgentPrograms {
@@ -115,6 +116,8 @@ export interface NodeFacts {
    * If unset, files are downloaded every time.
    */
   fetchCaches?: FetchCaches;
+  /** Downloads the archives of `upload` volumes. */
+  uploads?: Pick<UploadSource, 'read'>;
   /** Manages the node's cgroups. Unset with the `unconfined` driver, which runs tasks as plain processes. */
   cgroups?: Cgroups;
   /**

@@ -40,6 +40,7 @@ import { nfsMounter } from '../volumes/nfs-mounter.ts';
 import { pathMounter } from '../volumes/path-mounter.ts';
 import { TaskCertificates } from '../volumes/task-certificates.ts';
 import { volumeDirectoryIn } from '../volumes/task-directory.ts';
+import { UploadSource } from '../volumes/upload-source.ts';
 import { VolumeMounts } from '../volumes/volume-mounts.ts';
 import { bootId, diskCapacity, machineCapacity } from './machine.ts';
 import type { ServingCertificate } from './node-certificates.ts';
@@ -205,6 +206,7 @@ async function factsOf(setup: Omit<NodeSetup, 'facts'>, context: AgentContext): 
     allowedUnsafeSysctls: flags.allowedUnsafeSysctls,
     bootId: bootId(),
     programs,
+    uploads: new UploadSource(client, clock),
     fetchCaches: new FetchCaches({ rootDirectory, client, clock }),
     ...(devices ? { devices } : {}),
     memoryBytes: resourceAmounts(capacity)['memory'] ?? 0,

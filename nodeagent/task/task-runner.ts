@@ -137,7 +137,11 @@ export class TaskRunner {
   /** Stops managing the task. Its containers keep running. */
   async halt(): Promise<void> {
     await this.#loop.stop();
-    await Promise.all([this.#runningContainers.stop(), this.#volumes.settled()]);
+    await Promise.all([
+      this.#runningContainers.stop(),
+      this.#volumes.settled(),
+      this.#volumes.uploads.stop(),
+    ]);
   }
 
   /** Stops the task. A later call can only shorten the grace period. */
@@ -307,7 +311,9 @@ export class TaskRunner {
     await allDone([
       group.then(() => node.fence?.unlist(uid)),
       tried.then(() => node.networks?.remove(uid)),
-      tried.then(() => this.#volumes.settled()).then(() => removeTaskDirectory(taskDirectory(node, uid))),
+      tried
+        .then(() => Promise.all([this.#volumes.settled(), this.#volumes.uploads.stop()]))
+        .then(() => removeTaskDirectory(taskDirectory(node, uid))),
     ]);
     if (!this.#hasUnmounted()) return;
     this.record.cleaned = true;

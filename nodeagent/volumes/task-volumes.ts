@@ -37,6 +37,7 @@ import {
   taskVolumeDirectory,
 } from './task-directory.ts';
 import { TaskMounts } from './task-mounts.ts';
+import { TaskUploads } from './task-uploads.ts';
 import {
   type FileSources,
   holdsSecrets,
@@ -64,6 +65,8 @@ interface BindTarget {
 export class TaskVolumes {
   /** The volumes that need a mounter. They must be ready before a container's `mount`. */
   readonly mounts: TaskMounts;
+  /** The `upload` volumes. They too must be ready before a container's `mount`. */
+  readonly uploads: TaskUploads;
   readonly #node: NodeFacts;
   readonly #record: TaskRecord;
   readonly #directory: string;
@@ -87,6 +90,8 @@ export class TaskVolumes {
     this.#configs = configs;
     this.#record = record;
     this.#directory = taskDirectory(node, record.uid);
+    const { namespace } = record.task.metadata;
+    this.uploads = new TaskUploads({ source: node.uploads, namespace, taskDirectory: this.#directory });
   }
 
   /**
@@ -272,7 +277,7 @@ export class TaskVolumes {
     const making =
       own !== undefined
         ? this.#prepareClaimVolume(volume, own)
-        : volume.emptyDir
+        : (volume.emptyDir ?? volume.upload)
           ? this.#makeEmpty(volume)
           : this.#makeProjected(volume);
     const made = making.catch((error: unknown) => {

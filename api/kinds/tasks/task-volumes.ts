@@ -221,6 +221,15 @@ export const volumeShape = closedObject({
       { description: 'A read-only volume with the files of a container image.' },
     ),
   ),
+  upload: optional(
+    closedObject(
+      { name: text('The name of an Upload in the same namespace.') },
+      {
+        description:
+          'A temporary directory like an emptyDir, which initially holds the files of an Upload. Each task has its own copy. gantry run uses this volume for the working directory.',
+      },
+    ),
+  ),
   csi: optional(
     closedObject(
       {
@@ -291,6 +300,7 @@ function validateSource({ name: _name, ...sources }: Volume, path: string): Caus
     return objectNameCauses(persistentVolumeClaim.claimName, `${path}.persistentVolumeClaim.claimName`);
   if (sources.persistentVolume)
     return objectNameCauses(sources.persistentVolume.name, `${path}.persistentVolume.name`);
+  if (sources.upload) return objectNameCauses(sources.upload.name, `${path}.upload.name`);
   if (sources.csi) return csiCauses(sources.csi, `${path}.csi`);
   if (sources.nfs) return nfsCauses(sources.nfs, `${path}.nfs`);
   if (sources.ephemeral)

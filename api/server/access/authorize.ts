@@ -221,8 +221,9 @@ function nodeRules(name: string): readonly Rule[] {
     { verbs: ['create'], group: 'gantry.dev', resources: ['jobs/demand'] },
     // Lets the node request service account tokens for the tasks that it runs (see verbs/token.ts).
     { verbs: ['create'], group: '', resources: ['serviceaccounts/token'] },
-    // node-restriction.ts limits which ConfigMaps and Secrets the node may read.
+    // node-restriction.ts limits which ConfigMaps, Secrets and Uploads the node may read.
     { verbs: ['get'], group: '', resources: ['configmaps', 'secrets'] },
+    { verbs: ['get'], group: 'gantry.dev', resources: ['uploads'] },
     // Lets the node read the pod address ranges of other nodes, so that it can route traffic to their tasks.
     { verbs: ['list', 'watch'], group: '', resources: ['configmaps'], ...nodeRanges },
     // Lets the node read the ConfigMap that lists revoked certificates and credential rotations.

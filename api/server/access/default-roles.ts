@@ -147,6 +147,8 @@ const editRules: readonly PolicyRule[] = [
   ...viewRules,
   { verbs: read, apiGroups: [''], resources: ['pods/proxy', 'secrets', 'services/proxy'] },
   { verbs: read, apiGroups: ['gantry.dev'], resources: ['tasks/messages', 'tasks/proxy'] },
+  // The view role excludes Uploads, because a working directory may contain credentials.
+  { verbs: [...read, ...write], apiGroups: ['gantry.dev'], resources: ['uploads'] },
   {
     verbs: write,
     apiGroups: [''],

@@ -1,6 +1,6 @@
 /**
- * Determines which namespaces, ConfigMaps, Secrets and PersistentVolumes a node may read. A node may read an
- * object if a task on that node references the object and has not terminated. A task also references the
+ * Determines which namespaces, ConfigMaps, Secrets, Uploads and PersistentVolumes a node may read. It may read
+ * an object if a task on that node references the object and has not terminated. A task also references the
  * claims of its CSI volumes, and the Secrets that its CSI and CephFS volumes name for node operations.
  *
  * A task can be pinned to an older revision of a ConfigMap or Secret. The node may read an older revision
@@ -11,11 +11,12 @@ import { publicNamespace } from '../../kinds/access/cluster-info.ts';
 import { names, systemNamespace } from '../../kinds/names.ts';
 import type { PersistentVolume } from '../../kinds/storage/persistent-volume.ts';
 import type { PersistentVolumeClaim } from '../../kinds/storage/persistent-volume-claim.ts';
+import type { Upload } from '../../kinds/storage/upload.ts';
 import { parseConfigPins } from '../../kinds/tasks/config-pins.ts';
 import type { Task } from '../../kinds/tasks/task.ts';
 import { isTerminal, type TaskPhase } from '../../kinds/tasks/task-phase.ts';
 import { taskReferences } from '../../kinds/tasks/task-references.ts';
-import type { KubeObject } from '../../meta/object-meta.ts';
+import type { AnyObject, KubeObject } from '../../meta/object-meta.ts';
 import type { CachedObject } from '../objects/cached-object.ts';
 import type { KindTable } from '../objects/kind-table.ts';
 import type { WatchCache } from '../watch/watch-cache.ts';
@@ -67,6 +68,10 @@ export function isReferencedFrom(
     if (isTerminal(cached.field(tasks.kind, 'status.phase') as TaskPhase | undefined)) continue;
     if (isNamespace) return true;
     const { metadata, spec } = cached.parse<Task>();
+    if (plural === names.Upload.plural) {
+      if (usesUpload(cache, { metadata, spec }, name)) return true;
+      continue;
+    }
     const { configMaps, secrets } = taskReferences(spec);
     if (!(plural === 'secrets' ? secrets : configMaps).has(name)) continue;
     const pin =
@@ -77,6 +82,22 @@ export function isReferencedFrom(
   for (const volume of cache.kind(names.PersistentVolume).list({}))
     if (namesNodeSecret(volume, { namespace, name }) && isMountedOn(cache, node, volume)) return true;
   return false;
+}
+
+/** Returns the parts of an Upload. Pass this function to `CachedObject.fact`. */
+export const partsOfUpload = (object: AnyObject): readonly string[] => (object as Upload).parts ?? [];
+
+/** Returns whether a volume of the task names the Upload, or names one that has it as a part. */
+function usesUpload(
+  cache: WatchCache,
+  { metadata, spec }: Pick<Task, 'metadata' | 'spec'>,
+  name: string,
+): boolean {
+  return (spec.volumes ?? []).some(({ upload }) => {
+    if (!upload) return false;
+    const whole = cache.kind(names.Upload).get(`${metadata.namespace}/${upload.name}`);
+    return upload.name === name || whole?.fact(partsOfUpload).includes(name);
+  });
 }
 
 const nodeSecretFields = ['nodeStageSecretRef', 'nodePublishSecretRef', 'nodeExpandSecretRef'];

@@ -89,6 +89,7 @@ export function nodeDenialReason(user: User, kind: AnyKind, change: Change): str
       return leaseDenialReason(node, change);
     case '/configmaps':
     case '/secrets':
+    case 'gantry.dev/uploads':
       return change.verb === 'get' && change.isReferenced?.(node)
         ? undefined
         : `a node may only read ${kind.plural} that are referenced by tasks bound to it`;

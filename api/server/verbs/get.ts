@@ -23,6 +23,18 @@ import { tooLargeVersion } from '../watch/watch-cache.ts';
 import { configAtRevision } from '../writes/config-history.ts';
 import { formerRevisionError, historyStartTime, readOf } from '../writes/former-namespaces.ts';
 
+/**
+ * For these kinds, access is checked before NotFound is reported. Otherwise a node or an ingress proxy could
+ * learn whether an object exists even though it may not read that object.
+ */
+const undisclosedKinds = [
+  '/configmaps',
+  '/namespaces',
+  '/persistentvolumeclaims',
+  '/secrets',
+  'gantry.dev/uploads',
+];
+
 export async function getObject(call: Call): Promise<ApiResponse> {
   return objectResponse(call, await readObject(call));
 }
@@ -47,11 +59,7 @@ export async function readObject(call: Call): Promise<CachedObject> {
     found && kind.conversion
       ? await call.backend.converter.read(kind, found, call.request.signal)
       : found?.inVersion(kind);
-  // For ConfigMaps, Namespaces, claims and Secrets, check access before reporting NotFound. Otherwise a node or
-  // an ingress proxy could learn whether an object exists even though it may not read that object.
-  const mayDisclose =
-    kind.group !== '' ||
-    !['configmaps', 'namespaces', 'persistentvolumeclaims', 'secrets'].includes(kind.plural);
+  const mayDisclose = !undisclosedKinds.includes(`${kind.group}/${kind.plural}`);
   if (!object && mayDisclose) throw notFound(kind, path.name ?? '');
   if (nodeNameOf(user) !== undefined) {
     const { namespace, name = '' } = path;

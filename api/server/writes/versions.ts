@@ -45,6 +45,7 @@ const kindsWithoutHistory = new Set(
     names.EndpointSlice,
     names.CertificateSigningRequest,
     names.ControllerRevision,
+    names.Upload,
   ].map(kindId),
 );
 

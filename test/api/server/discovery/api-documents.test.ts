@@ -107,6 +107,7 @@ describe('legacy discovery', () => {
       'volumerestores/status',
       'volumemoves',
       'volumemoves/status',
+      'uploads',
       'frameworks',
       'frameworks/status',
       'offers',

@@ -1,0 +1,83 @@
+/**
+ * Unpacks the archive of an `upload` volume into the volume's directory.
+ *
+ * Invariant: the directory appears only when it is complete, and is never written again. No container can
+ * therefore reach the files while the agent writes them.
+ */
+import { chmod, lstat, mkdir, readdir, rename } from 'node:fs/promises';
+import { join } from 'node:path';
+import { pipeline } from 'node:stream/promises';
+import { createGunzip } from 'node:zlib';
+import { maxUploadBytes, maxUploadEntries } from '../../api/kinds/tasks/upload-volume.ts';
+import { formatBytes } from '../../api/meta/quantity.ts';
+import type { ArchiveEntry } from '../../lib/archive/entry.ts';
+import { extractEntries } from '../../lib/archive/extract.ts';
+import { readTar } from '../../lib/archive/tar-reader.ts';
+import { removeFiles } from './task-directory.ts';
+
+/** Leaves room for the headers of the entries, and bounds the data that may follow the last one. */
+const maxTarBytes = 2 * maxUploadBytes;
+
+export async function unpackUpload(
+  archive: readonly Buffer[],
+  directory: string,
+  signal: AbortSignal,
+): Promise<void> {
+  // The name of a volume contains no dot, so this is not the directory of another volume.
+  const partial = `${directory}.partial`;
+  await removeFiles(partial);
+  await mkdir(partial, { recursive: true, mode: 0o711 });
+  const gunzip = createGunzip();
+  // A failure also ends the reading of `gunzip` below, which reports it.
+  pipeline(archive, gunzip).catch(() => {});
+  await extractEntries(withinLimits(readTar(bounded(gunzip)), signal), { from: '', to: partial, onSkip });
+  await openToAll(partial);
+  await rename(partial, directory);
+}
+
+function onSkip(message: string): never {
+  throw new Error(message.replace(/^skipped/, 'cannot unpack'));
+}
+
+async function* bounded(tar: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+  let bytes = 0;
+  for await (const chunk of tar) {
+    bytes += chunk.length;
+    if (bytes > maxTarBytes) throw tooLarge();
+    yield chunk;
+  }
+}
+
+async function* withinLimits(
+  entries: AsyncIterable<ArchiveEntry>,
+  signal: AbortSignal,
+): AsyncGenerator<ArchiveEntry> {
+  // A path implies its parent directories, which count too.
+  const paths = new Set<string>();
+  let bytes = 0;
+  for await (const entry of entries) {
+    signal.throwIfAborted();
+    const words = entry.path.split('/').filter((word) => word !== '' && word !== '.');
+    if (entry.path.length > 4096) throw new Error('the archive has a path of more than 4096 characters');
+    for (let length = words.length; length > 0; length--) {
+      const path = words.slice(0, length).join('/');
+      if (paths.has(path)) break;
+      paths.add(path);
+    }
+    bytes += entry.size;
+    if (bytes > maxUploadBytes || paths.size > maxUploadEntries) throw tooLarge();
+    yield entry;
+  }
+}
+
+function tooLarge(): Error {
+  return new Error(`the archive holds more than ${formatBytes(maxUploadBytes)} or ${maxUploadEntries} files`);
+}
+
+/** Like an emptyDir, the volume is writable for a container of any user. */
+async function openToAll(path: string): Promise<void> {
+  const stats = await lstat(path);
+  if (stats.isSymbolicLink()) return;
+  if (stats.isDirectory()) for (const name of await readdir(path)) await openToAll(join(path, name));
+  await chmod(path, stats.isDirectory() || stats.mode & 0o100 ? 0o777 : 0o666);
+}
