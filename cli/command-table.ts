@@ -21,6 +21,7 @@ import { localClusterRows, machineRows } from './local-cluster-rows.ts';
 import { imageRows } from './nodes/image-rows.ts';
 import { nodeRows } from './nodes/node-rows.ts';
 import { tokenRows } from './nodes/token-rows.ts';
+import { runRow } from './run/run-row.ts';
 import { schedulingRows } from './scheduling-rows.ts';
 import { taskRows } from './tasks/task-rows.ts';
 import { topRows } from './tasks/top-rows.ts';
@@ -186,6 +187,7 @@ const readRows: readonly CommandRow[] = [
 const metadataFlags = [{ flags: '--overwrite', description: 'replace existing values' }, selector, all];
 
 const writeRows: readonly CommandRow[] = [
+  runRow,
   {
     name: 'apply',
     summary: 'create or update objects from manifests',

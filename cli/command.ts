@@ -45,6 +45,8 @@ export interface CommandRow {
   name: string;
   /** The positional arguments in commander's syntax: `<file>`, `[name...]`. */
   arguments?: string;
+  /** Whether the arguments are another program's command line, which must follow `--`. */
+  takesCommand?: true;
   summary: string;
   /** Usage examples, which `--help` shows after the flags. */
   examples?: string;

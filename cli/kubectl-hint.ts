@@ -3,7 +3,7 @@
  * suggest kubectl, instead of only reporting an unknown command.
  */
 
-const onlyInKubectl = ['run', 'edit', 'replace', 'debug', 'taint', 'events', 'auth', 'proxy'];
+const onlyInKubectl = ['edit', 'replace', 'debug', 'taint', 'events', 'auth', 'proxy'];
 
 /**
  * Matches the global flags that take a value. The word after such a flag is skipped when looking for the

@@ -63,6 +63,8 @@ export async function runProgram(
   let called = 'gantry';
   program.hook('preAction', (_program, command) => {
     called = pathOf(command);
+    if (rows.some((row) => row.takesCommand && `gantry ${row.name}` === called))
+      checkCommandLine(command, words);
   });
   try {
     await program.parseAsync(plainFlags(words, rows), { from: 'user' });
@@ -124,6 +126,15 @@ function addCommand(
     // therefore declare exactly the flags that its handler expects.
     done(await run(commandContext(world, options), command.args, options as never));
   });
+}
+
+/** Without `--`, Gantry would take those flags of the other program that it has itself. */
+function checkCommandLine(command: Command, words: readonly string[]): void {
+  const { args } = command;
+  if (args[0] && words.indexOf('--') === words.length - args.length - 1) return;
+  const usage = `write the command after --, as in: ${pathOf(command)} --cpu 2 -- python train.py`;
+  const isLikeKubectl = args.length > 0 && command.opts()['image'] !== undefined;
+  throw new UsageError(isLikeKubectl ? `${usage}\nTo start a single Pod, use 'kubectl run'.` : usage);
 }
 
 function groupOf(program: Command, name: string, { section }: CommandRow): Command {

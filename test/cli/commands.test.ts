@@ -523,7 +523,7 @@ describe('resolving a task argument', () => {
 
 describe('unknown commands', () => {
   it('suggests kubectl for commands that only kubectl has', async () => {
-    const ran = await line.gantry('run web --image=busybox --help');
+    const ran = await line.gantry('run web --image=busybox');
     expect(ran).toMatchObject({ code: 2, out: '' });
     expect(ran.err).toContain("use 'kubectl run'");
     expect((await line.gantry('--help')).out).not.toContain('taint');

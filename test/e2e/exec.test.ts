@@ -1,4 +1,4 @@
-/** Tests the exec, attach, cp and port-forward commands of gantry on a real cluster. */
+/** Tests the exec, attach, cp, port-forward and run commands of gantry on a real cluster. */
 import { createHash, randomBytes } from 'node:crypto';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -246,5 +246,49 @@ describe('access to a running task', () => {
     await eventually('it says why', () => errors.includes('failed to connect to port 81'));
     forward.kill('SIGINT');
     expect((await forward).exitCode).toBe(130);
+  });
+
+  describe('run', () => {
+    const project = join(scratch, 'project');
+    const run = (...args: string[]) => cluster.gantry(['run', '--cpu', '0.1', ...args], { cwd: project });
+    const data = randomBytes(1024 ** 2);
+
+    beforeAll(() => {
+      mkdirSync(project);
+      writeFileSync(join(project, 'data'), data);
+      const script = '#!/bin/sh\nprintf "<%s>" "$@" "$SLURM_ARRAY_TASK_ID"; sha256sum data >&2; exit $CODE\n';
+      writeFileSync(join(project, 'job.sh'), script, { mode: 0o755 });
+    });
+
+    it('runs an uploaded script with unchanged arguments, and returns its output and exit code', async () => {
+      const args = ['$(CODE)', '$$', 'a "b"\nc', '--help'];
+      const { exitCode, stdout, stderr } = await run(
+        '--image',
+        'busybox',
+        '-e',
+        'CODE=3',
+        '--',
+        './job.sh',
+        ...args,
+      );
+      expect({ exitCode, stdout }).toEqual({ exitCode: 3, stdout: `<${args.join('><')}><>` });
+      expect(stderr).toContain(`${sha256(data)}  data`);
+    });
+
+    it('prefixes the lines of each task of an array with its index', async () => {
+      const { exitCode, stdout } = await run('--array', '1-3:2', '-e', 'CODE=0', '--', './job.sh');
+      expect({ exitCode, lines: stdout.split('\n').sort() }).toEqual({
+        exitCode: 0,
+        lines: ['[1] <1>', '[3] <3>'],
+      });
+    });
+
+    it('exits with 127 if the program does not exist', async () => {
+      const { exitCode, stderr } = await run('--no-upload', '--', 'no-such-program');
+      expect({ exitCode, stderr }).toEqual({
+        exitCode: 127,
+        stderr: expect.stringContaining('no-such-program'),
+      });
+    });
   });
 });

@@ -1,0 +1,109 @@
+/**
+ * Prints a run as it happens. The output of the tasks goes to the stream that they wrote it to, and Gantry's
+ * own lines go to standard error.
+ */
+import { StringDecoder } from 'node:string_decoder';
+import type { Task } from '../../api/kinds/resources.ts';
+import { printableLog } from '../../lib/terminal/output.ts';
+import type { RunEvent, RunListener } from '../../operations/run/follow-run.ts';
+import type { RunRequest } from '../../operations/run/run-job.ts';
+import type { OutputStream } from '../../operations/run/task-output.ts';
+import type { CommandContext } from '../command.ts';
+
+type Streams = Pick<CommandContext, 'io' | 'terminal'>;
+
+/** A longer line, such as a progress bar that never ends its line, is printed in pieces. */
+const maxHeldBytes = 1024 * 1024;
+const lineFeed = Buffer.from('\n');
+
+export function say({ io }: Pick<Streams, 'io'>, text: string): void {
+  io.err(`gantry: ${text}\n`);
+}
+
+export function runPrinter(streams: Streams, { array, nodes = 1 }: RunRequest): RunListener {
+  const hasSeveral = array !== undefined || nodes > 1;
+  const writers = new Map<string, OutputWriter>();
+  const nameOf = ({ spec }: Task): string => (hasSeveral ? `task ${spec.index}` : 'the task');
+  const textOf = (event: RunEvent): string | undefined => {
+    switch (event.type) {
+      case 'waiting':
+        return `waiting: ${event.reason}`;
+      case 'started': {
+        const { attempt, nodeName } = event.task.spec;
+        if (attempt)
+          return `${nameOf(event.task)} started again on node ${nodeName} (attempt ${attempt + 1})`;
+        return array ? undefined : `${nameOf(event.task)} started on node ${nodeName}`;
+      }
+      case 'ended':
+        return event.end.type === 'succeeded' ? undefined : `${nameOf(event.task)} ${event.end.text}`;
+      case 'outputLost':
+        return `the output of ${nameOf(event.task)} may be incomplete: ${event.reason}`;
+      case 'disconnected':
+        return `lost the connection to the cluster, retrying; the job continues (${event.reason})`;
+      case 'reconnected':
+        return 'reconnected';
+    }
+  };
+  return {
+    onOutput(task, stream, bytes) {
+      const key = `${task.metadata.uid}/${stream}`;
+      const writer =
+        writers.get(key) ?? new OutputWriter(streams, stream, hasSeveral ? `[${task.spec.index}] ` : '');
+      writers.set(key, writer);
+      return writer.write(bytes);
+    },
+    onEvent(event) {
+      if (event.type === 'ended')
+        for (const key of ['stdout', 'stderr'].map((stream) => `${event.task.metadata.uid}/${stream}`)) {
+          void writers.get(key)?.end();
+          writers.delete(key);
+        }
+      const text = textOf(event);
+      if (text !== undefined) say(streams, text);
+    },
+  };
+}
+
+/** Writes one stream of one task. With a prefix, it writes only whole lines, so that tasks do not mix. */
+class OutputWriter {
+  readonly #streams: Streams;
+  readonly #stream: OutputStream;
+  readonly #prefix: Buffer;
+  readonly #decoder = new StringDecoder();
+  #held: Buffer = Buffer.alloc(0);
+
+  constructor(streams: Streams, stream: OutputStream, prefix: string) {
+    this.#streams = streams;
+    this.#stream = stream;
+    this.#prefix = Buffer.from(prefix);
+  }
+
+  async write(chunk: Buffer): Promise<void> {
+    if (this.#prefix.length === 0) return this.#print(chunk);
+    const bytes = Buffer.concat([this.#held, chunk]);
+    const lines: Buffer[] = [];
+    let start = 0;
+    for (let end = bytes.indexOf(lineFeed); end >= 0; end = bytes.indexOf(lineFeed, start)) {
+      lines.push(this.#prefix, bytes.subarray(start, end + 1));
+      start = end + 1;
+    }
+    this.#held = bytes.subarray(start);
+    if (lines.length > 0) await this.#print(Buffer.concat(lines));
+    if (this.#held.length > maxHeldBytes) await this.end();
+  }
+
+  /** Writes a last line that has no line feed. */
+  async end(): Promise<void> {
+    if (this.#held.length > 0) await this.write(lineFeed);
+  }
+
+  /** A file or pipe gets the exact bytes. A terminal gets colors and carriage returns, but no other controls. */
+  #print(bytes: Buffer): Promise<void> {
+    const { io, terminal } = this.#streams;
+    const isTerminal = this.#stream === 'stdout' ? io.isTerminal : io.progressIsTerminal === true;
+    if (!isTerminal) return terminal.write(this.#stream, bytes);
+    const parts = this.#decoder.write(bytes).split('\r');
+    const text = parts.map((part) => printableLog(part, { ...io, isTerminal })).join(`\r${this.#prefix}`);
+    return terminal.write(this.#stream, Buffer.from(text));
+  }
+}

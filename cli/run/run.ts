@@ -1,0 +1,173 @@
+/** `gantry run`: runs a command as a batch job, like Slurm's srun or, with --detach, sbatch. */
+import { homedir } from 'node:os';
+import { formatRanges } from '../../api/kinds/jobs/index-ranges.ts';
+import { Job } from '../../api/kinds/resources.ts';
+import type { AnyObject } from '../../api/meta/object-meta.ts';
+import { messageOf } from '../../lib/errors.ts';
+import { UsageError } from '../../lib/usage-error.ts';
+import { followRun } from '../../operations/run/follow-run.ts';
+import { type ProjectFiles, sizeText, totalBytes } from '../../operations/run/project-files.ts';
+import type { RunRequest } from '../../operations/run/run-job.ts';
+import { runExitCodes } from '../../operations/run/run-outcome.ts';
+import { ProgramError } from '../../operations/run/script-checks.ts';
+import type { UploadProgress } from '../../operations/run/send-upload.ts';
+import {
+  cancelRun,
+  type PreparedRun,
+  prepareRun,
+  type RunContext,
+  submitRun,
+  type UploadRequest,
+  validateRun,
+} from '../../operations/run/submit-run.ts';
+import type { CommandContext, CommandFunction } from '../command.ts';
+import { parseDryRun } from '../manifests/dry-run.ts';
+import { exitCodes, reportFailure } from '../output/failure.ts';
+import { type OutputFormat, parseOutputFormat, printObjects } from '../output/output-format.ts';
+import type { GlobalOptions, Session } from '../session.ts';
+import { parseRunRequest, type RunOptions } from './run-options.ts';
+import { runPrinter, say } from './run-printer.ts';
+
+const cancelTimeoutMs = 10_000;
+const progressIntervalMs = 5000;
+const maxNamed = 5;
+
+export const run: CommandFunction<RunOptions> = async (context, command, options) => {
+  try {
+    return await submitAndFollow(context, command, options);
+  } catch (error) {
+    if (error instanceof UsageError) throw error;
+    if (context.signal.aborted) return exitCodes.interrupted;
+    reportFailure(error, context.io);
+    // Programs often exit with 1, so Gantry's own failures have another code.
+    return error instanceof ProgramError ? error.exitCode : runExitCodes.noResult;
+  }
+};
+
+async function submitAndFollow(
+  context: CommandContext,
+  command: readonly string[],
+  options: RunOptions & GlobalOptions,
+): Promise<number> {
+  const request = parseRunRequest(command, options, context.env);
+  const dryRun = options.dryRun === true ? 'client' : parseDryRun(options.dryRun);
+  const format = parseOutputFormat(options.output);
+  if (options.output !== undefined && (format.type === 'table' || (dryRun === 'none' && !options.detach)))
+    throw new UsageError('-o prints the job as yaml, json or name, and requires --dry-run or --detach');
+  const session = await openSession(context, options);
+  const cluster: RunContext = {
+    client: session.client,
+    namespace: session.namespace,
+    signal: context.signal,
+  };
+  const prepared = await prepareRun(cluster, request, uploadRequest(options, context.env));
+  const files = prepared.upload?.files;
+  for (const warning of [...skippedWarnings(files), ...prepared.warnings])
+    say(context, `warning: ${warning}`);
+  if (dryRun !== 'none') {
+    const job = dryRun === 'server' ? await validateRun(cluster, prepared) : (prepared.job as Job);
+    if (files) say(context, `would upload ${filesText(files)}`);
+    if (format.type === 'table') listFiles(context, prepared);
+    else await printJob(context, job, format);
+    return exitCodes.ok;
+  }
+  context.setExitTimeout(cancelTimeoutMs);
+  const { job, sentBytes } = await submitRun(cluster, prepared, progressPrinter(context));
+  if (files) say(context, `uploaded ${filesText(files)}; sent ${sizeText(sentBytes)}`);
+  if (!options.detach) return attach(context, { session, job, request });
+  if (format.type === 'table') context.io.out(`job/${job.metadata.name}\n`);
+  else await printJob(context, job, format);
+  say(context, `to see the output, run: gantry logs -f ${reference(job)}`);
+  return exitCodes.ok;
+}
+
+async function attach(
+  context: CommandContext,
+  { session: { client }, job, request }: { session: Session; job: Job; request: RunRequest },
+): Promise<number> {
+  const { clock, signal } = context;
+  const { name } = job.metadata;
+  say(context, `created job/${name}; Ctrl-C cancels it`);
+  const outcome = await followRun({ client, clock, signal }, job, runPrinter(context, request)).catch(
+    (error: unknown) => {
+      say(context, `the job continues; to see its output, run: gantry logs -f ${reference(job)}`);
+      throw error;
+    },
+  );
+  if (!outcome) {
+    // This line stays the last one if the cluster does not respond before the process exits.
+    say(context, `cancelling, as with: gantry delete ${reference(job)}`);
+    await cancelRun(client, job).then(
+      () => say(context, `job/${name} cancelled`),
+      (error: unknown) => say(context, `job/${name} was NOT cancelled: ${messageOf(error)}`),
+    );
+    return exitCodes.interrupted;
+  }
+  const { exitCode, failedIndexes, problem } = outcome;
+  const total = request.array?.indexes.length;
+  if (problem) say(context, problem);
+  else if (total !== undefined && exitCode === 0) say(context, `${total} of ${total} tasks succeeded`);
+  else if (total !== undefined)
+    say(
+      context,
+      `${failedIndexes.length} of ${total} tasks failed; to repeat them, use --array ${formatRanges(new Set(failedIndexes))}`,
+    );
+  return exitCode;
+}
+
+/** Explains the two global flags that mean something else in Slurm or Docker. */
+async function openSession(context: CommandContext, { name, namespace }: GlobalOptions): Promise<Session> {
+  if (/^\d+$/.test(namespace ?? ''))
+    say(context, `warning: -n ${namespace} selects a namespace; for several tasks, use --array or --nodes`);
+  return context.session().catch((error: unknown) => {
+    if (name === undefined) throw error;
+    throw new UsageError(`${messageOf(error)}\n--name selects a cluster; to name the job, use --job-name`);
+  });
+}
+
+function uploadRequest({ upload }: RunOptions, env: CommandContext['env']): UploadRequest | undefined {
+  if (upload === false) return undefined;
+  return upload === undefined ? { directory: '.', home: env['HOME'] || homedir() } : { directory: upload };
+}
+
+function reference({ metadata: { name, namespace } }: Job): string {
+  return namespace === 'default' ? `job/${name}` : `job/${name} -n ${namespace}`;
+}
+
+function filesText(files: ProjectFiles): string {
+  const count = files.entries.filter(({ type }) => type !== 'directory').length;
+  const ignored = [...files.ignored.keys()];
+  const more = ignored.length > maxNamed ? ` and ${ignored.length - maxNamed} more` : '';
+  const without = ignored.length === 0 ? '' : `, without ${ignored.slice(0, maxNamed).join(', ')}${more}`;
+  return `${count} ${count === 1 ? 'file' : 'files'} (${sizeText(totalBytes(files))}) from ${files.directory}${without}`;
+}
+
+function skippedWarnings(files: ProjectFiles | undefined): string[] {
+  const all = [...(files?.skipped ?? [])].map(([path, why]) => `${path} is not uploaded: ${why}`);
+  const more = all.length > maxNamed ? [`${all.length - maxNamed} more files cannot be uploaded`] : [];
+  return [...all.slice(0, maxNamed), ...more];
+}
+
+function listFiles({ io }: CommandContext, { upload }: PreparedRun): void {
+  for (const { path, type } of upload?.files.entries ?? []) if (type !== 'directory') io.out(`${path}\n`);
+}
+
+function printJob({ io }: CommandContext, job: Job, format: OutputFormat): Promise<void> {
+  const { name = job.metadata.generateName ?? '' } = job.metadata;
+  const object = (
+    format.type === 'name' ? { ...job, metadata: { ...job.metadata, name } } : job
+  ) as AnyObject;
+  return printObjects(io, [{ resource: { ...Job, verbs: [], subresources: [] }, object }], {
+    format,
+    single: true,
+  });
+}
+
+function progressPrinter(context: CommandContext): (progress: UploadProgress) => void {
+  let printedMs = context.clock.monotonicMs();
+  return ({ sentBytes, missingBytes }) => {
+    if (context.clock.monotonicMs() - printedMs < progressIntervalMs) return;
+    printedMs = context.clock.monotonicMs();
+    say(context, `uploading: ${sizeText(sentBytes)} of ${sizeText(missingBytes)}`);
+  };
+}

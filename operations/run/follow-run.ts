@@ -1,0 +1,231 @@
+/** Follows the job of a run until it has finished and all output of its tasks has been delivered. */
+import { setMaxListeners } from 'node:events';
+import {
+  concat,
+  filter,
+  firstValueFrom,
+  from,
+  ignoreElements,
+  map,
+  merge,
+  type Observable,
+  of,
+  switchMap,
+  takeUntil,
+  tap,
+} from 'rxjs';
+import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
+import { isFinished } from '../../api/kinds/jobs/job-state.ts';
+import { Job, Task } from '../../api/kinds/resources.ts';
+import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
+import { controllerOf } from '../../api/meta/object-meta.ts';
+import { sleep } from '../../lib/clock.ts';
+import { messageOf } from '../../lib/errors.ts';
+import { InFlightLimit } from '../../lib/in-flight-limit.ts';
+import { LinkedAbort } from '../../lib/linked-abort.ts';
+import { transientReasons } from '../objects/object-wait.ts';
+import { objectStates } from '../watch/object-states.ts';
+import { aborted, reconnect, request, type WatchContext } from '../watch/streams.ts';
+import { outcomeOf, type RunOutcome, type TaskEnd, taskEndOf, whyWaiting } from './run-outcome.ts';
+import { copyOutput, type OutputStream } from './task-output.ts';
+
+export type RunEvent =
+  | { type: 'waiting'; reason: string }
+  | { type: 'started'; task: Task }
+  /** Comes after all output of the task. */
+  | { type: 'ended'; task: Task; end: TaskEnd }
+  | { type: 'outputLost'; task: Task; reason: string }
+  | { type: 'disconnected'; reason: string }
+  | { type: 'reconnected' };
+
+export interface RunListener {
+  onEvent(event: RunEvent): void;
+  /** No more output of this stream is read until the promise resolves. */
+  onOutput(task: Task, stream: OutputStream, bytes: Buffer): Promise<void>;
+}
+
+const retryMs = 1000;
+/** A reason to wait is reported once two checks in a row have found it. */
+const waitCheckMs = 1000;
+/** A reason that differs only in its numbers, such as the progress of a pull, is repeated at most this often. */
+const sameReasonMs = 30_000;
+/** The output of further tasks waits on their nodes until one of these has ended. */
+const maxFollowedTasks = 200;
+
+/** Returns undefined if the signal aborts first. A lost connection is retried without limit. */
+export async function followRun(
+  context: WatchContext,
+  submitted: Job,
+  listener: RunListener,
+): Promise<RunOutcome | undefined> {
+  const life = new LinkedAbort(context.signal);
+  setMaxListeners(0, life.signal);
+  const own = { ...context, signal: life.signal };
+  const tasks = new RunTasks(own, submitted, listener);
+  let job: Job | undefined = submitted;
+  const states = jobStates(own, submitted, listener).pipe(tap((state) => (job = state)));
+  const until = <T>(stream: Observable<T>) =>
+    firstValueFrom(stream.pipe(takeUntil(aborted(life.signal))), { defaultValue: undefined });
+  void reportWaits(own, () => job && whyWaiting(job, tasks.live), listener);
+  try {
+    const finished = states.pipe(filter((state) => !state || isFinished(state)));
+    await until(merge(tasks.changes().pipe(ignoreElements()), finished));
+    // The job may be reported as finished before its last tasks are. The watch also goes on while tasks stop.
+    await until(tasks.changes().pipe(filter(() => tasks.live.length === 0)));
+    await until(from(tasks.delivered()));
+    return context.signal.aborted ? undefined : outcomeOf(job, tasks.failures);
+  } finally {
+    life.abort();
+    life.release();
+  }
+}
+
+function jobStates(
+  context: WatchContext,
+  { metadata }: Job,
+  { onEvent }: RunListener,
+): Observable<Job | undefined> {
+  let isConnected = true;
+  return objectStates(context, { resource: Job, key: metadata }).pipe(
+    tap((state) => {
+      if (isConnected === (state.type === 'state')) return;
+      // A watch that is too old to resume is routine.
+      if (state.type === 'disconnected' && state.error.reason === 'Expired') return;
+      isConnected = !isConnected;
+      onEvent(
+        state.type === 'state'
+          ? { type: 'reconnected' }
+          : { type: 'disconnected', reason: state.error.message },
+      );
+    }),
+    filter((state) => state.type === 'state'),
+    map(({ object }) => (object?.metadata.uid === metadata.uid ? object : undefined)),
+  );
+}
+
+async function reportWaits(
+  { clock, signal }: WatchContext,
+  currentReason: () => string | undefined,
+  { onEvent }: RunListener,
+): Promise<void> {
+  const shapeOf = (text: string): string => text.replace(/[\d.]+/g, '');
+  let last = { reason: '', atMs: 0 };
+  let previous: string | undefined;
+  for (;;) {
+    await sleep(clock, waitCheckMs, signal);
+    if (signal.aborted) return;
+    const reason = currentReason();
+    const atMs = clock.monotonicMs();
+    const isSteady = reason !== undefined && shapeOf(reason) === previous;
+    previous = reason && shapeOf(reason);
+    if (!isSteady || reason === last.reason) continue;
+    if (shapeOf(reason) === shapeOf(last.reason) && atMs - last.atMs < sameReasonMs) continue;
+    last = { reason, atMs };
+    onEvent({ type: 'waiting', reason });
+  }
+}
+
+interface LiveTask {
+  task: Task;
+  ended: AbortController;
+  output?: Promise<void>;
+}
+
+/** Tracks the tasks of one job, and copies the output of each. */
+class RunTasks {
+  readonly failures: { task: Task; exitCode: number }[] = [];
+  readonly #context: WatchContext;
+  readonly #job: Job;
+  readonly #listener: RunListener;
+  readonly #live = new Map<string, LiveTask>();
+  /** By UID. Each promise resolves when the task's output and its end have been reported. */
+  readonly #ended = new Map<string, Promise<void>>();
+  readonly #slots = new InFlightLimit(maxFollowedTasks);
+
+  constructor(context: WatchContext, job: Job, listener: RunListener) {
+    this.#context = context;
+    this.#job = job;
+    this.#listener = listener;
+  }
+
+  get live(): Task[] {
+    return [...this.#live.values()].map(({ task }) => task);
+  }
+
+  /** Lists and watches the tasks, and emits after each change. */
+  changes(): Observable<unknown> {
+    const { client, clock } = this.#context;
+    const { namespace, name } = this.#job.metadata;
+    const selection = { namespace, labelSelector: `${jobNameLabel}=${name}` };
+    return request((signal) => client.list(Task, { ...selection, signal })).pipe(
+      tap(({ items }) => this.#replace(items)),
+      switchMap(({ metadata: { resourceVersion } }) => {
+        const events = request((signal) =>
+          client.watch(Task, { ...selection, resourceVersion, signal }),
+        ).pipe(
+          map((event) =>
+            event.type === 'BOOKMARK' ? undefined : this.#update(event.object, event.type === 'DELETED'),
+          ),
+        );
+        return concat(of(undefined), events);
+      }),
+      reconnect(clock, retryMs, transientReasons),
+      filter((change) => change === undefined),
+    );
+  }
+
+  async delivered(): Promise<void> {
+    await Promise.all(this.#ended.values());
+  }
+
+  #replace(tasks: readonly Task[]): void {
+    const listed = new Set(tasks.map(({ metadata }) => metadata.uid));
+    for (const task of this.live) if (!listed.has(task.metadata.uid)) this.#update(task, true);
+    const finishTime = ({ status }: Task): string => status.finishTime ?? '';
+    for (const task of tasks.toSorted((left, right) => finishTime(left).localeCompare(finishTime(right))))
+      this.#update(task, false);
+  }
+
+  #update(task: Task, isDeleted: boolean): void {
+    const { uid = '' } = task.metadata;
+    if (controllerOf(task)?.uid !== this.#job.metadata.uid || this.#ended.has(uid)) return;
+    const live = this.#live.get(uid) ?? { task, ended: new AbortController() };
+    live.task = task;
+    this.#live.set(uid, live);
+    // A task on an unreachable node does not report its end, and must not hold up the result.
+    const isLost = task.status.phase === 'Unknown' && task.metadata.deletionTimestamp !== undefined;
+    const hasEnded = isDeleted || isLost || isTerminal(task.status.phase);
+    if (hasEnded) live.ended.abort();
+    if (hasRun(task)) live.output ??= this.#copy(live);
+    if (!hasEnded) return;
+    const end = taskEndOf(task);
+    if (end.type === 'failed') this.failures.push({ task, exitCode: end.exitCode });
+    this.#live.delete(uid);
+    const report = (): void => this.#listener.onEvent({ type: 'ended', task, end });
+    this.#ended.set(uid, Promise.resolve(live.output).then(report));
+  }
+
+  async #copy({ task, ended }: LiveTask): Promise<void> {
+    const { onEvent, onOutput } = this.#listener;
+    onEvent({ type: 'started', task });
+    const lost = (reason: string): void => onEvent({ type: 'outputLost', task, reason });
+    const copy = (stream: OutputStream): Promise<void> =>
+      copyOutput(this.#context, {
+        task,
+        stream,
+        ended: ended.signal,
+        write: (bytes) => onOutput(task, stream, bytes),
+        onGap: () => lost(`its ${stream} was interrupted`),
+      }).catch((error: unknown) => lost(`cannot read its ${stream}: ${messageOf(error)}`));
+    await this.#slots.run(() => Promise.all([copy('stdout'), copy('stderr')]));
+  }
+}
+
+function hasRun({ status }: Task): boolean {
+  const { running, terminated } = status.containerStatuses?.[0]?.state ?? {};
+  if (running) return true;
+  return (
+    terminated !== undefined &&
+    !['ContainerCannotRun', 'ContainerNotStarted'].includes(terminated.reason ?? '')
+  );
+}

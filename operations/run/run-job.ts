@@ -1,0 +1,179 @@
+/** Builds the Job that `gantry run` creates. Pure functions. */
+import { basename, resolve } from 'node:path';
+import { formatRanges } from '../../api/kinds/jobs/index-ranges.ts';
+import type { Job } from '../../api/kinds/resources.ts';
+import type { Container } from '../../api/kinds/tasks/task-spec.ts';
+import type { DeepPartial, Draft } from '../../client/client.ts';
+
+export interface ClaimMount {
+  claimName: string;
+  /** A relative path starts at the working directory. */
+  path: string;
+  readOnly: boolean;
+}
+
+export interface TaskArray {
+  /** In ascending order. */
+  indexes: readonly number[];
+  parallelism?: number | undefined;
+}
+
+export interface RunRequest {
+  /** The program and its arguments, which reach it unchanged. */
+  command: readonly string[];
+  /** By default, the program's name with a random suffix. */
+  name?: string | undefined;
+  /** Without an image, the tasks run the programs of their nodes. */
+  image?: string | undefined;
+  /** The quantities that each task gets, as both its requests and its limits. */
+  resources: Readonly<Record<string, string>>;
+  gpuModel?: string | undefined;
+  gpuMemoryBytes?: number | undefined;
+  env: ReadonlyMap<string, string>;
+  claims: readonly ClaimMount[];
+  queue?: string | undefined;
+  array?: TaskArray | undefined;
+  /** The number of members of a distributed job, each on a node of its own. */
+  nodes?: number | undefined;
+  retries: number;
+  /** The time limit of each task, which starts on its node. */
+  timeLimitSeconds?: number | undefined;
+  ttlSeconds: number;
+}
+
+export interface RunSetting {
+  namespace: string;
+  /** The name of the Upload with the working directory's files. */
+  upload: string | undefined;
+  /** Whether the namespace has the Pod Security level `restricted`. */
+  isRestricted: boolean;
+}
+
+export const workingDirectory = '/work';
+export const containerName = 'main';
+const nobody = 65_534;
+
+export function runJob(request: RunRequest, setting: RunSetting): Draft<Job> {
+  const { name, queue, claims, timeLimitSeconds, ttlSeconds } = request;
+  const { namespace, upload } = setting;
+  const volumes = [
+    ...(upload === undefined ? [] : [{ name: 'work', upload: { name: upload } }]),
+    ...[...new Set(claims.map(({ claimName }) => claimName))].map((claimName) => ({
+      name: volumeNameOf(claims, claimName),
+      persistentVolumeClaim: { claimName },
+    })),
+  ];
+  return {
+    apiVersion: 'gantry.dev/v1',
+    kind: 'Job',
+    metadata: {
+      namespace,
+      ...(name === undefined ? { generateName: `${stemOf(request.command)}-` } : { name }),
+    },
+    spec: {
+      type: 'Batch',
+      ...taskCounts(request),
+      ...(queue === undefined ? {} : { queue }),
+      ttlSecondsAfterFinished: ttlSeconds,
+      template: {
+        spec: {
+          // As process 1, a program without a handler would ignore the SIGTERM of a cancellation or timeout.
+          shareProcessNamespace: true,
+          ...(timeLimitSeconds === undefined ? {} : { activeDeadlineSeconds: timeLimitSeconds }),
+          ...gpuPlacement(request),
+          ...(volumes.length === 0 ? {} : { volumes }),
+          containers: [containerOf(request, setting)],
+        },
+      },
+    },
+  };
+}
+
+function taskCounts({ array, retries }: RunRequest): DeepPartial<Job['spec']> {
+  if (!array) return { backoffLimit: retries };
+  const { indexes, parallelism } = array;
+  const completions = (indexes.at(-1) ?? 0) + 1;
+  const gaps = new Set(Array.from({ length: completions }, (_, index) => index));
+  for (const index of indexes) gaps.delete(index);
+  return {
+    completions,
+    ...(gaps.size === 0 ? {} : { skipIndexes: formatRanges(gaps) }),
+    ...(parallelism === undefined ? {} : { parallelism }),
+    backoffLimitPerIndex: retries,
+  };
+}
+
+function containerOf(request: RunRequest, { upload, isRestricted }: RunSetting): DeepPartial<Container> {
+  const { command, image, resources, claims } = request;
+  const volumeMounts = [
+    ...(upload === undefined ? [] : [{ name: 'work', mountPath: workingDirectory }]),
+    ...claims.map(({ claimName, path, readOnly }) => ({
+      name: volumeNameOf(claims, claimName),
+      mountPath: resolve(workingDirectory, path),
+      ...(readOnly ? { readOnly } : {}),
+    })),
+  ];
+  return {
+    name: containerName,
+    ...(image === undefined ? {} : { image }),
+    command: command.map(unexpanded),
+    ...(upload === undefined ? {} : { workingDir: workingDirectory }),
+    env: variablesOf(request, isRestricted),
+    resources: { requests: { ...resources }, limits: { ...resources } },
+    ...(volumeMounts.length === 0 ? {} : { volumeMounts }),
+    ...(isRestricted ? { securityContext: restrictedContext } : {}),
+  };
+}
+
+const restrictedContext = {
+  runAsNonRoot: true,
+  runAsUser: nobody,
+  runAsGroup: nobody,
+  allowPrivilegeEscalation: false,
+  capabilities: { drop: ['ALL'] },
+};
+
+function variablesOf({ env, array }: RunRequest, isRestricted: boolean): { name: string; value: string }[] {
+  // Python buffers its output unless it writes to a terminal.
+  const variables = new Map([['PYTHONUNBUFFERED', '1']]);
+  if (isRestricted) variables.set('HOME', '/tmp');
+  if (array) variables.set('SLURM_ARRAY_TASK_ID', '$(GANTRY_TASK_INDEX)');
+  for (const [name, value] of env) variables.set(name, unexpanded(value));
+  return [...variables].map(([name, value]) => ({ name, value }));
+}
+
+function gpuPlacement({
+  gpuModel,
+  gpuMemoryBytes,
+}: RunRequest): DeepPartial<Job['spec']['template']['spec']> {
+  const nodeSelector = gpuModel === undefined ? {} : { nodeSelector: { 'nvidia.com/gpu.product': gpuModel } };
+  if (gpuMemoryBytes === undefined) return nodeSelector;
+  const values = [String(Math.ceil(gpuMemoryBytes / 1024 ** 2) - 1)];
+  const nodeSelectorTerms = [
+    { matchExpressions: [{ key: 'nvidia.com/gpu.memory', operator: 'Gt' as const, values }] },
+  ];
+  return {
+    ...nodeSelector,
+    affinity: { nodeAffinity: { requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms } } },
+  };
+}
+
+/** Escapes text against the node's expansion of `$(NAME)` and `$$`. */
+function unexpanded(text: string): string {
+  return text.replace(/\$(?=[$(])/g, () => '$$');
+}
+
+function volumeNameOf(claims: readonly ClaimMount[], claimName: string): string {
+  return `claim-${claims.findIndex((claim) => claim.claimName === claimName)}`;
+}
+
+/** Names the job after its script: both `python train.py` and `./train.sh` give `train`. */
+function stemOf(command: readonly string[]): string {
+  const script =
+    command.find((word) => /^[\w./-]+\.(py|sh|r|jl|js|ts|rb|pl)$/i.test(word)) ?? command[0] ?? '';
+  const stem = basename(script)
+    .replace(/\.\w+$/, '')
+    .toLowerCase()
+    .replace(/[^a-z0-9]+/g, '-');
+  return stem.slice(0, 30).replace(/^[^a-z]+|-$/g, '') || 'run';
+}

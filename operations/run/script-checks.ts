@@ -1,0 +1,118 @@
+/**
+ * Finds the usual reasons why an uploaded script would not start. The node reports most of them only as "no
+ * such file or directory", and only after the job has waited for its turn.
+ */
+import { isUtf8 } from 'node:buffer';
+import { basename, isAbsolute, normalize, relative } from 'node:path';
+import { shellQuoted } from '../../lib/shell-quote.ts';
+import { contentOf } from './pack-upload.ts';
+import { isWithin, type ProjectEntry, type ProjectFiles } from './project-files.ts';
+import { runExitCodes } from './run-outcome.ts';
+
+/** The program cannot start. `exitCode` is what a shell would return. */
+export class ProgramError extends Error {
+  readonly exitCode: number;
+
+  constructor(message: string, exitCode: number = runExitCodes.cannotRun) {
+    super(message);
+    this.exitCode = exitCode;
+  }
+}
+
+const shells = ['sh', 'bash', 'dash', 'ash', 'ksh', 'zsh'];
+
+/**
+ * Throws ProgramError if the program cannot start, and returns warnings. `isMounted` tells whether a relative
+ * path lies on a volume, whose files are unknown.
+ */
+export async function checkCommand(
+  files: ProjectFiles,
+  [program = '', ...args]: readonly string[],
+  isMounted: (path: string) => boolean,
+): Promise<string[]> {
+  const warnings = [program, ...args].flatMap((word) => argumentWarning(files, word) ?? []);
+  const isLocal = program.includes('/') && !isAbsolute(program) && !normalize(program).startsWith('../');
+  if (isLocal && !isMounted(program)) return [...warnings, ...(await checkProgram(files, program))];
+  const script = shells.includes(basename(program)) ? entryAt(files, args[0] ?? '') : undefined;
+  if (script?.type !== 'file') return warnings;
+  const content = await contentOf(files, script);
+  const problem = textProblem(script, content);
+  if (problem) throw new ProgramError(problem);
+  return [...warnings, ...directiveWarnings(script, content)];
+}
+
+async function checkProgram(files: ProjectFiles, program: string): Promise<string[]> {
+  const entry = entryAt(files, program);
+  if (!entry) {
+    // The node resolves a path that leads through a link.
+    if (files.entries.some(({ type, path }) => type === 'symlink' && isWithin(path, program))) return [];
+    const why = whyLeftOut(files, program);
+    const problem = why ? `is not uploaded: ${why}` : `does not exist in ${files.directory}`;
+    throw new ProgramError(`${program} ${problem}`, runExitCodes.notFound);
+  }
+  if (entry.type === 'directory') throw new ProgramError(`${program} is a directory`);
+  if (entry.type === 'symlink') return [];
+  if (!entry.isExecutable)
+    throw new ProgramError(`${program} is not executable; run: chmod +x ${shellQuoted(entry.path)}`);
+  const content = await contentOf(files, entry);
+  if (content.toString('latin1', 0, 4) === '\x7fELF') return [];
+  const problem = textProblem(entry, content);
+  if (problem) throw new ProgramError(problem);
+  if (content.toString('latin1', 0, 2) !== '#!')
+    throw new ProgramError(
+      `${program} is not a Linux program, and does not start with a line such as #!/bin/sh; add that line, or name the interpreter in the command`,
+    );
+  return directiveWarnings(entry, content);
+}
+
+function textProblem({ path }: ProjectEntry, content: Buffer): string | undefined {
+  const text = content.toString('latin1');
+  if (
+    /^(\xff\xfe|\xfe\xff)/.test(text) ||
+    (text.slice(0, 4).includes('\0') && text.slice(0, 2).includes('#'))
+  )
+    return `${path} is UTF-16 text; save it as UTF-8`;
+  if (text.startsWith('\xef\xbb\xbf'))
+    return `${path} starts with a byte order mark; save it as UTF-8 without BOM`;
+  const [firstLine = ''] = text.split('\n', 1);
+  // Python and others accept CRLF after the first line, and a script may end in binary data.
+  const isShellText = !/^#!(?!.*\b(?:ba|da|a|k|z)?sh\b)/.test(firstLine) && isUtf8(content);
+  if (firstLine.includes('\r') || (isShellText && text.includes('\r\n')))
+    return `${path} has Windows (CRLF) or other carriage-return line endings; save it with LF line endings, for example with dos2unix`;
+  return undefined;
+}
+
+function directiveWarnings({ path }: ProjectEntry, content: Buffer): string[] {
+  return content.includes('\n#SBATCH')
+    ? [`the #SBATCH lines in ${path} have no effect; give these options as flags of gantry run`]
+    : [];
+}
+
+/** Warns of an argument that names a local file which the job will not find. */
+function argumentWarning(files: ProjectFiles, word: string): string | undefined {
+  const path = word.replace(/^--?[\w-]+=/, '');
+  if (!isAbsolute(path)) {
+    const why = /[./]/.test(path) && whyLeftOut(files, path);
+    return why ? `${path} is not uploaded: ${why}` : undefined;
+  }
+  const inside = relative(files.directory, path);
+  return entryAt(files, inside)
+    ? `${path} is a path on this machine; the job finds the uploaded copy at ./${inside}`
+    : undefined;
+}
+
+function whyLeftOut({ ignored, skipped }: ProjectFiles, path: string): string | undefined {
+  const words = normalize(path).split('/');
+  for (let length = 1; length <= words.length; length++) {
+    const part = words.slice(0, length).join('/');
+    const source = ignored.get(part);
+    if (source) return `${source} excludes it. To include it, add the line !/${part} to .gantryignore`;
+    if (skipped.has(part)) return skipped.get(part);
+  }
+  return undefined;
+}
+
+function entryAt({ entries }: ProjectFiles, path: string): ProjectEntry | undefined {
+  const wanted = normalize(path).replace(/\/$/, '');
+  return entries.find((entry) => entry.path === wanted);
+}

@@ -1,0 +1,120 @@
+/** Submits a command as a Job: checks the request, uploads the working directory and creates the job. */
+import { realpath } from 'node:fs/promises';
+import { resolve } from 'node:path';
+import { Job, Namespace, PersistentVolumeClaim } from '../../api/kinds/resources.ts';
+import { ApiError, hasReason } from '../../api/meta/api-error.ts';
+import type { Client, Draft } from '../../client/client.ts';
+import { UsageError } from '../../lib/usage-error.ts';
+import { type PackedUpload, packUpload } from './pack-upload.ts';
+import { isWithin, listProjectFiles, type ProjectFiles } from './project-files.ts';
+import { type RunRequest, runJob, workingDirectory } from './run-job.ts';
+import { checkCommand } from './script-checks.ts';
+import { sendUpload, type UploadProgress } from './send-upload.ts';
+
+export interface RunContext {
+  client: Client;
+  namespace: string;
+  signal: AbortSignal;
+}
+
+export interface UploadRequest {
+  directory: string;
+  /** The user's home directory. If set, a directory that is or contains it is refused. */
+  home?: string | undefined;
+}
+
+export interface PreparedRun {
+  job: Draft<Job>;
+  upload?: { files: ProjectFiles; packed: PackedUpload };
+  warnings: string[];
+}
+
+const fieldManager = 'gantry-run';
+
+/** Writes nothing. Throws UsageError or ProgramError if the run cannot work. */
+export async function prepareRun(
+  context: RunContext,
+  request: RunRequest,
+  source: UploadRequest | undefined,
+): Promise<PreparedRun> {
+  const files = source && (await filesOf(source));
+  const isMounted = (path: string): boolean =>
+    request.claims.some((claim) =>
+      isWithin(resolve(workingDirectory, claim.path), resolve(workingDirectory, path)),
+    );
+  const warnings = files ? await checkCommand(files, request.command, isMounted) : [];
+  const labels = await namespaceLabels(context);
+  if (request.image === undefined && labels['gantry.dev/imageless-tasks'] === 'forbid')
+    throw new UsageError(
+      `namespace "${context.namespace}" does not let tasks run the programs of their nodes; name an image with --image`,
+    );
+  await checkClaims(context, request);
+  const upload = files && { files, packed: await packUpload(files) };
+  const isRestricted = labels['pod-security.kubernetes.io/enforce'] === 'restricted';
+  const job = runJob(request, { namespace: context.namespace, upload: upload?.packed.name, isRestricted });
+  return { job, ...(upload && { upload }), warnings };
+}
+
+/** Returns the job as the API server would store it. */
+export function validateRun({ client, signal }: RunContext, { job }: PreparedRun): Promise<Job> {
+  return client.create(Job, job, { dryRun: true, fieldManager, fieldValidation: 'Strict', signal });
+}
+
+/** Returns the job, and how many compressed bytes the cluster lacked. */
+export async function submitRun(
+  context: RunContext,
+  run: PreparedRun,
+  onProgress?: (progress: UploadProgress) => void,
+): Promise<{ job: Job; sentBytes: number }> {
+  const { client, namespace, signal } = context;
+  const packed = run.upload?.packed;
+  if (packed) await validateRun(context, run);
+  const sentBytes = packed ? await sendUpload(context, packed, onProgress) : 0;
+  signal.throwIfAborted();
+  // An interrupt does not abort this request, because the caller needs the job's name to cancel it.
+  const job = await client.create(Job, run.job, { fieldManager, fieldValidation: 'Strict' });
+  // A part from an earlier run may have expired just before the job came to use it. A failure here must not
+  // hide that the job exists; its tasks report a missing part.
+  if (packed) await sendUpload({ client, namespace }, packed).catch(() => {});
+  return { job, sentBytes };
+}
+
+/** Deletes the job. Its tasks get SIGTERM, and their grace period. */
+export async function cancelRun(client: Client, { metadata }: Job): Promise<void> {
+  await client
+    .delete(Job, metadata, { preconditions: { uid: metadata.uid }, propagationPolicy: 'Background' })
+    .catch((error: unknown) => {
+      if (!hasReason(error, 'NotFound', 'Conflict')) throw error;
+    });
+}
+
+async function filesOf({ directory, home }: UploadRequest): Promise<ProjectFiles> {
+  const real = (path: string): Promise<string> => realpath(path).catch(() => resolve(path));
+  const path = await real(directory);
+  if (home !== undefined && isWithin(path, await real(home)))
+    throw new UsageError(
+      `refusing to upload ${path}, which is or contains your home directory; change to the project's directory, or use --no-upload to send no files`,
+    );
+  return listProjectFiles(directory);
+}
+
+/** A user who may not read the namespace gets the defaults, and the API server has the last word. */
+async function namespaceLabels({ client, namespace, signal }: RunContext): Promise<Record<string, string>> {
+  try {
+    return (await client.get(Namespace, { name: namespace }, { signal })).metadata.labels ?? {};
+  } catch (error) {
+    if (hasReason(error, 'Forbidden')) return {};
+    throw error;
+  }
+}
+
+/** A task with a misspelled claim would wait for ever. */
+async function checkClaims({ client, namespace, signal }: RunContext, { claims }: RunRequest): Promise<void> {
+  for (const { claimName: name } of claims)
+    await client.get(PersistentVolumeClaim, { namespace, name }, { signal }).catch((error: unknown) => {
+      if (hasReason(error, 'Forbidden')) return;
+      if (!hasReason(error, 'NotFound')) throw error;
+      const message = `PersistentVolumeClaim "${name}" not found in namespace "${namespace}"; 'gantry get pvc' lists the claims`;
+      throw new ApiError('NotFound', message);
+    });
+}

@@ -1,0 +1,133 @@
+/** Follows a job on a real API server. The test plays the job controller and the node agent. */
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { jobNameLabel } from '../../../api/kinds/jobs/job-labels.ts';
+import { Job, Task } from '../../../api/kinds/resources.ts';
+import { ApiError } from '../../../api/meta/api-error.ts';
+import type { Client } from '../../../client/client.ts';
+import { onClock, type TestCluster, testCluster } from '../../../cluster/testing/test-cluster.ts';
+import { followRun, type RunEvent } from '../../../operations/run/follow-run.ts';
+
+const namespace = 'default';
+const spec = { containers: [{ name: 'main', command: ['work'] }] };
+const lastTransitionTime = '2030-01-01T00:00:00Z';
+
+let cluster: TestCluster;
+let job: Job;
+beforeEach(async () => {
+  cluster = await testCluster();
+  job = await cluster.client.create(Job, {
+    metadata: { namespace, name: 'j' },
+    spec: { completions: 3, template: { spec } },
+  });
+});
+afterEach(() => cluster.stop());
+
+const setStatus = (resource: typeof Job | typeof Task, name: string, status: object) =>
+  cluster.client.patch(
+    resource as typeof Job,
+    { namespace, name },
+    { type: 'merge', body: { status } },
+    { subresource: 'status' },
+  );
+
+async function addTask(index: number, status: object): Promise<void> {
+  const { name, uid = '' } = job.metadata;
+  const ownerReferences = [{ apiVersion: job.apiVersion, kind: job.kind, name, uid, controller: true }];
+  const metadata = { namespace, name: `j-${index}-0`, labels: { [jobNameLabel]: name }, ownerReferences };
+  await cluster.client.create(Task, { metadata, spec: { ...spec, job: name, index, attempt: 0 } });
+  await setStatus(Task, metadata.name, status);
+}
+
+const inState = (state: object) => ({
+  containerStatuses: [{ name: 'main', ready: false, restartCount: 0, state }],
+});
+const running = { phase: 'Running', ...inState({ running: {} }) };
+const exited = (exitCode: number, reason = exitCode ? 'Error' : 'Completed') => ({
+  ...(exitCode ? { phase: 'Failed', reason } : { phase: 'Succeeded' }),
+  ...inState({ terminated: { exitCode, reason } }),
+});
+const finish = (type: string) =>
+  setStatus(Job, 'j', {
+    conditions: [{ type, status: 'True', reason: 'Done', message: 'done', lastTransitionTime }],
+  });
+
+/** `log` serves the standard output of every task. */
+function follow(log: (query: URLSearchParams) => AsyncIterable<Buffer> = async function* () {}) {
+  const stream = (path: string): AsyncIterable<Buffer> => {
+    const query = new URLSearchParams(path.split('?')[1]);
+    return query.get('stream') === 'Stdout' ? log(query) : (async function* () {})();
+  };
+  const client = new Proxy<Client>(cluster.client, {
+    get: (target, name: keyof Client) => (name === 'stream' ? stream : target[name].bind(target)),
+  });
+  const seen = { events: [] as RunEvent[], output: '' };
+  const outcome = followRun({ client, clock: cluster.clock, signal: new AbortController().signal }, job, {
+    onEvent: (event) => seen.events.push(event),
+    onOutput: async (_task, _stream, bytes) => {
+      seen.output += bytes;
+    },
+  });
+  return { seen, outcome: () => onClock(cluster.clock, outcome) };
+}
+
+describe('following a run', () => {
+  it('prints the output of tasks that ended before it saw them, and returns the highest exit code', async () => {
+    await addTask(0, exited(7));
+    await addTask(1, exited(0));
+    await addTask(2, exited(3));
+    await finish('Failed');
+    const { seen, outcome } = follow(async function* () {
+      yield Buffer.from('line\n');
+    });
+    expect(await outcome()).toEqual({ exitCode: 7, failedIndexes: [0, 2] });
+    expect(seen.output).toBe('line\n'.repeat(3));
+  });
+
+  it('delivers each byte once although connections break, or end early', async () => {
+    await addTask(0, running);
+    const text = 'one\ntwo\nthree\nfour\n';
+    let requests = 0;
+    const { seen, outcome } = follow(async function* (query) {
+      if (query.has('offsetBytes')) return yield Buffer.from(text.slice(Number(query.get('offsetBytes'))));
+      yield Buffer.from(text.slice(0, ++requests === 1 ? 6 : 11));
+      if (requests === 1) throw new ApiError('ServiceUnavailable', 'connection reset');
+    });
+    await cluster.until(() => seen.output.length === 11);
+    await setStatus(Task, 'j-0-0', exited(0));
+    await finish('Complete');
+    expect(await outcome()).toMatchObject({ exitCode: 0 });
+    expect(seen.output).toBe(text);
+  });
+
+  it('returns the result, with a warning, if the node of an ended task stays unreachable', async () => {
+    await addTask(0, exited(0));
+    await finish('Complete');
+    const { seen, outcome } = follow(() => {
+      throw new ApiError('ServiceUnavailable', 'no route');
+    });
+    expect(await outcome()).toMatchObject({ exitCode: 0 });
+    expect(seen.events.map(({ type }) => type)).toEqual(['started', 'outputLost', 'ended']);
+  });
+
+  it.each([
+    [137, exited(1, 'OOMKilled')],
+    [124, { ...exited(143), reason: 'DeadlineExceeded' }],
+    [126, exited(128, 'ContainerCannotRun')],
+    [125, { ...exited(137), reason: 'Evicted', message: 'the disk is full' }],
+  ])('returns %i for the matching failure', async (exitCode, status) => {
+    await addTask(0, status);
+    await finish('Failed');
+    expect(await follow().outcome()).toMatchObject({ exitCode });
+  });
+
+  it('says once why the job waits, and has no result if the job is deleted', async () => {
+    await addTask(0, inState({ waiting: { reason: 'ErrImagePull', message: 'no such image' } }));
+    const { seen, outcome } = follow();
+    await cluster.until(() => seen.events.length > 0);
+    await cluster.clock.advance(120_000);
+    expect(seen.events).toEqual([{ type: 'waiting', reason: 'no such image' }]);
+    await cluster.client.delete(Task, { namespace, name: 'j-0-0' });
+    await cluster.client.delete(Job, job.metadata);
+    expect(await outcome()).toMatchObject({ exitCode: 125, problem: expect.stringContaining('deleted') });
+  });
+});
