@@ -113,7 +113,7 @@ const controllers = (
   replicationControllerController(),
   statefulSetController(),
   daemonSetController(),
-  workflowController,
+  workflowController(),
   queueController,
   reservationController,
   endpointsController,

@@ -64,6 +64,14 @@ export const names = {
   Job: { ...gantry, kind: 'Job', plural: 'jobs', singular: 'job', shortNames: ['gj'] },
   Task: { ...gantry, kind: 'Task', plural: 'tasks', singular: 'task', shortNames: ['gt'] },
   Workflow: { ...gantry, kind: 'Workflow', plural: 'workflows', singular: 'workflow', shortNames: ['wf'] },
+  WorkflowTemplate: {
+    ...gantry,
+    kind: 'WorkflowTemplate',
+    plural: 'workflowtemplates',
+    singular: 'workflowtemplate',
+    shortNames: ['wft'],
+    categories: [],
+  },
   CronJob: { ...gantry, kind: 'CronJob', plural: 'cronjobs', singular: 'cronjob', shortNames: ['gcj'] },
   Queue: {
     ...gantry,

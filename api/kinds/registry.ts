@@ -34,7 +34,6 @@ import { eventKind } from './history/event.ts';
 import { newerEventKind } from './history/events-v1.ts';
 import { cronJobKind } from './jobs/cron-job.ts';
 import { jobKind } from './jobs/job.ts';
-import { workflowKind } from './jobs/workflow.ts';
 import { frameworkKind } from './mesos/framework.ts';
 import { offerKind } from './mesos/offer.ts';
 import { ingressClassKind, ingressKind } from './networking/ingress.ts';
@@ -76,6 +75,8 @@ import {
   volumeAttributesClassKind,
 } from './stored-only/storage.ts';
 import { taskKind } from './tasks/task.ts';
+import { workflowKind } from './workflows/workflow.ts';
+import { workflowTemplateKind } from './workflows/workflow-template.ts';
 import { batchCronJobKind } from './workloads/batch-cron-job.ts';
 import { batchJobKind } from './workloads/batch-job.ts';
 import { controllerRevisionKind } from './workloads/controller-revision.ts';
@@ -95,6 +96,7 @@ export const builtinKinds: readonly AnyKind[] = [
   anyKind(taskKind),
   anyKind(cronJobKind),
   anyKind(workflowKind),
+  anyKind(workflowTemplateKind),
   anyKind(queueKind),
   anyKind(nodePoolKind),
   anyKind(reservationKind),

@@ -36,8 +36,12 @@ export const Pod = resource<import('./pods/pod-schema.ts').Pod>(names.Pod);
 export type Pod = import('./pods/pod-schema.ts').Pod;
 export const CronJob = resource<import('./jobs/cron-job.ts').CronJob>(names.CronJob);
 export type CronJob = import('./jobs/cron-job.ts').CronJob;
-export const Workflow = resource<import('./jobs/workflow.ts').Workflow>(names.Workflow);
-export type Workflow = import('./jobs/workflow.ts').Workflow;
+export const Workflow = resource<import('./workflows/workflow.ts').Workflow>(names.Workflow);
+export type Workflow = import('./workflows/workflow.ts').Workflow;
+export const WorkflowTemplate = resource<import('./workflows/workflow-template.ts').WorkflowTemplate>(
+  names.WorkflowTemplate,
+);
+export type WorkflowTemplate = import('./workflows/workflow-template.ts').WorkflowTemplate;
 export const Queue = resource<import('./scheduling/queue.ts').Queue>(names.Queue);
 export type Queue = import('./scheduling/queue.ts').Queue;
 export const NodePool = resource<import('./autoscaling/node-pool.ts').NodePool>(names.NodePool);
@@ -258,6 +262,7 @@ const foreignResources = [
 export const builtinResources: readonly Resource<KubeObject>[] = [
   HorizontalPodAutoscaler,
   Workflow,
+  WorkflowTemplate,
   CronJob,
   Deployment,
   ReplicaSet,

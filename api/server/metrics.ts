@@ -70,6 +70,7 @@ const streamSubresources = new Set(['attach', 'exec', 'log', 'portforward', 'pro
 const subresources = new Set([
   ...streamSubresources,
 
+  'approval',
   'binding',
   'demand',
   'ephemeralcontainers',
@@ -78,6 +79,8 @@ const subresources = new Set([
   'messages',
   'removal',
   'resize',
+  'retry',
+  'stop',
   'scale',
   'status',
   'token',

@@ -1,99 +1,135 @@
-/**
- * Decides which steps of a workflow to start and computes its status. A step that the status records as
- * finished stays finished. Pure functions.
- */
-
-import type { WorkflowStep } from '../../api/kinds/jobs/workflow.ts';
+/** The decisions of the workflow controller about one step, and about the result of a run. Pure functions. */
+import { desiredTaskCount } from '../../api/kinds/jobs/job-state.ts';
 import type { Job, Workflow } from '../../api/kinds/resources.ts';
-import { type Condition, conditionOf, isConditionTrue, withCondition } from '../../api/meta/conditions.ts';
-import { timestamp } from '../../api/meta/object-meta.ts';
+import { approvalDeadlineMs } from '../../api/kinds/workflows/actions.ts';
+import type { WorkflowStep } from '../../api/kinds/workflows/definition.ts';
+import { isUnsuccessful, isWorkflowFinished } from '../../api/kinds/workflows/workflow-state.ts';
+import type { StepStatus, WorkflowStatus } from '../../api/kinds/workflows/workflow-status.ts';
+import { conditionOf } from '../../api/meta/conditions.ts';
 
-type StepStatus = NonNullable<Workflow['status']['steps']>[number];
-
-export interface WorkflowDecision {
-  start: readonly WorkflowStep[];
-  /**
-   * The status to write for the workflow. It assumes that the steps listed in the `start` field have been
-   * started.
-   */
-  status: Workflow['status'];
-  /** The time at which a finished workflow's TTL expires and it should be deleted. */
-  expiresMs?: number;
+/** A step together with its current status. */
+export interface StepState {
+  readonly step: WorkflowStep;
+  readonly isService: boolean;
+  readonly status: StepStatus;
 }
 
-/** Decides what to do for a workflow at `nowMs`. `jobs` are the jobs that the workflow owns. */
-export function decideWorkflow(workflow: Workflow, jobs: readonly Job[], nowMs: number): WorkflowDecision {
-  const { spec, status } = workflow;
-  const known = new Map(status.steps?.map((step) => [step.name, step]));
-  const steps = new Map<string, StepStatus>();
-  const start: WorkflowStep[] = [];
-  for (const step of spec.steps) {
-    const before = known.get(step.name);
-    const job = jobs.find(({ metadata }) => metadata.name === jobNameOf(workflow, step));
-    const now =
-      before && isOver(before) ? before : job ? statusOfJob(step.name, job) : statusBefore(step, steps);
-    const isDue = !job && now.phase === 'Running';
-    if (isDue && !spec.suspend) start.push(step);
-    steps.set(step.name, isDue && spec.suspend ? { name: step.name, phase: 'Waiting' } : now);
+export type StepChange = Partial<Omit<StepStatus, 'name'>>;
+
+/** Annotation on a job that the controller has suspended for good. A value says why the service failed. */
+export const stoppedAnnotation = 'gantry.dev/stopped-by-workflow';
+
+export const stopped: StepChange = {
+  phase: 'Failed',
+  reason: 'Stopped',
+  message: 'the workflow was stopped',
+};
+
+/** Returns why a step is skipped, or undefined if it may run. All its predecessors are over or ready. */
+export function skipReason({ when }: WorkflowStep, predecessors: readonly StepState[]): string | undefined {
+  if (when === 'Ended' || predecessors.length === 0) return undefined;
+  const isBlocked = predecessors.some(({ step, status }) => isUnsuccessful(step, status));
+  if (when === 'Failed')
+    return isBlocked || predecessors.some(({ status }) => status.phase === 'Failed')
+      ? undefined
+      : 'ConditionNotMet';
+  if (isBlocked) return 'DependencyFailed';
+  // A service only supports a step. It does not put the step on a branch that was taken.
+  const branches = predecessors.filter(({ isService }) => !isService);
+  const deciding = branches.length > 0 ? branches : predecessors;
+  return deciding.some(({ status }) => status.phase !== 'Skipped') ? undefined : 'ConditionNotMet';
+}
+
+export function decideApproval(
+  { step, status }: StepState,
+  { isStopping, nowMs }: { isStopping: boolean; nowMs: number },
+): StepChange | undefined {
+  if (status.approval) {
+    const { decision, user, comment, time } = status.approval;
+    const message = `${decision.toLowerCase()} by ${user}${comment ? `: ${comment}` : ''}`;
+    const phase = decision === 'Approved' ? 'Complete' : 'Failed';
+    return { phase, reason: decision, message, completionTime: time };
   }
-  return { start, ...outcomeOf(workflow, [...steps.values()], nowMs) };
+  if (isStopping) return stopped;
+  if (nowMs < approvalDeadlineMs(step, status)) return undefined;
+  const message = `nobody approved it within ${step.approval?.timeoutSeconds} seconds`;
+  return { phase: 'Failed', reason: 'TimedOut', message };
 }
 
-export function jobNameOf({ metadata }: Workflow, { name }: WorkflowStep): string {
-  return `${metadata.name}-${name}`;
+/** What to do about a running step's job: change the step's status, suspend the job, or nothing. */
+export type JobDecision = { change: StepChange } | { suspend: { failure: string } } | undefined;
+
+export function decideBatchJob(job: Job, isStopping: boolean): JobDecision {
+  const { conditions, completionTime } = job.status;
+  const ended = completionTime === undefined ? {} : { completionTime };
+  if (conditionOf(conditions, 'Complete')?.status === 'True')
+    return { change: { phase: 'Complete', ...ended } };
+  const { status, reason = 'JobFailed', message = '' } = conditionOf(conditions, 'Failed') ?? {};
+  if (status === 'True') return { change: { phase: 'Failed', reason, message, ...ended } };
+  if (!isStopping) return undefined;
+  if (!job.spec.suspend) return { suspend: { failure: '' } };
+  return hasNoTasks(job) ? { change: stopped } : undefined;
 }
 
-function statusOfJob(name: string, { status }: Job): StepStatus {
-  if (isConditionTrue(status.conditions, 'Complete')) return { name, phase: 'Complete' };
-  const failed = conditionOf(status.conditions, 'Failed');
-  if (failed?.status !== 'True') return { name, phase: 'Running' };
-  return { name, phase: 'Failed', message: failed.message ?? '' };
+export function decideServiceJob(
+  job: Job,
+  { isReady, isNeeded, isStopping }: { isReady: boolean; isNeeded: boolean; isStopping: boolean },
+): JobDecision {
+  const failure = job.metadata.annotations?.[stoppedAnnotation];
+  if (failure !== undefined && job.spec.suspend) {
+    if (!hasNoTasks(job)) return undefined;
+    if (failure !== '') return { change: { phase: 'Failed', reason: 'ServiceNotReady', message: failure } };
+    return { change: isReady || !isStopping ? { phase: 'Complete' } : stopped };
+  }
+  if (!isNeeded || (isStopping && !isReady)) return { suspend: { failure: '' } };
+  if (isReady) return undefined;
+  if ((job.status.readyReplicas ?? 0) >= desiredTaskCount(job)) return { change: { ready: true } };
+  const { status, message } = conditionOf(job.status.conditions, 'Progressing') ?? {};
+  return status === 'False' ? { suspend: { failure: message || 'it did not become ready' } } : undefined;
 }
 
-/**
- * Returns the status of a workflow step whose job has not been created yet. If the step is ready to start,
- * its phase is already reported as Running.
- */
-function statusBefore(
-  { name, after = [], when }: WorkflowStep,
-  steps: ReadonlyMap<string, StepStatus>,
-): StepStatus {
-  const waitedFor = after.flatMap((other) => steps.get(other) ?? []);
-  const mustSkip =
-    when === 'Succeeded' && waitedFor.some(({ phase }) => phase === 'Failed' || phase === 'Skipped');
-  if (mustSkip) return { name, phase: 'Skipped' };
-  return { name, phase: waitedFor.every(isOver) ? 'Running' : 'Waiting' };
+function hasNoTasks({ metadata, status }: Job): boolean {
+  const { observedGeneration = 0, replicas = 0, terminating = 0 } = status;
+  return observedGeneration >= (metadata.generation ?? 0) && replicas + terminating === 0;
 }
 
-function isOver({ phase }: StepStatus): boolean {
-  return phase === 'Complete' || phase === 'Failed' || phase === 'Skipped';
+/** Returns the end of a step whose sub-workflow has finished, or undefined if it has not. */
+export function decideSubWorkflow(
+  child: Workflow,
+  { status }: StepState,
+  isStopping: boolean,
+): StepChange | undefined {
+  const { retries: workflowRetries = 0, phase, conditions } = child.status;
+  // A cache can still show the failure that a retry has since resumed.
+  if (!isWorkflowFinished(child) || workflowRetries < (status.workflowRetries ?? 0)) return undefined;
+  if (phase === 'Complete') return { phase, workflowRetries };
+  if (isStopping && child.status.stop) return { ...stopped, workflowRetries };
+  const message = conditionOf(conditions, 'Failed')?.message ?? '';
+  return { phase: 'Failed', reason: 'WorkflowFailed', message, workflowRetries };
 }
 
-function outcomeOf(
-  { spec, status }: Workflow,
-  steps: StepStatus[],
-  nowMs: number,
-): Pick<WorkflowDecision, 'status' | 'expiresMs'> {
-  const conditions = status.conditions ?? [];
-  if (!steps.every(isOver))
-    return {
-      status: { phase: spec.suspend ? 'Suspended' : 'Running', steps, ...withConditions(conditions) },
-    };
-  const failed = steps.filter(({ phase }) => phase === 'Failed');
-  const phase = failed.length > 0 ? 'Failed' : 'Complete';
-  const message =
-    failed.length > 0
-      ? failed.map((step) => `step ${step.name} failed: ${step.message ?? ''}`).join('; ')
-      : 'All steps are complete.';
-  const { completionTime = timestamp(nowMs) } = status;
-  const condition = { type: phase, status: 'True', reason: 'StepsEnded', message } as const;
-  const { ttlSecondsAfterFinished: ttl } = spec;
+export interface Failure {
+  reason: string;
+  message: string;
+}
+
+const maxNamedFailures = 5;
+
+/** Returns why finished steps fail their workflow, or undefined if they do not. */
+export function failureOf(steps: readonly StepState[], stop: WorkflowStatus['stop']): Failure | undefined {
+  const unsuccessful = steps.filter(({ step, status }) => isUnsuccessful(step, status));
+  if (unsuccessful.length === 0) return undefined;
+  if (stop && unsuccessful.some(({ status }) => status.reason === 'Stopped')) {
+    const cause = stop.reason === 'Stopped' ? `by ${stop.user}` : 'because it exceeded activeDeadlineSeconds';
+    return { reason: stop.reason, message: `the workflow was stopped ${cause}` };
+  }
+  const failed = unsuccessful.filter(({ status }) => status.phase === 'Failed');
+  const named = failed
+    .slice(0, maxNamedFailures)
+    .map(({ status }) => `step ${status.name} failed: ${status.message ?? ''}`);
+  const more = failed.length - named.length;
   return {
-    status: { phase, steps, completionTime, conditions: withCondition(conditions, condition, nowMs) },
-    ...(ttl === undefined ? {} : { expiresMs: Date.parse(completionTime) + ttl * 1000 }),
+    reason: 'StepsEnded',
+    message: [...named, ...(more > 0 ? [`${more} more failed`] : [])].join('; '),
   };
-}
-
-function withConditions(conditions: Condition[]): { conditions?: Condition[] } {
-  return conditions.length === 0 ? {} : { conditions };
 }

@@ -1,85 +1,100 @@
-/** The workflow controller. It creates the job for each step once the step's dependencies have finished. */
-import { isDeepStrictEqual } from 'node:util';
-import { workflowLabel } from '../../api/kinds/jobs/job-labels.ts';
+/**
+ * The workflow controller. It keeps each unfinished workflow in memory (run.ts) and advances it (advance.ts)
+ * whenever one of its jobs or sub-workflows changes. If anyone else writes the Workflow, or a write fails, the
+ * controller loads the run again from the API server, so it never acts on a stale copy.
+ */
 import { isFinished } from '../../api/kinds/jobs/job-state.ts';
-import type { WorkflowStep } from '../../api/kinds/jobs/workflow.ts';
 import { Job, Workflow } from '../../api/kinds/resources.ts';
-import { ApiError, hasReason } from '../../api/meta/api-error.ts';
-import { controllerOf, ownerReference } from '../../api/meta/object-meta.ts';
-import type { Client } from '../../client/client.ts';
-import { controller, type Predicate, type ReconcileContext, type Result } from '../../client/controller.ts';
-import { messageOf } from '../../lib/errors.ts';
+import { isWorkflowFinished } from '../../api/kinds/workflows/workflow-state.ts';
+import { hasReason } from '../../api/meta/api-error.ts';
+import { timestamp } from '../../api/meta/object-meta.ts';
+import {
+  type ControllerDefinition,
+  controller,
+  type Predicate,
+  type ReconcileContext,
+  type Result,
+} from '../../client/controller.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
-import { decideWorkflow, jobNameOf } from './decide.ts';
+import { Pass } from './advance.ts';
+import { listChildren, rootWorkflowLabel } from './children.ts';
+import { Run } from './run.ts';
 
-/**
- * Filters out job updates that only report task progress. A workflow only needs to know when a job finishes.
- */
-const whenJobFinishes: Predicate<Job> = (change) =>
-  change.type !== 'updated' || isFinished(change.old) !== isFinished(change.object);
+/** Filters out the progress of batch jobs, unless the controller is waiting for their tasks to terminate. */
+const affectsStep: Predicate<Job> = (change) =>
+  change.type !== 'updated' ||
+  change.object.spec.type !== 'Batch' ||
+  change.object.spec.suspend !== change.old.spec.suspend ||
+  change.object.spec.suspend === true ||
+  isFinished(change.old) !== isFinished(change.object);
 
-export const workflowController = controller(Workflow)
-  .owns(Job, whenJobFinishes)
-  .options({ name: 'workflow' })
-  .reconcile(reconcileWorkflow);
-
-type Context = Pick<ReconcileContext, 'cache' | 'client' | 'clock' | 'events'>;
-
-async function reconcileWorkflow(workflow: Workflow, context: Context): Promise<Result | undefined> {
-  const { cache, client, clock } = context;
-  const { metadata } = workflow;
-  if (metadata.deletionTimestamp !== undefined) return undefined;
-  const nowMs = clock.now();
-  const { start, status, expiresMs } = decideWorkflow(workflow, cache(Job).ownedBy(workflow), nowMs);
-  const refusals = await startSteps(workflow, start, context);
-  status.steps = status.steps?.map((step) => {
-    const error = refusals.get(step.name);
-    return error === undefined ? step : { name: step.name, phase: 'Waiting', message: messageOf(error) };
-  });
-  if (!isDeepStrictEqual(status, workflow.status))
-    await ignoringChanges(() => client.updateStatus(Workflow, { ...workflow, status }));
-  for (const error of refusals.values()) throw error;
-  if (expiresMs === undefined) return undefined;
-  if (expiresMs > nowMs) return { requeueAfterMs: expiresMs - nowMs };
-  const preconditions = metadata.uid === undefined ? {} : { uid: metadata.uid };
-  return ignoringChanges(() => client.delete(Workflow, metadata, { preconditions }));
+export function workflowController(): ControllerDefinition {
+  const runs = new Map<string, Run>();
+  return controller(Workflow)
+    .owns(Job, affectsStep)
+    .owns(Workflow)
+    .index(Workflow, rootWorkflowLabel, ({ metadata: { namespace, labels } }) =>
+      labels?.[rootWorkflowLabel] ? [`${namespace}/${labels[rootWorkflowLabel]}`] : [],
+    )
+    .options({ name: 'workflow', backoff: { baseMs: 5, maxMs: maxRetryMs } })
+    .reconcileKey(async (key, context) => {
+      // Only a pass that ends in a known state puts the run back.
+      const known = runs.get(key);
+      runs.delete(key);
+      const cached = context.cache(Workflow).get(key);
+      if (!cached || cached.metadata.deletionTimestamp !== undefined) return undefined;
+      const isCurrent = known && versionOf(known.workflow) >= versionOf(cached);
+      if (!isCurrent && isWorkflowFinished(cached)) return expire(cached, context);
+      const run = isCurrent ? known : await load(cached, context);
+      if (!run) return undefined;
+      const pass = new Pass(run, context);
+      if (!isCurrent) await pass.adopt(await listChildren(run, context.client));
+      if (await stopIfLate(run, context)) return undefined;
+      await pass.advance();
+      if (run.storeAtMs <= context.clock.now()) await pass.store();
+      if (!run.isFinished && !context.signal.aborted) runs.set(key, run);
+      const delayMs = Math.min(pass.wakeMs, run.storeAtMs, run.deadlineMs) - context.clock.now();
+      if (pass.errors.length > 0 && delayMs > maxRetryMs) throw pass.errors[0];
+      return Number.isFinite(delayMs) ? { requeueAfterMs: Math.max(1, delayMs) } : undefined;
+    });
 }
 
-/** Starts the given steps. Returns the errors of the steps that failed to start, by step name. */
-async function startSteps(
-  workflow: Workflow,
-  steps: readonly WorkflowStep[],
-  { client, events }: Context,
-): Promise<Map<string, unknown>> {
-  const refusals = new Map<string, unknown>();
-  for (const step of steps) {
-    try {
-      if (await startStep(workflow, step, client)) {
-        const message = `started step ${step.name}`;
-        events.record(workflow, { type: 'Normal', reason: 'StepStarted', message });
-      }
-    } catch (error) {
-      events.record(workflow, { type: 'Warning', reason: 'FailedCreate', message: messageOf(error) });
-      refusals.set(step.name, error);
-    }
-  }
-  return refusals;
+/** A step that is held up is retried with backoff, unless the run needs another pass within this time anyway. */
+const maxRetryMs = 10_000;
+
+function versionOf({ metadata }: Workflow): number {
+  return Number(metadata.resourceVersion);
 }
 
-/**
- * Creates a step's job. Returns false if the job was already created. Throws ApiError Conflict if a job with
- * that name exists and this workflow does not own it.
- */
-async function startStep(workflow: Workflow, step: WorkflowStep, client: Client): Promise<boolean> {
-  const key = { namespace: workflow.metadata.namespace, name: jobNameOf(workflow, step) };
-  const labels = { [workflowLabel]: workflow.metadata.name };
-  const metadata = { ...key, labels, ownerReferences: [ownerReference(workflow)] };
+/** Returns undefined if there is nothing left to run. The cache then delivers that news too. */
+async function load({ metadata }: Workflow, { client }: ReconcileContext): Promise<Run | undefined> {
   try {
-    await client.create(Job, { metadata, spec: step.job });
-    return true;
+    const workflow = await client.get(Workflow, metadata);
+    const isDone = isWorkflowFinished(workflow) || workflow.metadata.deletionTimestamp !== undefined;
+    return isDone ? undefined : new Run(workflow);
   } catch (error) {
-    if (!hasReason(error, 'AlreadyExists')) throw error;
+    if (hasReason(error, 'NotFound')) return undefined;
+    throw error;
   }
-  if (controllerOf(await client.get(Job, key))?.uid === workflow.metadata.uid) return false;
-  throw new ApiError('Conflict', `job ${key.name} already exists and is not owned by this workflow`);
+}
+
+/** Records a stop if the deadline has passed. The write triggers the pass that carries it out. */
+async function stopIfLate(run: Run, { client, clock }: ReconcileContext): Promise<boolean> {
+  const nowMs = clock.now();
+  if (nowMs < run.deadlineMs) return false;
+  const stop = { reason: 'DeadlineExceeded', time: timestamp(nowMs) } as const;
+  await client.updateStatus(Workflow, { ...run.workflow, status: { ...run.status(nowMs), stop } });
+  return true;
+}
+
+async function expire(
+  { metadata, spec, status }: Workflow,
+  { client, clock }: ReconcileContext,
+): Promise<Result | undefined> {
+  if (spec.ttlSecondsAfterFinished === undefined) return undefined;
+  const leftMs = Date.parse(status.completionTime ?? '') + spec.ttlSecondsAfterFinished * 1000 - clock.now();
+  if (leftMs > 0) return { requeueAfterMs: leftMs };
+  // The version keeps a stale cache from deleting a workflow that was just retried.
+  const preconditions = { uid: metadata.uid, resourceVersion: metadata.resourceVersion };
+  return ignoringChanges(() => client.delete(Workflow, metadata, { preconditions }));
 }

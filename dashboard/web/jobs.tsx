@@ -133,7 +133,7 @@ function Workflows({ of, isWanted }: Selected<Workflow>) {
                   {namespace}/{name}
                 </td>
                 <td>
-                  {spec.steps.map((step) => {
+                  {(spec.steps ?? []).map((step) => {
                     const phase = status.steps?.find((one) => one.name === step.name)?.phase ?? 'Waiting';
                     const after = step.after ? `, after ${step.after.join(', ')}` : '';
                     const href = addressOf('jobs', namespace, `${name}-${step.name}`);

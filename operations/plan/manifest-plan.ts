@@ -36,11 +36,11 @@ import {
   Workflow,
 } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
+import { childNameOf, definitionOf, jobSpecOf } from '../../api/kinds/workflows/workflow-state.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import { type KubeObject, keyOf } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import { jobNameAt } from '../../controllers/cron-job/decide.ts';
-import { jobNameOf } from '../../controllers/workflow/decide.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { ProfileFlags } from '../../scheduler/profile-choice.ts';
 import { type PlannedTask, planTasks } from '../../scheduler/what-if/plan-tasks.ts';
@@ -243,14 +243,14 @@ async function jobsToCome(
       spec,
     };
   });
-  const steps = manifest.of(Workflow).flatMap((workflow) =>
-    workflow.spec.steps
-      .filter(({ after = [] }) => after.length === 0)
-      .map((step) => ({
-        metadata: { namespace: workflow.metadata.namespace, name: jobNameOf(workflow, step) },
-        spec: step.job,
-      })),
-  );
+  const steps = manifest.of(Workflow).flatMap((workflow) => {
+    const definition = definitionOf(workflow);
+    return definition.steps.flatMap((step) => {
+      const spec = jobSpecOf(definition, step);
+      const metadata = { namespace: workflow.metadata.namespace, name: childNameOf(workflow, step) };
+      return spec && !step.after?.length ? [{ metadata, spec }] : [];
+    });
+  });
   const jobs: Job[] = [];
   for (const draft of [...runs, ...steps])
     if (!there.has(keyOf(draft))) jobs.push(await dryRuns.create(Job, draft));

@@ -1,8 +1,9 @@
 /** Explains the state of a Workflow and of each of its steps. */
-import type { WorkflowStep } from '../../api/kinds/jobs/workflow.ts';
+
 import type { Workflow } from '../../api/kinds/resources.ts';
+import type { WorkflowStep } from '../../api/kinds/workflows/definition.ts';
+import { childNameOf, definitionOf, stepsOf } from '../../api/kinds/workflows/workflow-state.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
-import { jobNameOf } from '../../controllers/workflow/decide.ts';
 
 export interface WorkflowExplanation {
   type: 'Workflow';
@@ -21,8 +22,8 @@ interface StepExplanation {
 }
 
 export function explainWorkflow(workflow: Workflow): WorkflowExplanation {
-  const { spec, status } = workflow;
-  const steps = spec.steps.map((step) => explainStep(workflow, step));
+  const { status } = workflow;
+  const steps = stepsOf(definitionOf(workflow)).map((step) => explainStep(workflow, step));
   return { type: 'Workflow', workflow: keyOf(workflow), phase: status.phase ?? 'Pending', steps };
 }
 
@@ -38,7 +39,8 @@ function explainStep(workflow: Workflow, step: WorkflowStep): StepExplanation {
       phase,
       message: `depends on ${dependenciesIn('Failed', 'Skipped')}, which did not complete`,
     };
-  if (phase !== 'Waiting') return { name, phase, message, job: jobNameOf(workflow, step) };
+  if (phase !== 'Waiting')
+    return { name, phase, message, job: childNameOf(workflow, step, statusOf(name)?.attempt) };
   if (message !== '') return { name, phase, message: `its job cannot be created: ${message}` };
   const unfinished = dependenciesIn('Waiting', 'Running');
   if (unfinished !== '') return { name, phase, message: `waits for ${unfinished}` };

@@ -31,7 +31,7 @@ const orders: Record<string, readonly string[]> = {
   'api/kinds': [
     'registry',
     'resources',
-    'backups disruptions mesos networking reservations workloads',
+    'backups disruptions mesos networking reservations workflows workloads',
     'certificates gateways jobs quotas',
     'autoscaling services snapshots stored-only',
     'pods protobuf scheduling storage',

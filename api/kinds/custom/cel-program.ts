@@ -18,6 +18,10 @@ import type { CustomSchema } from './custom-schema.ts';
 export interface CelProgram {
   /** The variables that the expression references. */
   readonly names: ReadonlySet<string>;
+  /** The syntax tree. */
+  readonly ast: unknown;
+  /** The type of the result, or `dyn` if it is unknown. */
+  readonly type: string;
   /** Estimates the number of evaluation steps for inputs of the given size. */
   costOf(size: ValueSize): number;
   /**
@@ -27,9 +31,20 @@ export interface CelProgram {
   run(variables: Readonly<Record<string, unknown>>, budget?: CelBudget): unknown;
 }
 
+type VariableType =
+  | 'dyn'
+  | 'optional<dyn>'
+  | 'Authorizer'
+  | 'string'
+  | 'int'
+  | 'double'
+  | 'bool'
+  | 'list'
+  | 'map';
+
 export interface CelCompileOptions {
   /** The variables available to the expression, with their types. */
-  variables: Readonly<Record<string, 'dyn' | 'optional<dyn>' | 'Authorizer'>>;
+  variables: Readonly<Record<string, VariableType>>;
   /** The schemas of the CEL variables, by variable name. Only variables with known fields have a schema. */
   schemas?: Readonly<Record<string, CustomSchema>>;
   /** The required result type. If unset, any type is accepted. */
@@ -66,6 +81,8 @@ export function compileCel(
   const metered = meter(environment, program.ast);
   return {
     names: shape.names,
+    ast: program.ast,
+    type: checked.type ?? 'dyn',
     costOf: (size) => costOf(shape, size),
     run: (values, budget = new CelBudget()) => metered(budget, () => program(values)),
   };

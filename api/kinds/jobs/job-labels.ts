@@ -57,6 +57,9 @@ export const reservationLabel = 'gantry.dev/reservation';
 /** Label on the jobs of a Workflow: the name of the Workflow. */
 export const workflowLabel = 'gantry.dev/workflow';
 
+/** Label on the jobs of a Workflow: the name of the step. */
+export const workflowStepLabel = 'gantry.dev/workflow-step';
+
 /** Label on the ConfigMaps that hold the outputs of a job: the name of the job. */
 export const outputsOfLabel = 'gantry.dev/outputs-of';
 

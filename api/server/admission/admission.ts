@@ -48,6 +48,7 @@ import { populateServiceAccountSecret } from './service-account-secrets.ts';
 import { admitService } from './service-address.ts';
 import { admitRequestChange, admitSigningRequest } from './signing-requests.ts';
 import { assignPriority } from './task-priority.ts';
+import { admitWorkflow } from './workflow-templates.ts';
 
 /** The kinds that LimitRanges apply to. */
 const limited = [names.Task, names.PersistentVolumeClaim].map(kindId);
@@ -69,6 +70,7 @@ export function admit(call: Call, object: AnyObject, old?: AnyObject): void {
   admitCredentialRecord(call, object);
   if (path.subresource === undefined) {
     admitOwners(call, object, old);
+    admitWorkflow(call, object, old);
     admitQueue(call, object, old);
     admitPinnedRevisions(call, object, old);
     admitImages(call, object, old);

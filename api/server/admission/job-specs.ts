@@ -5,8 +5,10 @@
 import { names } from '../../kinds/names.ts';
 import type { BatchCronJob, CronJob, Job, Workflow } from '../../kinds/resources.ts';
 import type { TaskSpec } from '../../kinds/tasks/task.ts';
+import { jobSpecsIn } from '../../kinds/workflows/workflow-state.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { kindId } from '../objects/keys.ts';
+import { templatePath } from './workflow-templates.ts';
 
 export interface JobSpec {
   spec: Job['spec'];
@@ -18,17 +20,21 @@ export interface JobSpec {
  * Returns the job specs in an object, or an empty list for kinds that do not create jobs. `kind` is a value
  * returned by `kindId`.
  */
-export function jobSpecsOf(kind: string, { spec = {} }: AnyObject): JobSpec[] {
+export function jobSpecsOf(kind: string, { spec = {}, status = {} }: AnyObject): JobSpec[] {
   switch (kind) {
     case kindId(names.Job):
       return [{ spec: spec as Job['spec'], path: 'spec' }];
     case kindId(names.CronJob):
       return [{ spec: (spec as CronJob['spec']).jobTemplate.spec, path: 'spec.jobTemplate.spec' }];
-    case kindId(names.Workflow):
-      return (spec as Workflow['spec']).steps.map(({ job }, index) => ({
-        spec: job,
-        path: `spec.steps[${index}].job`,
-      }));
+    case kindId(names.WorkflowTemplate):
+      return jobSpecsIn(spec, 'spec');
+    case kindId(names.Workflow): {
+      const { templates = [] } = status as Workflow['status'];
+      return [
+        ...jobSpecsIn(spec, 'spec'),
+        ...templates.flatMap((one) => jobSpecsIn(one.spec, templatePath(one.name))),
+      ];
+    }
     default:
       return [];
   }

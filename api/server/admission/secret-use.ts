@@ -127,6 +127,7 @@ const finders = new Map<string, Finder>([
   [kindId(names.Job), ofJobs],
   [kindId(names.CronJob), (object, context) => [...ofSpec(object, context), ...ofJobs(object, context)]],
   [kindId(names.Workflow), ofJobs],
+  [kindId(names.WorkflowTemplate), ofJobs],
   [kindId(names.Ingress), ofIngress],
   [kindId(names.Gateway), ofGateway],
   [kindId(names.NodePool), ofNodePool],

@@ -5,6 +5,7 @@
  */
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import { apiVersionOf, names } from '../../kinds/names.ts';
+import { workflowActions } from '../../kinds/workflows/workflow-state.ts';
 import { reviewKinds } from '../access/reviews.ts';
 import { kindId } from '../objects/keys.ts';
 import { scaleKind } from '../objects/scale-object.ts';
@@ -91,6 +92,11 @@ function subresourcesOf(kind: AnyKind): DiscoveredSubresource[] {
     ...(kind.statusSubresource ? [{ name: 'status', verbs: partVerbs, kind }] : []),
     ...(kind.scale ? [{ name: 'scale', verbs: partVerbs, kind: scaleKind }] : []),
     ...(kindId(kind) === kindId(names.Job) ? [{ name: 'demand', verbs: ['create'], kind }] : []),
+    ...(kindId(kind) === kindId(names.Workflow) ? workflowActions : []).map((name) => ({
+      name,
+      verbs: ['create'],
+      kind,
+    })),
     ...(kindId(kind) === kindId(names.ServiceAccount)
       ? [{ name: 'token', verbs: ['create'], kind: tokenRequest }]
       : []),

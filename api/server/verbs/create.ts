@@ -51,6 +51,8 @@ export async function createDraft(call: Call, draft: AnyObject, track: Track): P
   settleNamespace(call, draft);
   if (kindId(call.served.kind) === kindId(names.Task))
     setPodOnlyFields(draft, admittedPodOnlyFields(call, draft));
+  // Admission copies a Workflow's templates from the cache, which must show a template that was just applied.
+  if (kindId(call.served.kind) === kindId(names.Workflow)) await call.backend.cache.waitUntilCurrent();
   const generated = !draft.metadata.name && !!draft.metadata.generateName;
   const review = reviewOf(call, 'CREATE', { name: draft.metadata.name });
   const wanted = review ? await changedBy(review, call, draft) : draft;

@@ -1,5 +1,6 @@
 /** The dispatch table from verb and subresource to handler, shared by all kinds. */
 import { names } from '../../kinds/names.ts';
+import { workflowActions } from '../../kinds/workflows/workflow-state.ts';
 import type { Verb } from '../access/authorize.ts';
 import { withConnectAdmission, withPostAdmission } from '../admission/reviews/subresources.ts';
 import type { Call, VerbFunction } from '../call.ts';
@@ -21,6 +22,7 @@ import { sendMessage, streamMessages, taskAttach, taskExec, taskPortForward } fr
 import { createToken } from './token.ts';
 import { patchObject, updateObject } from './update.ts';
 import { watchObjects } from './watch.ts';
+import { workflowActionHandlers } from './workflow-actions.ts';
 
 type Verbs = Partial<Record<Verb, VerbFunction>>;
 
@@ -71,6 +73,9 @@ export function verbFor({ served, path, verb }: Call): VerbFunction | 'no such s
 }
 
 function verbsOf(kind: Call['served']['kind'], subresource: string | undefined): Verbs | undefined {
+  const action =
+    kindId(kind) === kindId(names.Workflow) && workflowActions.find((one) => one === subresource);
+  if (action) return { create: workflowActionHandlers[action] };
   switch (subresource) {
     case undefined:
       return objectVerbs;

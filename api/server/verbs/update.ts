@@ -3,6 +3,7 @@
  * from the stored object. They then process the proposed object in the same way, and retry if a concurrent
  * write causes a conflict.
  */
+import { names } from '../../kinds/names.ts';
 import { type EphemeralContainer, ephemeralChangeCauses } from '../../kinds/tasks/task-ephemeral.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import { type AnyObject, timestamp } from '../../meta/object-meta.ts';
@@ -17,6 +18,7 @@ import { decodeJson } from '../http/decode-body.ts';
 import { writeParameters } from '../http/parameters.ts';
 import type { ApiResponse } from '../http/request.ts';
 import type { CachedObject } from '../objects/cached-object.ts';
+import { kindId } from '../objects/keys.ts';
 import {
   bumpGeneration,
   carryServerFields,
@@ -167,10 +169,9 @@ async function decideReviewed(
   const { served, path } = call;
   const old = current.parse();
   const given = proposedOf(call, old, propose);
-  const shown =
-    path.subresource === 'status' || path.subresource === 'approval'
-      ? withStatusOf(call.served.kind, given, old)
-      : carryServerFields(served.kind, given, old);
+  const shown = ['status', 'approval', 'retry', 'stop'].includes(path.subresource ?? '')
+    ? withStatusOf(call.served.kind, given, old)
+    : carryServerFields(served.kind, given, old);
   fillDefaults(served, shown, old);
   const changed = objectOf(served, await review.change(shown, old));
   served.schema.prune(changed);
@@ -212,7 +213,10 @@ const nextBySubresource: Readonly<Record<string, typeof nextObject>> = {
   demand: nextStatus,
   ephemeralcontainers: nextEphemeral,
   finalize: nextFinalizers,
-  approval: nextApproval,
+  approval: (call, proposed, old) =>
+    (kindId(call.served.kind) === kindId(names.Workflow) ? nextStatus : nextApproval)(call, proposed, old),
+  retry: nextStatus,
+  stop: nextStatus,
 };
 
 interface ApprovalCondition {

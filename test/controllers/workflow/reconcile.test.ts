@@ -26,7 +26,7 @@ afterEach(async () => {
 async function startController(client: Client = cluster.clientAs(controllers)): Promise<void> {
   const { clock, random } = cluster;
   runtime = new ControllerRuntime({ logger: silentLogger, client, clock, random, component: 'test' }).add(
-    workflowController,
+    workflowController(),
   );
   const started = runtime.start();
   await cluster.until(() => runtime?.hasSynced);
@@ -91,14 +91,14 @@ test('a step whose job name is taken waits and reports why, while other steps co
   await cluster.until(async () => (await jobNames()).includes('wf-b'));
   const steps = async () => (await cluster.client.get(Workflow, key)).status.steps;
   await cluster.until(steps);
-  expect(await steps()).toEqual([
+  expect(await steps()).toMatchObject([
     { name: 'a', phase: 'Waiting', message: 'job wf-a already exists and is not owned by this workflow' },
     { name: 'b', phase: 'Running' },
     { name: 'c', phase: 'Waiting' },
   ]);
   await cluster.client.delete(Job, taken);
   await cluster.until(async () => (await steps())?.[0]?.phase === 'Running', { limitMs: 600_000 });
-  expect((await steps())?.[0]).toEqual({ name: 'a', phase: 'Running' });
+  expect((await steps())?.[0]).toEqual({ name: 'a', phase: 'Running', startTime: expect.any(String) });
 });
 
 test('invalid steps are rejected with their field paths', async () => {
@@ -106,7 +106,7 @@ test('invalid steps are rejected with their field paths', async () => {
     { name: 'a', after: ['b'], job },
     { name: 'b', after: ['a'], job },
     { name: 'c', job: { ...job, type: 'Service' } },
-    { name: 'd'.repeat(62), job },
+    { name: 'd'.repeat(64), job },
     { name: 'e', job: { ...job, ttlSecondsAfterFinished: 0 } },
   ];
   await expect(create(steps)).rejects.toMatchObject({

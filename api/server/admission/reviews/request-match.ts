@@ -137,7 +137,7 @@ export function compiled(expression: string, terms: CelCompileOptions): CelProgr
     const fail = (): never => {
       throw error;
     };
-    return { names: new Set(), costOf: () => 0, run: fail };
+    return { names: new Set(), ast: undefined, type: 'dyn', costOf: () => 0, run: fail };
   }
 }
 

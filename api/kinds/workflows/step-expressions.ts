@@ -1,0 +1,82 @@
+/** Lists the expressions of a step, what they refer to, and what the step offers to others. Pure functions. */
+import type { NamedDefinition, WorkflowDefinition, WorkflowStep } from './definition.ts';
+import { compileExpression, type DeclaredType } from './expressions.ts';
+import type { ValueType } from './values.ts';
+import { isServiceStep, stepsOf } from './workflow-state.ts';
+
+export interface StepExpression {
+  source: string;
+  /** The field path within the step, such as `env.DAY`. */
+  field: string;
+  /** The type that the result must have. If unset, it may have any. */
+  result?: ValueType | undefined;
+  /** Whether the expression may use `item` and `index`. */
+  perItem?: boolean;
+}
+
+/** `templates` are the templates that steps may call, as far as they are known. */
+export function expressionsOf(
+  step: WorkflowStep,
+  templates: readonly NamedDefinition[] = [],
+): StepExpression[] {
+  const parameters = calledBy(step, templates)?.parameters;
+  return [
+    ...(step.if === undefined ? [] : [{ source: step.if, field: 'if', result: 'boolean' as const }]),
+    ...Object.entries(step.env ?? {}).map(([name, source]) => ({ source, field: `env.${name}` })),
+    ...Object.entries(step.workflow?.arguments ?? {}).map(([name, source]) => ({
+      source,
+      field: `workflow.arguments.${name}`,
+      result: parameters?.find((parameter) => parameter.name === name)?.type,
+    })),
+  ];
+}
+
+/**
+ * Returns the outputs of a step by name, each with its type if that is known. Returns undefined if the step
+ * calls a template that is not among `templates`.
+ */
+export function outputTypesOf(
+  step: WorkflowStep,
+  templates: readonly NamedDefinition[] = [],
+): ReadonlyMap<string, DeclaredType | undefined> | undefined {
+  if (!step.workflow) return new Map();
+  const called = calledBy(step, templates);
+  return called && new Map(Object.keys(called.outputs ?? {}).map((name) => [name, undefined]));
+}
+
+export function calledBy(
+  { workflow }: WorkflowStep,
+  templates: readonly NamedDefinition[],
+): WorkflowDefinition | undefined {
+  return workflow && templates.find(({ name }) => name === workflow.template)?.spec;
+}
+
+/** Returns the steps that valid expressions refer to, and for each whether they read its outputs. */
+export function stepsReferencedBy(sources: readonly string[]): Map<string, { readsOutputs: boolean }> {
+  const found = new Map<string, { readsOutputs: boolean }>();
+  for (const { path } of sources.flatMap((source) => compileExpression(source, true).references)) {
+    const [root, name, field = 'outputs'] = path;
+    if (root !== 'steps' || name === undefined) continue;
+    found.set(name, { readsOutputs: field === 'outputs' || (found.get(name)?.readsOutputs ?? false) });
+  }
+  return found;
+}
+
+/**
+ * Returns, for each service step, the steps that need it: those that list it in `after` or refer to it in an
+ * expression. Exit handlers run after the services in `steps` have stopped, so they need none of those.
+ */
+export function serviceUsers(definition: WorkflowDefinition): Map<string, string[]> {
+  const services = stepsOf(definition).filter((step) => isServiceStep(definition, step));
+  const users = new Map(services.map(({ name }) => [name, [] as string[]]));
+  if (services.length === 0) return users;
+  for (const section of [definition.steps, definition.onExit ?? []]) {
+    const names = new Set(section.map(({ name }) => name));
+    for (const step of section) {
+      const referenced = stepsReferencedBy(expressionsOf(step).map(({ source }) => source));
+      for (const name of new Set([...(step.after ?? []), ...referenced.keys()]))
+        if (names.has(name)) users.get(name)?.push(step.name);
+    }
+  }
+  return users;
+}

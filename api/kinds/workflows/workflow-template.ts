@@ -1,0 +1,41 @@
+/** A WorkflowTemplate is a stored workflow definition. It runs when a Workflow or one of its steps names it. */
+import type { Static } from 'typebox';
+import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
+import { names } from '../names.ts';
+import { objectShape } from '../shapes.ts';
+import { definitionShape } from './definition.ts';
+import { defaultDefinition, definitionCauses, definitionWarnings } from './definition-rules.ts';
+
+const description = 'A reusable workflow definition with typed parameters.';
+
+const templateShape = objectShape(names.WorkflowTemplate, { spec: definitionShape }, description);
+
+export type WorkflowTemplate = Static<typeof templateShape>;
+
+export const workflowTemplateKind = defineKind<WorkflowTemplate>({
+  ...names.WorkflowTemplate,
+  description,
+  schema: templateShape,
+  statusSubresource: false,
+  columns: [
+    nameColumn,
+    {
+      name: 'Steps',
+      type: 'integer',
+      description: 'The number of steps.',
+      cell: ({ spec }) => spec.steps.length,
+    },
+    {
+      name: 'Parameters',
+      type: 'string',
+      description: 'The names of the parameters.',
+      cell: ({ spec }) => (spec.parameters ?? []).map(({ name }) => name).join(','),
+    },
+    ageColumn,
+  ],
+  strategy: {
+    applyDefaults: ({ spec }) => defaultDefinition(spec),
+    validate: ({ spec }) => definitionCauses(spec, 'spec'),
+    warnings: ({ spec }) => definitionWarnings(spec, 'spec'),
+  },
+});

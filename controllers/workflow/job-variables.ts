@@ -1,0 +1,42 @@
+/** Passes values to the programs of a job as environment variables. Pure functions. */
+import type { StepJobSpec } from '../../api/kinds/workflows/definition.ts';
+import { type Values, valueText } from '../../api/kinds/workflows/values.ts';
+import { StepError } from './step-error.ts';
+
+/** Linux limits each variable, with its name, to 128 KiB. */
+const maxVariableBytes = 127 * 1024;
+
+/**
+ * Returns the job with the variables in every container. They replace variables of the same names, and come
+ * first, so that the container's other variables can refer to them. Throws StepError.
+ */
+export function withVariables(job: StepJobSpec, values: Values): StepJobSpec {
+  // The node expands `$(NAME)` in values and turns `$$` into `$`, so doubling keeps the value as it is.
+  const variables = Object.entries(values).map(([name, value]) => ({
+    name,
+    value: variableText(name, value).replaceAll('$', () => '$$'),
+  }));
+  if (variables.length === 0) return job;
+  const copy = structuredClone(job);
+  const { initContainers = [], containers } = copy.template.spec;
+  for (const container of [...initContainers, ...containers])
+    container.env = [
+      ...variables,
+      ...(container.env ?? []).filter(({ name }) => !Object.hasOwn(values, name)),
+    ];
+  return copy;
+}
+
+/** Returns the text of a variable. Throws StepError if no process could receive it. */
+export function variableText(name: string, value: unknown): string {
+  const text = valueText(value);
+  const bytes = Buffer.byteLength(text);
+  if (text.includes('\0'))
+    throw new StepError('InvalidVariable', `env.${name}: the value contains a NUL character`);
+  if (bytes > maxVariableBytes)
+    throw new StepError(
+      'InvalidVariable',
+      `env.${name}: the value has ${bytes} bytes, but the limit is ${maxVariableBytes}; pass it as a file instead`,
+    );
+  return text;
+}
