@@ -1,7 +1,7 @@
 /**
- * `gantry usage`: reports resource consumption in core-hours and GiB-hours, grouped by queue, job or
- * namespace. It shows both the reserved and the used amounts. Running tasks are always counted. A finished
- * task is counted as long as it is listed in the journal (the API server's log of changes and task events).
+ * `gantry usage`: reports resource consumption in core-hours, GiB-hours and GPU-hours, grouped by queue, job or
+ * namespace. For CPU and memory, it shows both the reserved and the used amounts. Running tasks are always
+ * counted. A finished task is counted as long as it is listed in the journal (the API server's log of changes and task events).
  */
 
 import type { JournalEntry } from '../../api/kinds/history/journal-entry.ts';
@@ -84,9 +84,9 @@ export const usage: CommandFunction<UsageOptions> = async (context, _args, optio
   const rows = [...sums]
     .sort(([left], [right]) => (left < right ? -1 : 1))
     .map(([group, sum]) => rowOf(group, sum));
-  const head = [by.toUpperCase(), 'TASKS', 'CPU-HOURS', 'USED', 'GIB-HOURS', 'USED'];
+  const head = [by.toUpperCase(), 'TASKS', 'CPU-HOURS', 'USED', 'GIB-HOURS', 'USED', 'GPU-HOURS'];
   if (output === 'csv') {
-    const named = [by, 'tasks', 'cpu_hours', 'cpu_hours_used', 'gib_hours', 'gib_hours_used'];
+    const named = [by, 'tasks', 'cpu_hours', 'cpu_hours_used', 'gib_hours', 'gib_hours_used', 'gpu_hours'];
     for (const row of [named, ...rows]) io.out(`${row.join(',')}\n`);
   } else io.out(formatTable([head, ...rows]));
   return exitCodes.ok;
@@ -159,18 +159,24 @@ function* partsOf(
 }
 
 function add(sums: Map<string, Sum>, group: string, { startMs, endMs, reserved, used }: TaskRun): void {
-  const sum = sums.get(group) ?? { tasks: 0, reserved: { cpu: 0, memory: 0 }, used: { cpu: 0, memory: 0 } };
+  const sum: Sum = sums.get(group) ?? {
+    tasks: 0,
+    reserved: { cpu: 0, memory: 0 },
+    used: { cpu: 0, memory: 0 },
+  };
   const hours = (endMs - startMs) / hourMs;
   sum.tasks++;
   for (const resource of ['cpu', 'memory'] as const) {
     sum.reserved[resource] += reserved[resource] * hours;
     sum.used[resource] += (used?.[resource] ?? 0) * hours;
   }
+  sum.reserved.gpus = (sum.reserved.gpus ?? 0) + (reserved.gpus ?? 0) * hours;
   sums.set(group, sum);
 }
 
 function rowOf(group: string, { tasks, reserved, used }: Sum): string[] {
   const cores = (amounts: Amounts): string => (amounts.cpu / 1000).toFixed(2);
   const gibibytes = (amounts: Amounts): string => (amounts.memory / 1024 ** 3).toFixed(2);
-  return [group, String(tasks), cores(reserved), cores(used), gibibytes(reserved), gibibytes(used)];
+  const gpus = (reserved.gpus ?? 0).toFixed(2);
+  return [group, String(tasks), cores(reserved), cores(used), gibibytes(reserved), gibibytes(used), gpus];
 }

@@ -10,16 +10,16 @@ beforeAll(async () => {
   line = await commandLine();
   const { client } = line.cluster;
   await client.create(Node, { metadata: { name: 'n1' } });
-  const allocatable = { cpu: '8', memory: '16Gi', pods: '10' };
+  const allocatable = { cpu: '8', memory: '16Gi', pods: '10', 'nvidia.com/gpu': '2', 'amd.com/gpu': '1' };
   const conditions = [{ type: 'Ready', status: 'True' }];
-  const body = { status: { capacity: allocatable, allocatable, conditions } };
+  const body = { status: { capacity: allocatable, allocatable, conditions, devices: [{ name: 'shared' }] } };
   await client.patch(Node, { name: 'n1' }, { type: 'merge', body }, { subresource: 'status' });
 });
 afterAll(() => line.stop());
 
-async function run(name: string, job: string, cpu: string): Promise<void> {
+async function run(name: string, job: string, { cpu, ...limits }: Record<string, string>): Promise<void> {
   const { client, clock } = line.cluster;
-  const resources = { requests: { cpu, memory: '1Gi' } };
+  const resources = { requests: { cpu, memory: '1Gi' }, limits };
   const labels = { 'gantry.dev/queue': 'research' };
   const spec = { job, index: 0, containers: [{ name: 'main', command: ['ls'], resources }] };
   await line.cluster
@@ -56,26 +56,35 @@ async function sums(flags: string): Promise<Record<string, number[]>> {
     .trim()
     .split('\n')
     .map((row) => row.split(','));
-  expect(head.slice(1)).toEqual(['tasks', 'cpu_hours', 'cpu_hours_used', 'gib_hours', 'gib_hours_used']);
+  expect(head.slice(1)).toEqual([
+    'tasks',
+    'cpu_hours',
+    'cpu_hours_used',
+    'gib_hours',
+    'gib_hours_used',
+    'gpu_hours',
+  ]);
   return Object.fromEntries(
     rows.map(([name = '', ...numbers]) => [name, numbers.map((each) => Math.round(Number(each) * 10) / 10)]),
   );
 }
 
-it('usage sums CPU and memory hours, as a table and as CSV', async () => {
+it('usage sums CPU, memory and GPU hours, as a table and as CSV', async () => {
   const { clock } = line.cluster;
-  await run('a-0-0', 'a', '2');
-  await run('b-0-0', 'b', '1');
+  await run('a-0-0', 'a', { cpu: '2', 'nvidia.com/gpu': '2', 'amd.com/gpu': '1' });
+  await run('b-0-0', 'b', { cpu: '1', 'gantry.dev/gpu-milli': '250' });
   await clock.advance(7_200_000);
   await report('a-0-0', { phase: 'Succeeded' });
   await clock.advance(7_200_000);
-  expect(await sums('--from 1d')).toEqual({ a: [1, 4, 1, 2, 1], b: [1, 4, 2, 4, 2] });
+  expect(await sums('--from 1d')).toEqual({ a: [1, 4, 1, 2, 1, 6], b: [1, 4, 2, 4, 2, 1] });
   // This range covers half of the runtime of job a.
-  expect(await sums('--from 3h --to 2h')).toEqual({ a: [1, 2, 0.5, 1, 0.5], b: [1, 1, 0.5, 1, 0.5] });
-  expect(await sums('--by queue')).toEqual({ research: [2, 8, 3, 6, 3] });
+  expect(await sums('--from 3h --to 2h')).toEqual({ a: [1, 2, 0.5, 1, 0.5, 3], b: [1, 1, 0.5, 1, 0.5, 0.3] });
+  expect(await sums('--by queue')).toEqual({ research: [2, 8, 3, 6, 3, 7] });
   const days = Object.values(await sums('--by day --from 7d'));
   expect(days.reduce((sum, [, cores = 0]) => sum + cores, 0)).toBeCloseTo(8, 0);
-  expect((await line.gantry('usage')).out).toMatch(/^JOB +TASKS +CPU-HOURS +USED +GIB-HOURS +USED\na /);
+  expect((await line.gantry('usage')).out).toMatch(
+    /^JOB +TASKS +CPU-HOURS +USED +GIB-HOURS +USED +GPU-HOURS\na /,
+  );
   expect((await line.gantry('usage --by colour')).err).toContain(
     '--by: expected queue, job, namespace or day',
   );

@@ -29,9 +29,9 @@ export interface JournalEntry {
   queue?: string;
   /**
    * The task's resource requests. CPU is in millicores and memory is in bytes. `used`, below, is the task's
-   * median measured usage in the same units.
+   * median measured usage in the same units. `gpus` can be a fraction, and is unset for a task without GPUs.
    */
-  reserved?: { cpu: number; memory: number };
+  reserved?: { cpu: number; memory: number; gpus?: number };
   used?: { cpu: number; memory: number };
 }
 
