@@ -3,6 +3,7 @@ import type { Task } from '../../api/kinds/resources.ts';
 import { whyNotRunning } from '../../api/kinds/tasks/task-phase.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
+import type { GpuExplanation } from '../../operations/why/gpu-why.ts';
 import type {
   BoundTaskExplanation,
   PendingTaskExplanation,
@@ -63,6 +64,7 @@ export function pendingTaskText({
   message,
   reservation,
   pools,
+  gpus,
   expectedStart,
 }: PendingTaskExplanation): string {
   if (answer.fits || message !== undefined) return `task ${keyOf(task)} is pending: ${message}\n`;
@@ -75,6 +77,7 @@ export function pendingTaskText({
     const rows = explanation.rejected.map(({ count, filter, reason }) => [`${count}`, filter, reason]);
     lines.push('', formatTable([['NODES', 'FILTER', 'REASON'], ...rows]).trimEnd());
   }
+  if (gpus) lines.push('', ...gpuLines(gpus));
   if (counterfactuals.length === 0)
     lines.push(
       '',
@@ -89,4 +92,22 @@ export function pendingTaskText({
     lines.push(formatTable(rows).trimEnd());
   }
   return `${lines.join('\n')}\n`;
+}
+
+function gpuLines({ models, notes }: GpuExplanation): string[] {
+  const rows = models.map(
+    ({ product = '<unknown>', memoryMiB, resource, nodes, healthy, total, isSelected }) => [
+      product,
+      memoryMiB === undefined ? '<unknown>' : `${memoryMiB} MiB`,
+      resource,
+      `${nodes}`,
+      `${healthy} of ${total}`,
+      isSelected ? 'yes' : 'no',
+    ],
+  );
+  const head = ['GPU MODEL', 'MEMORY', 'RESOURCE', 'NODES', 'HEALTHY', 'SELECTED'];
+  return [
+    ...(rows.length > 0 ? [formatTable([head, ...rows]).trimEnd()] : []),
+    ...notes.map((note) => `  ${note}`),
+  ];
 }

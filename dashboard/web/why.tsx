@@ -17,6 +17,7 @@ interface WhyResponse {
    * above is unset, because `message` already states why the task is waiting.
    */
   explanation?: Explanation;
+  gpus?: { notes: string[] };
   /** Changes that would let the queue admit the job. */
   ideas?: { text: string; tasks: number }[];
   /** Suggested changes that would make the task schedulable, according to a simulation of the scheduler. */
@@ -41,10 +42,13 @@ export function Why({ path }: { path: string }) {
     <section class="why">
       <h2>Why is it pending?</h2>
       <Loaded of={usePolled<WhyResponse>(path, { everyMs })}>
-        {({ message, explanation, ideas = [], counterfactuals = [], warnings = [] }) => (
+        {({ message, explanation, gpus, ideas = [], counterfactuals = [], warnings = [] }) => (
           <>
             <p>{message ?? explanation?.message}</p>
             {explanation && !message && <Rejections of={explanation} />}
+            {gpus?.notes.map((note) => (
+              <p key={note}>{note}</p>
+            ))}
             {ideas.length + counterfactuals.length > 0 && <h3>It would run</h3>}
             <ul>
               {ideas.map(({ text, tasks }) => (

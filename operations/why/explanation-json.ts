@@ -26,8 +26,18 @@ function fieldsOf(explanation: Explanation): object {
       return { task: keyOf(task), replicaFailure, node: task.spec.nodeName, leaving, nodes };
     }
     case 'PendingTask': {
-      const { task, message, reservation, pools, answer, outlook, together } = explanation;
-      return { task: keyOf(task), message, replicaFailure, reservation, pools, ...answer, outlook, together };
+      const { task, message, reservation, pools, gpus, answer, outlook, together } = explanation;
+      return {
+        task: keyOf(task),
+        message,
+        replicaFailure,
+        reservation,
+        pools,
+        gpus,
+        ...answer,
+        outlook,
+        together,
+      };
     }
     case 'QueuedJob': {
       const { job, message, ideas = [] } = explanation;

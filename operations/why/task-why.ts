@@ -29,6 +29,7 @@ import { WhatIfCluster } from '../../scheduler/what-if/what-if-cluster.ts';
 import { type PendingAnalysis, whyPending } from '../../scheduler/what-if/why.ts';
 import { ifReadable, profileOfScheduler, readClusterSnapshot, waitingTasks } from '../cluster-snapshot.ts';
 import type { WarningHandler } from '../warnings.ts';
+import { explainGpus, type GpuExplanation } from './gpu-why.ts';
 import { whyLeaving } from './leaving-why.ts';
 
 export type { RankedNode };
@@ -75,6 +76,8 @@ export interface PendingTaskExplanation {
   reservation: string | undefined;
   /** A message about whether a node pool will provision a machine for the task. */
   pools: string | undefined;
+  /** The cluster's GPUs, if the task requests or selects GPUs and fits on no node. */
+  gpus: GpuExplanation | undefined;
   /** The estimate of when the task will start. */
   outlook: StartEstimate | undefined;
   /** The estimated start time (`outlook`), formatted as a sentence. */
@@ -118,8 +121,20 @@ export async function explainTask(key: ObjectKey, options: ExplainOptions): Prom
   const message = await nextStep(options, task, { answer, together });
   const pools = answer.fits || message !== undefined ? undefined : await machineFor(options, task, cell);
   const reservation = answer.fits ? undefined : whyNoUnit(cell, task);
+  const gpus = answer.fits ? undefined : explainGpus(task, read.nodes);
   const expectedStart = outlook && formatStartEstimate(outlook);
-  return { type: 'PendingTask', task, answer, message, reservation, pools, outlook, expectedStart, together };
+  return {
+    type: 'PendingTask',
+    task,
+    answer,
+    message,
+    reservation,
+    pools,
+    gpus,
+    outlook,
+    expectedStart,
+    together,
+  };
 }
 
 /**
