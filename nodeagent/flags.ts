@@ -214,6 +214,12 @@ const rows = {
     '/etc/cdi,/var/run/cdi',
     'directories with Container Device Interface (CDI) spec files; the agent checks them for changes every 5 seconds',
   ),
+  nvidiaGpus: flag(
+    '--nvidia-gpus <source>',
+    read.oneOf('discover', 'cdi', 'none'),
+    'discover',
+    "where the node's NVIDIA GPUs come from, unless a device plugin offers them: discover (nvidia-smi and nvidia-ctk if installed, otherwise CDI spec files), cdi (only CDI spec files, without health checks), or none",
+  ),
   sharedGpus: flag(
     '--shared-gpus <kind,…>',
     read.list,

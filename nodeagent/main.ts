@@ -69,7 +69,8 @@ async function main(): Promise<void> {
   const userAgent = 'gantry-node';
   const client = connect(config, { userAgent });
   const leaseClient = connect(config, { userAgent, maxConnections: 1 });
-  const parts = await createComponents({ flags, config, client, serving, logger, programs });
+  const searchPath = process.env['PATH'] ?? '';
+  const parts = await createComponents({ flags, config, client, serving, logger, programs, searchPath });
   const { agent, images, server, shutdown, loops, registration, events } = parts;
   const { network, facts } = parts.setup;
   const { fence } = facts;
@@ -149,7 +150,7 @@ async function createComponents(base: Omit<AgentContext, 'records'>) {
   const onChange = () => registration.wake();
   const context: AgentContext = { ...base, records };
   const events = new EventRecorder({ client, component: nodeComponent, host: node, logger }).start();
-  const setup = await setUpNode({ ...context, events });
+  const setup = await setUpNode({ ...context, events, evict });
   const { runtime, cgroups, capacity, facts, cpus } = setup;
 
   const peers = new ImagePeers({ client, config, node, logger });
@@ -202,7 +203,7 @@ async function createComponents(base: Omit<AgentContext, 'records'>) {
     resources.overcommit?.follow();
   });
   const shutdown = new NodeShutdown({ agent, graceSeconds, clock: systemClock, logger, onBegin: onChange });
-  const registration = await createRegistration(context, { setup, resources, shutdown });
+  const registration = await createRegistration(context, { setup, resources, shutdown, events });
   const { claims } = facts;
   const volumes = claims && new LocalVolumes({ client, node, claims, events, records, evict, logger });
   const logFiles = logRotation({ runtime, records, logDirectory, logger });
@@ -302,11 +303,12 @@ interface RegistrationParts {
   setup: NodeSetup;
   resources: NodeResources;
   shutdown: NodeShutdown;
+  events: EventRecorder;
 }
 
 async function createRegistration(
   { flags, client, serving, logger }: AgentContext,
-  { setup, resources, shutdown }: RegistrationParts,
+  { setup, resources, shutdown, events }: RegistrationParts,
 ): Promise<Registration> {
   const { runtime, driver, reason: driverReason, cgroups, capacity, devices, facts, network } = setup;
   const { name, address, secondAddress, port, rootDirectory, imageDirectory } = flags;
@@ -316,6 +318,7 @@ async function createRegistration(
   return new Registration({
     client,
     logger,
+    events,
     identity: {
       name,
       address,
@@ -334,12 +337,13 @@ async function createRegistration(
     },
     observe: async () => {
       const notReady = shutdown.notReady ?? network.notReady;
-      const { capacity = {}, healthy = {}, shared = [] } = devices?.status() ?? {};
+      const { capacity = {}, healthy = {}, shared = [], labels = {}, gpuCondition } = devices?.status() ?? {};
       return {
         conditions: [
           ...(resources.evictor?.conditions() ?? pressureConditions(await pressure(rootDirectory))),
           ...network.conditions(),
           ...security,
+          ...(gpuCondition ? [gpuCondition] : []),
           certificateCondition(serving.files, { address, nowMs: systemClock.now() }),
         ],
         images: await listImages(imageDirectory),
@@ -347,6 +351,7 @@ async function createRegistration(
         volumeTypes: facts.mounts
           ? ['ephemeral', ...(setup.imageProblem === undefined ? ['image'] : []), ...facts.mounts.types]
           : [],
+        gpuLabels: labels,
         devices: { capacity, allocatable: allocatable(healthy, flags.reserves, []) },
         ...(flags.sharedGpus.length > 0 ? { sharedGpus: shared } : {}),
         ...(resources.overcommit ? { reclaimable: resources.overcommit.reclaimable } : {}),

@@ -1,5 +1,6 @@
 /** Checks a cluster through its API, with the user's own permissions. */
 import { defaultNamespace, nodeLeaseNamespace, taskNetworksCondition } from '../../api/kinds/names.ts';
+import { gpusHealthyCondition } from '../../api/kinds/nodes/gpus.ts';
 import { Lease, Node, Service } from '../../api/kinds/resources.ts';
 import { ipv6RangeAnnotation, serviceRangeAnnotation } from '../../api/kinds/services/service-labels.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
@@ -33,6 +34,7 @@ const troubled: Readonly<Record<string, string>> = {
   ServiceAddresses: 'False',
   FirewallAllowsTraffic: 'False',
   [taskNetworksCondition]: 'False',
+  [gpusHealthyCondition]: 'False',
 };
 
 export async function checkCluster(cluster: CheckedCluster): Promise<Finding[]> {

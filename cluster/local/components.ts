@@ -193,6 +193,7 @@ export function agentArgs(home: ClusterHome, record: ClusterRecord, node: NodeRe
     ...['--pki-dir', nodePki(home, node.name)],
     ...['--driver', record.driver],
     '--shared-machine',
+    ...gpuArgs(record, node),
     ...['--network-bandwidth', nominalBandwidth.network, '--disk-bandwidth', nominalBandwidth.disk],
     // If the host cannot run containers, nodes run tasks as plain processes. Such nodes normally get the
     // gantry.dev/unconfined taint, which this flag disables. All nodes of a local cluster share one host, so
@@ -201,6 +202,15 @@ export function agentArgs(home: ClusterHome, record: ClusterRecord, node: NodeRe
     ...(record.mounts?.length ? ['--mount', record.mounts.join(',')] : []),
     ...[...(record.agentFlags ?? []), ...(node.machine?.agentFlags ?? [])].map((flag) => `--${flag}`),
   ];
+}
+
+/** The nodes share the machine's GPUs, so only the first offers them. Spec files that the user names count on all. */
+function gpuArgs({ nodes, agentFlags = [] }: ClusterRecord, node: NodeRecord): string[] {
+  if (node.name === nodes[0]?.name) return [];
+  const hasOwnSpecs = [...agentFlags, ...(node.machine?.agentFlags ?? [])].some((flag) =>
+    flag.startsWith('cdi-spec-dirs='),
+  );
+  return ['--nvidia-gpus', hasOwnSpecs ? 'cdi' : 'none'];
 }
 
 const bothOf = (first: string, second: string | undefined): string => [first, second ?? []].flat().join(',');

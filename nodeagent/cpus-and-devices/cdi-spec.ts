@@ -37,6 +37,9 @@ export interface Device {
   name: string;
   /** Other names of the same device. */
   aliases?: string[];
+  model?: string;
+  /** True if no container may get the device, because it is unhealthy or its health is unknown. */
+  isOutOfService?: true;
   /**
    * The changes to make to a container that uses this device. The changes shared by all devices of this kind
    * come first, followed by the changes specific to this device.
@@ -55,8 +58,8 @@ export async function readDevices(directories: readonly string[], logger: Logger
   const devices = new Map<string, Device>();
   for (const file of await specFiles(directories)) {
     try {
-      const spec = parseSpec(await readFile(file, 'utf8'), await yamlParser(file));
-      for (const device of devicesOf(spec)) devices.set(qualifiedName(device), device);
+      const named = parseDevices(await readFile(file, 'utf8'), await yamlParser(file));
+      for (const device of named) devices.set(qualifiedName(device), device);
     } catch (error) {
       logger.warn({ file, err: error }, 'ignoring a CDI spec file that is invalid or unreadable');
     }
@@ -120,7 +123,9 @@ export function qualifiedName({ resource, name }: Device): string {
   return `${resource}=${name}`;
 }
 
-function devicesOf({ kind, devices, containerEdits = {} }: Spec): Device[] {
+/** Returns the devices of a CDI spec. Throws an Error that describes the problem if the spec is invalid. */
+export function parseDevices(text: string, parse: Parse): Device[] {
+  const { kind, devices, containerEdits = {} } = parseSpec(text, parse);
   return devices.map(({ name, containerEdits: own = {} }) => ({
     resource: kind,
     name,
@@ -134,7 +139,6 @@ async function yamlParser(file: string): Promise<Parse> {
   return file.endsWith('.json') ? JSON.parse : (await import('yaml')).default.parse;
 }
 
-/** Parses a CDI spec. Throws an Error that describes the problem if the spec is invalid. */
 function parseSpec(text: string, parse: Parse): Spec {
   const spec = parse(text) as Partial<Spec> | null;
   const problem = typeof spec?.kind === 'string' ? qualifiedNameError(spec.kind) : 'is missing';

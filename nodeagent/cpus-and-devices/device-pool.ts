@@ -11,7 +11,7 @@ import { gpuMilli, wholeDevice } from '../../api/kinds/tasks/devices.ts';
 import type { TaskSpec } from '../../api/kinds/tasks/task.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import { resourceAmounts } from '../../api/meta/quantity.ts';
-import type { ContainerRecord, TaskRecord } from '../task/task-record.ts';
+import { allContainersTerminated, type ContainerRecord, type TaskRecord } from '../task/task-record.ts';
 import { allNames, type ContainerEdits, type Device, qualifiedName } from './cdi-spec.ts';
 
 export class DevicePool {
@@ -47,15 +47,34 @@ export class DevicePool {
    * thousandths of a device.
    */
   capacity(): Record<string, string> {
+    return this.#count(() => true);
+  }
+
+  /** Returns the part of the capacity that is in service. */
+  healthy(): Record<string, string> {
+    return this.#count(isInService);
+  }
+
+  #count(isCounted: (device: Device) => boolean): Record<string, string> {
     const counts = new Map<string, number>();
-    for (const { resource } of this.#whole) counts.set(resource, (counts.get(resource) ?? 0) + 1);
-    if (this.#shared.length > 0) counts.set(gpuMilli, this.#shared.length * wholeDevice);
+    for (const device of this.#whole)
+      counts.set(device.resource, (counts.get(device.resource) ?? 0) + Number(isCounted(device)));
+    if (this.#shared.length > 0) counts.set(gpuMilli, this.#shared.filter(isCounted).length * wholeDevice);
     return Object.fromEntries([...counts].map(([resource, count]) => [resource, String(count)]));
   }
 
-  /** Returns the devices that several tasks can share, for reporting in the node's status. */
+  /**
+   * Returns the devices that several tasks can share, for reporting in the node's status. The scheduler adds up
+   * shares by name, so a device keeps the name under which a task has it.
+   */
   shared(): NonNullable<NodeStatus['devices']> {
-    return this.#shared.map((device) => ({ name: qualifiedName(device) }));
+    if (this.#shared.length === 0) return [];
+    const running = this.#records().filter((record) => !allContainersTerminated(record));
+    const inUse = new Set(running.flatMap(({ task }) => Object.keys(task.spec.devices ?? {})));
+    return this.#shared.filter(isInService).map((device) => ({
+      name: allNames(device).find((name) => inUse.has(name)) ?? qualifiedName(device),
+      ...(device.model ? { model: device.model } : {}),
+    }));
   }
 
   /**
@@ -71,7 +90,9 @@ export class DevicePool {
     const wanted = Object.entries(this.#requested(container));
     // An init container gave up its devices when it finished, and runs again if its task restarts.
     const lost = record.role === 'init' ? this.taken(record) : undefined;
-    const kept = named(this.#whole, record.devices ?? []).filter((one) => !lost?.has(qualifiedName(one)));
+    const kept = named(this.#whole, record.devices ?? []).filter(
+      (one) => isInService(one) && !lost?.has(qualifiedName(one)),
+    );
     const lacks = wanted.some(
       ([resource, count]) => count !== kept.filter((one) => one.resource === resource).length,
     );
@@ -92,7 +113,7 @@ export class DevicePool {
   ): Device[] | undefined {
     if (!amountsOf(resources)[gpuMilli]) return [];
     const names = Object.keys(devices);
-    const exists = (name: string): boolean => named(this.#shared, [name]).length > 0;
+    const exists = (name: string): boolean => named(this.#shared, [name]).some(isInService);
     return names.every(exists) ? named(this.#shared, names) : undefined;
   }
 
@@ -124,7 +145,7 @@ export class DevicePool {
     const taken = this.taken(own);
     const chosen = wanted.map(([resource, count]) =>
       this.#whole
-        .filter((one) => one.resource === resource && !taken.has(qualifiedName(one)))
+        .filter((one) => one.resource === resource && isInService(one) && !taken.has(qualifiedName(one)))
         .slice(0, count),
     );
     return chosen.every((devices, index) => devices.length === wanted[index]![1]) ? chosen.flat() : undefined;
@@ -136,11 +157,14 @@ export function amountsOf({ requests, limits }: Container['resources']): Record<
   return resourceAmounts({ ...requests, ...limits });
 }
 
+const isInService = ({ isOutOfService }: Device): boolean => !isOutOfService;
+
 function named(devices: readonly Device[], names: readonly string[]): Device[] {
   return devices.filter((device) => allNames(device).some((name) => names.includes(name)));
 }
 
-function heldBy({ devices = [], pluginDevices = {} }: ContainerRecord): string[] {
+/** Returns the whole devices that a container was given, as `resource=name`. */
+export function heldBy({ devices = [], pluginDevices = {} }: ContainerRecord): string[] {
   const allocations = Object.entries(pluginDevices);
   return [...devices, ...allocations.flatMap(([resource, { ids }]) => ids.map((id) => `${resource}=${id}`))];
 }

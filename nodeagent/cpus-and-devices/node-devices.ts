@@ -1,20 +1,23 @@
 /**
- * The node's devices, from CDI spec files and from device plugins (docs/design/0059). Provides their amounts
- * for the node's status, and prepares the devices of a container that is about to start.
+ * The node's devices, from CDI spec files, GPU discovery and device plugins (docs/design/0059 and 0077).
+ * Provides their amounts for the node's status, prepares the devices of a container that is about to start, and
+ * evicts the tasks of a failed GPU.
  *
  * Invariant: a resource has one source at a time, and a plugin takes precedence. A container that requests a
  * resource that has ever been a device of this node does not start without its devices.
  */
 import { join } from 'node:path';
+import { isGpuResource, nvidiaGpu } from '../../api/kinds/nodes/gpus.ts';
 import type { NodeStatus } from '../../api/kinds/nodes/node.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
+import type { NewCondition } from '../../api/meta/conditions.ts';
 import type { ResourceList } from '../../api/meta/quantity.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
 import type { ContainerStartFailure } from '../runtime/runtime.ts';
-import type { ContainerRecord, TaskRecord } from '../task/task-record.ts';
+import type { ContainerRecord, Eviction, TaskRecord } from '../task/task-record.ts';
 import { devicePluginsPath, machinePath } from '../volumes/host-root.ts';
 import {
   allocatableDevices,
@@ -25,8 +28,11 @@ import {
   specFilesVersion,
 } from './cdi-spec.ts';
 import { allocateFromPlugin, cdiNamesOf, editsOf } from './device-plugins/plugin-allocation.ts';
-import { PluginRegistry } from './device-plugins/plugin-registry.ts';
+import { type Plugin, PluginRegistry } from './device-plugins/plugin-registry.ts';
 import { amountsOf, DevicePool } from './device-pool.ts';
+import type { GpuDiscovery } from './gpus/gpu-discovery.ts';
+import { gpuEvictions, gpusOf, uuidOf } from './gpus/gpu-evictions.ts';
+import { gpuCondition, nvidiaDevices, unitsOf } from './gpus/gpu-inventory.ts';
 import { KnownResources } from './known-resources.ts';
 
 export interface NodeDevicesOptions {
@@ -37,8 +43,13 @@ export interface NodeDevicesOptions {
   sharedKinds?: readonly string[];
   /** The resources in `--capacity`. Unless something provides devices for them, they are only counted. */
   counted?: readonly string[];
+  /** Unset if NVIDIA GPUs come only from CDI spec files and plugins. */
+  discovery?: GpuDiscovery;
+  /** True if the NVIDIA GPUs in the CDI spec files are not this node's to offer. */
+  ignoresNvidiaSpecs?: boolean;
   bootId: string;
   records: () => readonly TaskRecord[];
+  evict?: (uid: string, eviction: Eviction) => void;
   clock: Clock;
   logger: Logger;
 }
@@ -48,6 +59,9 @@ export interface DeviceStatus {
   /** The part of the capacity that is healthy. */
   healthy: ResourceList;
   shared: NonNullable<NodeStatus['devices']>;
+  /** The labels that describe the node's GPUs, with null for those to remove. */
+  labels: Record<string, string | null>;
+  gpuCondition: NewCondition | undefined;
 }
 
 export interface DeviceRequest {
@@ -70,6 +84,10 @@ export class NodeDevices {
   readonly #waiting = new Map<ContainerRecord, () => void>();
   /** Every device that a CDI spec names, including those that tasks cannot request. */
   #named: readonly Device[] = [];
+  /** The devices of the spec files that tasks can request. */
+  #fromFiles: readonly Device[] = [];
+  #nvidia: readonly Device[] = [];
+  #isStarted = false;
   #specsVersion = '';
   #reported = '';
   #onChange: () => void = () => {};
@@ -104,23 +122,62 @@ export class NodeDevices {
   }
 
   start(): void {
+    this.#isStarted = true;
+    this.#update();
+    this.#options.discovery?.start(() => this.#update());
     this.#plugins.start();
     this.#loop.start();
   }
 
   async stop(): Promise<void> {
-    await Promise.all([this.#plugins.stop(), this.#loop.stop()]);
+    await Promise.all([this.#plugins.stop(), this.#loop.stop(), this.#options.discovery?.stop()]);
   }
 
   status(): DeviceStatus {
     const none = Object.fromEntries(this.#deviceResources().map((resource) => [resource, '0']));
     const capacity = { ...none, ...this.#pool.capacity() };
-    const healthy = { ...capacity };
+    const healthy = { ...none, ...this.#pool.healthy() };
     for (const [resource, plugin] of this.#plugins.current()) {
       capacity[resource] = String(plugin.all.length);
-      healthy[resource] = String(plugin.healthy.length);
+      healthy[resource] = String(this.#healthyIds(resource, plugin).length);
     }
-    return { capacity, healthy, shared: this.#pool.shared() };
+    const labels = this.#options.discovery?.labels() ?? {};
+    return { capacity, healthy, shared: this.#pool.shared(), labels, gpuCondition: this.#gpuCondition() };
+  }
+
+  /**
+   * Call this before recording that a container has failed. A program usually notices a failed GPU before the
+   * periodic check does, and its task must then count as evicted rather than as failed.
+   */
+  async checkAfterFailure(record: TaskRecord): Promise<void> {
+    const { discovery } = this.#options;
+    if (discovery?.inventory && !record.stop && gpusOf(record).length > 0) await discovery.refresh();
+  }
+
+  /** Returns the devices that both a plugin and nvidia-smi consider healthy. */
+  #healthyIds(resource: string, { healthy }: Plugin): string[] {
+    if (!isNvidiaResource(resource)) return healthy;
+    const failed = unitsOf(this.#options.discovery?.inventory?.gpus ?? []).filter(({ problem }) => problem);
+    return healthy.filter((id) => !failed.some(({ uuid }) => uuid === uuidOf(id, this.#nvidia)));
+  }
+
+  #gpuCondition(): NewCondition | undefined {
+    const inventory = this.#options.discovery?.inventory;
+    const plugins = [...this.#plugins.current()].filter(
+      ([name, { connection }]) => connection && isGpuResource(name),
+    );
+    const all = plugins.flatMap(([resource, plugin]) => plugin.all.map((id) => `${resource}=${id}`));
+    const unhealthy = plugins.flatMap(([resource, { unhealthy = [] }]) =>
+      unhealthy.map((id) => `${resource}=${id}`),
+    );
+    const described = this.#hasNvidiaPlugin()
+      ? unitsOf(inventory?.gpus ?? []).map(({ uuid }) => uuid)
+      : this.#nvidia.map(({ name }) => name);
+    return gpuCondition({ inventory, described: new Set(described), ofPlugins: { all, unhealthy } });
+  }
+
+  #hasNvidiaPlugin(): boolean {
+    return [...this.#plugins.current().keys()].some(isNvidiaResource);
   }
 
   /**
@@ -153,7 +210,11 @@ export class NodeDevices {
         );
         if (!Array.isArray(added)) return added ?? unavailable(request, [resource]);
         edits.push(...added);
-      } else if (this.#deviceResources().includes(resource) || resource in this.#pool.capacity()) {
+      } else if (
+        this.#isAwaited(resource) ||
+        this.#deviceResources().includes(resource) ||
+        resource in this.#pool.capacity()
+      ) {
         if (!(resource in this.#pool.capacity())) return unavailable(request, [resource]);
         delete containerRecord.pluginDevices?.[resource];
         fromSpecs[resource] = String(count);
@@ -178,7 +239,9 @@ export class NodeDevices {
       allocations[resource]?.ids.some((id) => taken().has(`${resource}=${id}`))
     )
       delete allocations[resource];
-    const plugin = this.#plugins.current().get(resource);
+    const registered = this.#plugins.current().get(resource);
+    const healthy = (): string[] => (registered ? this.#healthyIds(resource, registered) : []);
+    const plugin = registered && { connection: registered.connection, healthy };
     const response = await allocateFromPlugin({ resource, count, allocations, plugin, taken, bootId });
     if (!response) return undefined;
     // The container may have had devices of this resource from a CDI spec, before the plugin registered.
@@ -192,11 +255,18 @@ export class NodeDevices {
     // A plugin may write the spec while it handles Allocate.
     if (names.length > 0) await this.#readSpecs();
     return names.flatMap((name) => {
-      const device = this.#named.find((each) => qualifiedName(each) === name);
+      const { generated = [] } = this.#options.discovery?.inventory ?? {};
+      const device = [...generated, ...this.#named].find((each) => qualifiedName(each) === name);
       if (device) return device.edits;
       const directories = this.#options.cdiDirectories.join(' or ');
       throw new Error(`it names the CDI device ${name}, which no spec in ${directories} describes`);
     });
+  }
+
+  /** Returns whether the machine may have GPUs for this resource that discovery has not yet provided. */
+  #isAwaited(resource: string): boolean {
+    const { discovery, counted = [] } = this.#options;
+    return resource === nvidiaGpu && discovery?.inventory !== undefined && !counted.includes(resource);
   }
 
   #deviceResources(): string[] {
@@ -210,18 +280,43 @@ export class NodeDevices {
     if (version !== this.#specsVersion) {
       this.#named = await readDevices(cdiDirectories, logger);
       this.#specsVersion = version;
-      this.#pool.update(allocatableDevices(this.#named));
+      this.#fromFiles = allocatableDevices(this.#named);
     }
     this.#update();
   }
 
+  #updatePool(): void {
+    const { discovery, ignoresNvidiaSpecs } = this.#options;
+    const inFiles = ignoresNvidiaSpecs
+      ? []
+      : this.#fromFiles.filter(({ resource }) => resource === nvidiaGpu);
+    this.#nvidia = discovery?.inventory ? nvidiaDevices(discovery.inventory, inFiles) : inFiles;
+    // NVIDIA's plugin can offer the same GPUs under other names, such as nvidia.com/mig-1g.10gb.
+    const isRenamed = this.#hasNvidiaPlugin() && !this.#plugins.current().has(nvidiaGpu);
+    const others = this.#fromFiles.filter(({ resource }) => resource !== nvidiaGpu);
+    this.#pool.update([...others, ...(isRenamed ? [] : this.#nvidia)]);
+  }
+
+  #evictFromFailedGpus(): void {
+    const { discovery: { inventory } = {}, counted = [], records, evict } = this.#options;
+    if (!inventory) return;
+    const hasOtherCount = this.#hasNvidiaPlugin() || counted.includes(nvidiaGpu);
+    const state = { inventory, devices: this.#nvidia, hasOtherCount };
+    for (const { uid, message } of gpuEvictions(records(), state))
+      evict?.(uid, { reason: 'Evicted', message });
+  }
+
   #update(): void {
+    this.#updatePool();
     this.#known.add(
       Object.fromEntries([
         ...Object.keys(this.#pool.capacity()).map((resource) => [resource, 'cdi']),
         ...[...this.#plugins.current().keys()].map((resource) => [resource, 'plugin']),
       ]),
     );
+    // The agent loads the records of its tasks after it has opened the devices.
+    if (!this.#isStarted) return;
+    this.#evictFromFailedGpus();
     for (const container of this.#waiting.keys())
       if (container.life.state !== 'waiting') this.#waiting.delete(container);
     const status = JSON.stringify(this.status());
@@ -231,6 +326,8 @@ export class NodeDevices {
     for (const wake of this.#waiting.values()) wake();
   }
 }
+
+const isNvidiaResource = (resource: string): boolean => /^nvidia\.com\/(gpu|mig-)/.test(resource);
 
 function unavailable(
   { record, container }: DeviceRequest,

@@ -80,7 +80,7 @@ export interface NodeFacts {
   /** Returns the Services that are exposed through environment variables to the tasks of a namespace. */
   linkedServices?: (namespace: string) => readonly Service[];
   /** Assigns devices to containers. Unset if tasks run as plain processes. */
-  devices?: Pick<NodeDevices, 'prepare'>;
+  devices?: Pick<NodeDevices, 'prepare' | 'checkAfterFailure'>;
   /** Provides tasks with service account credentials for the API server. If unset, tasks get none. */
   apiAccess?: ApiAccess;
   /** Issues the certificates with which tasks authenticate each other. If unset, tasks get none. */

@@ -13,7 +13,9 @@ import type { HttpClient } from '../../client/http-client.ts';
 import { systemClock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { diskDeviceOf } from '../cgroup/disk-device.ts';
+import { toolEnvironment } from '../command.ts';
 import type { CpuPool } from '../cpus-and-devices/cpu-pool.ts';
+import { GpuDiscovery } from '../cpus-and-devices/gpus/gpu-discovery.ts';
 import { NodeDevices } from '../cpus-and-devices/node-devices.ts';
 import { openCpuPool } from '../cpus-and-devices/open-cpu-pool.ts';
 import { Fence, fenceDirectory } from '../fence/fence.ts';
@@ -29,7 +31,7 @@ import { linkMtu } from '../network/routes/node-routes.ts';
 import { TaskNetworks } from '../network/task-networks.ts';
 import { openRuntime } from '../runtime/open-runtime.ts';
 import type { DriverName, Runtime } from '../runtime/runtime.ts';
-import type { TaskRecord } from '../task/task-record.ts';
+import type { Eviction, TaskRecord } from '../task/task-record.ts';
 import { ApiAccess } from '../volumes/api-access.ts';
 import { cephfsMounter } from '../volumes/cephfs-mounter.ts';
 import { ClaimDirectories } from '../volumes/claim-directories.ts';
@@ -55,6 +57,8 @@ export interface AgentContext {
   serving: ServingCertificate;
   logger: Logger;
   programs: AgentPrograms;
+  /** The agent's own PATH. GPU vendors' programs are not always in the system's directories. */
+  searchPath: string;
   /**
    * Returns the agent's stored state of each task on the node. Do not call this during setup: it needs the
    * NodeAgent object, which is created after the agent's components.
@@ -86,7 +90,10 @@ export interface NodeSetup extends Preflight {
   facts: NodeFacts;
 }
 
-type SetupContext = AgentContext & { events: Pick<EventRecorder, 'record'> };
+type SetupContext = AgentContext & {
+  events: Pick<EventRecorder, 'record'>;
+  evict: (uid: string, eviction: Eviction) => void;
+};
 
 export async function setUpNode(context: SetupContext): Promise<NodeSetup> {
   const { flags, client, logger, records } = context;
@@ -100,7 +107,7 @@ export async function setUpNode(context: SetupContext): Promise<NodeSetup> {
   logger[isConfined ? 'info' : 'warn']({ driver }, checked.reason);
   if (isConfined) await createKubeletDirectories(flags.hostRoot, logger);
   const runtime = await openRuntime(driver, { ...flags, ...(cgroups ? { cgroups } : {}), logger });
-  const devices = isConfined ? await openDevices(context) : undefined;
+  const devices = isConfined ? await openDevices(context, driver) : undefined;
   const disk = await diskCapacity(rootDirectory);
   const capacity = machineCapacity({
     ...disk,
@@ -148,18 +155,31 @@ export async function setUpNode(context: SetupContext): Promise<NodeSetup> {
   return { ...setup, facts };
 }
 
-function openDevices({ flags, records, logger }: AgentContext): Promise<NodeDevices> {
+async function openDevices(
+  { flags, records, evict, searchPath, logger }: SetupContext,
+  driver: DriverName,
+): Promise<NodeDevices> {
   const { rootDirectory, hostRoot, cdiDirectories, sharedGpus: sharedKinds, capacity } = flags;
+  const common = { rootDirectory, bootId: bootId(), clock: systemClock, logger };
+  const discovery =
+    flags.nvidiaGpus === 'discover' &&
+    (await GpuDiscovery.open({
+      ...common,
+      path: `${toolEnvironment.PATH}:${searchPath}`,
+      ...(driver === 'cri'
+        ? { specObstacle: "the cri driver cannot run NVIDIA's OCI hooks; use --driver oci" }
+        : {}),
+    }));
   return NodeDevices.open({
-    rootDirectory,
+    ...common,
     hostRoot,
     cdiDirectories,
     sharedKinds,
     counted: Object.keys(capacity),
-    bootId: bootId(),
+    ...(discovery ? { discovery } : {}),
+    ignoresNvidiaSpecs: flags.nvidiaGpus === 'none',
     records,
-    clock: systemClock,
-    logger,
+    evict,
   });
 }
 

@@ -1,5 +1,6 @@
 /** Builds the Node object and status that this agent reports. Pure functions. */
 import { isDeepStrictEqual } from 'node:util';
+import { gpusHealthyCondition } from '../../api/kinds/nodes/gpus.ts';
 import type { Node, NodeStatus, Taint } from '../../api/kinds/nodes/node.ts';
 import { renamedLabels } from '../../api/kinds/nodes/node-labels.ts';
 import { taints } from '../../api/kinds/nodes/taints.ts';
@@ -60,6 +61,8 @@ export interface NodeState {
   volumeLimits?: { type: string; count: number }[];
   /** The amounts of the node's devices. The amounts in the node's identity override them. */
   devices?: { capacity: ResourceList; allocatable: ResourceList };
+  /** The labels that describe the node's GPUs, with null for those to remove. */
+  gpuLabels?: Record<string, string | null>;
   /** The name and model of each GPU that several tasks can share. Unset without `--shared-gpus`. */
   sharedGpus?: NonNullable<NodeStatus['devices']>;
   /**
@@ -125,7 +128,9 @@ export function nodeStatus(
     ...reclaimableOf(state, known),
     conditions: own.reduce(
       (all, condition) => withCondition(all, { ...condition, lastHeartbeatTime }, nowMs),
-      known.conditions ?? [],
+      (known.conditions ?? []).filter(
+        ({ type }) => type !== gpusHealthyCondition || own.some((one) => one.type === type),
+      ),
     ),
     addresses: [
       ...allAddresses(identity).map((address) => ({ type: 'InternalIP' as const, address })),
@@ -217,4 +222,21 @@ export function missingNodeFields(node: Node, identity: NodeIdentity): Record<st
   };
   if (labels.length === 0 && Object.keys(spec).length === 0) return undefined;
   return { metadata: { labels: Object.fromEntries(labels) }, spec };
+}
+
+/**
+ * Returns the GPU labels that differ on the Node. The agent leaves a label alone if `--labels` sets it, or if
+ * Node Feature Discovery does, which would otherwise change it back without end.
+ */
+export function changedGpuLabels(
+  { metadata: { labels = {}, annotations = {} } }: Node,
+  identity: NodeIdentity,
+  { gpuLabels = {} }: NodeState,
+): Record<string, string | null> {
+  const ofFeatureDiscovery = annotations['nfd.node.kubernetes.io/feature-labels']?.split(',') ?? [];
+  const isOwn = (key: string): boolean =>
+    !Object.hasOwn(identity.labels, key) && !ofFeatureDiscovery.includes(key);
+  return Object.fromEntries(
+    Object.entries(gpuLabels).filter(([key, value]) => isOwn(key) && (labels[key] ?? null) !== value),
+  );
 }

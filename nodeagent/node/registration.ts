@@ -5,15 +5,19 @@
  * Invariant: a deleted Node is not registered again until its agent restarts or a user recreates the object.
  */
 import { isDeepStrictEqual } from 'node:util';
+import { gpusHealthyCondition } from '../../api/kinds/nodes/gpus.ts';
 import { Node } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
+import { conditionOf } from '../../api/meta/conditions.ts';
 import type { Client } from '../../client/client.ts';
+import type { EventRecorder } from '../../client/event-recorder.ts';
 import { Informer } from '../../client/informer.ts';
 import { type Clock, systemClock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
 import {
+  changedGpuLabels,
   changedStatus,
   missingNodeFields,
   type NodeIdentity,
@@ -28,6 +32,7 @@ export interface RegistrationOptions {
   identity: NodeIdentity;
   /** Returns the node's current state. Called for every status update. */
   observe: () => Promise<NodeState>;
+  events?: Pick<EventRecorder, 'record'>;
   logger: Logger;
   clock?: Clock;
 }
@@ -42,6 +47,8 @@ export class Registration {
   readonly #node: Informer<Node>;
   readonly #status: Loop;
   #isDeleted = false;
+  /** The message of the latest event about GPUs. The cached Node may not have it yet. */
+  #gpuMessage: string | undefined;
   /** The Forbidden errors that have been logged, so that each is logged only once. */
   readonly #refusals = new Set<string>();
 
@@ -100,27 +107,42 @@ export class Registration {
       return outIntervalMs;
     }
     const node = this.#node.cache.get(identity.name) ?? (await this.#register());
-    await this.#mark(node);
-    const changes = changedStatus(
-      node.status,
-      nodeStatus(identity, await observe(), node.status, this.#clock.now()),
-    );
+    const state = await observe();
+    // Labels come before the status, so that no task gets a GPU by the labels of an earlier one.
+    await this.#mark(node, state);
+    const changes = changedStatus(node.status, nodeStatus(identity, state, node.status, this.#clock.now()));
     if (!changes) return undefined;
     const patch = { type: 'merge' as const, body: { status: changes } };
     await client.patch(Node, { name: identity.name }, patch, { subresource: 'status' });
+    this.#recordGpuEvent(node, state);
     return undefined;
+  }
+
+  /** Records an event when the node finds GPUs, and when their health changes. */
+  #recordGpuEvent(node: Node, { conditions }: NodeState): void {
+    const before = conditionOf(node.status.conditions, gpusHealthyCondition);
+    const {
+      status,
+      reason = '',
+      message = '',
+    } = conditions.find(({ type }) => type === gpusHealthyCondition) ?? {};
+    if (status === undefined || message === (this.#gpuMessage ?? before?.message)) return;
+    this.#gpuMessage = message;
+    this.#options.events?.record(node, { type: status === 'True' ? 'Normal' : 'Warning', reason, message });
   }
 
   /**
    * Adds what the Node object lacks: the agent's labels, its task CIDR, and the taint of a node that runs
    * tasks without containers. As in Kubernetes, an agent may set most labels only when it creates its Node,
-   * so an administrator's later edits stay. Metadata and spec are patched separately, so that a forbidden
-   * label does not block the taint.
+   * so an administrator's later edits stay. The parts are patched separately, so that a forbidden
+   * label blocks neither the taint nor the GPU labels.
    */
-  async #mark(node: Node): Promise<void> {
+  async #mark(node: Node, state: NodeState): Promise<void> {
     const { client, identity, logger } = this.#options;
-    for (const [part, fields] of Object.entries(missingNodeFields(node, identity) ?? {})) {
-      if (isDeepStrictEqual(fields, {})) continue;
+    const parts = Object.entries(missingNodeFields(node, identity) ?? {});
+    parts.push(['metadata', { labels: changedGpuLabels(node, identity, state) }]);
+    for (const [part, fields] of parts) {
+      if (isDeepStrictEqual(fields, {}) || isDeepStrictEqual(fields, { labels: {} })) continue;
       try {
         await client.patch(Node, { name: identity.name }, { type: 'merge', body: { [part]: fields } });
       } catch (error) {

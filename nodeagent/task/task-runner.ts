@@ -260,7 +260,9 @@ export class TaskRunner {
       // running.
       if (container.life.state === 'starting') await this.#begin.setRunning(container, cid, state.pid);
     } else if (state.status === 'exited') {
-      await this.#end.settle(container, exited(cid, state));
+      const termination = exited(cid, state);
+      if (termination.exitCode !== 0) await this.#context.node.devices?.checkAfterFailure(this.record);
+      await this.#end.settle(container, termination);
     } else if (container.life.state === 'starting') {
       const message = 'the node agent restarted while the container was being created';
       await this.#begin.discard(container, cid, { reason: 'ContainerCreating', message, retryAtMs: 0 });

@@ -1,6 +1,6 @@
 /**
- * Tests optional node features: shared GPUs from CDI files, device plugins, exclusive cores, host directories
- * and API access.
+ * Tests optional node features: shared GPUs from CDI files, GPU discovery, device plugins, exclusive cores,
+ * host directories and API access.
  */
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -9,6 +9,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import type { Node, Task } from '../../api/kinds/resources.ts';
 import { DevicePlugin } from '../kit/device-plugin.ts';
 import { eventually, patience } from '../kit/eventually.ts';
+import { FakeNvidia } from '../kit/fake-nvidia.ts';
 import { LocalCluster } from './local-cluster.ts';
 
 const gpus = {
@@ -42,7 +43,12 @@ describe('a node', () => {
   const cdi = mkdtempSync(join(tmpdir(), 'gantry-cdi-'));
   const hostRoot = join(cluster.directory, 'nodes/n1/host');
   const project = mkdtempSync(join(tmpdir(), 'gantry-project-'));
+  const nvidia = new FakeNvidia(join(cdi, 'bin'));
   beforeAll(async () => {
+    nvidia.install('nvidia-smi');
+    nvidia.install('nvidia-ctk');
+    nvidia.set([{ uuid: 'GPU-a' }, { uuid: 'GPU-b' }]);
+    cluster.environment['PATH'] = `${process.env['PATH']}:${nvidia.directory}`;
     // JSON is YAML too: the built agent reads both files with its bundled parser.
     writeFileSync(join(cdi, 'gpu.yaml'), JSON.stringify(gpus));
     const registries = join(cdi, 'registries');
@@ -93,6 +99,30 @@ describe('a node', () => {
       );
     });
     expect((await run('fourth', milli('400'))).spec.devices).toBeDefined();
+  });
+
+  it("discovers GPUs, and a crash on a GPU that has failed does not use up a job's retries", async () => {
+    const script = 'test -c /dev/nvidia1 && exit; until test -e crash; do sleep 0.1; done; exit 1';
+    const resources = { limits: { 'nvidia.com/gpu': '1' } };
+    const containers = [{ name: 'main', command: ['sh', '-c', script], workingDir: project, resources }];
+    const nodeSelector = { 'nvidia.com/gpu.product': 'NVIDIA-A100-SXM4-40GB' };
+    const template = { spec: { containers, nodeSelector, terminationGracePeriodSeconds: 1 } };
+    const spec = { type: 'Batch', backoffLimit: 0, template };
+    const job = { apiVersion: 'gantry.dev/v1', kind: 'Job', metadata: { name: 'train' }, spec };
+    await cluster.gantry(['apply', '-f', '-'], { input: JSON.stringify(job) });
+    const phaseOf = (name: string) => async () =>
+      (await cluster.json<Task>('get', `task/${name}`)).status.phase;
+    await eventually('the first attempt runs', async () => (await phaseOf('train-0-0')()) === 'Running');
+    nvidia.set([{ uuid: 'GPU-a', isLost: true }, { uuid: 'GPU-b' }]);
+    writeFileSync(join(project, 'crash'), '');
+    await eventually(
+      'the second attempt succeeds',
+      async () => (await phaseOf('train-0-1')()) === 'Succeeded',
+    );
+    await eventually('the node reports the failed GPU', async () => {
+      const { status } = await cluster.json<Node>('get', 'node/n1');
+      return status.capacity?.['nvidia.com/gpu'] === '2' && status.allocatable?.['nvidia.com/gpu'] === '1';
+    });
   });
 
   it('mounts API credentials only into tasks that name a service account', async () => {

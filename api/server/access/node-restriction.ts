@@ -10,6 +10,7 @@ import { kubernetesSigners, nodeUserPrefix } from '../../kinds/certificates/sign
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import type { Event } from '../../kinds/history/event.ts';
 import { nodeLeaseNamespace } from '../../kinds/names.ts';
+import { gpuLabels } from '../../kinds/nodes/gpus.ts';
 import { cpuPolicyLabel, regionLabel, renamedLabels, zoneLabel } from '../../kinds/nodes/node-labels.ts';
 import type { PersistentVolume } from '../../kinds/storage/persistent-volume.ts';
 import { dataMissingAnnotation, hasDataAnnotation, nodeOfVolume } from '../../kinds/storage/volume-names.ts';
@@ -46,6 +47,7 @@ const ownLabels = new Set([
   regionLabel,
   ...Object.keys(renamedLabels),
   cpuPolicyLabel,
+  ...Object.values(gpuLabels),
 ]);
 /** Label prefixes that are used for trust or isolation decisions. A node agent may never set them. */
 const restrictedPrefixes = ['node-restriction.kubernetes.io/', 'node-role.kubernetes.io/'];

@@ -7,6 +7,7 @@ tests:
       - {series: 'gantry_job_wanted_tasks{namespace="shop", job_name="web"}', values: 3x20}
       - {series: 'gantry_job_ready_tasks{namespace="shop", job_name="web"}', values: 3x4 2x16}
       - {series: 'kube_node_status_condition{node="n1", condition="Ready", status="true"}', values: 1x5 0x15}
+      - {series: 'kube_node_status_condition{node="n2", condition="GPUsHealthy", status="false"}', values: 0x5 1x15}
       - {series: 'kube_pod_container_status_restarts_total{namespace="shop", pod="web-0-0", container="main"}', values: 0+1x20}
       - {series: 'gantry_probe_up{namespace="shop", probe="cart"}', values: 1x4 0x16}
       - {series: 'gantry_probe_budget_left{namespace="shop", probe="cart"}', values: 0.4x9 -0.1x11}
@@ -24,6 +25,11 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, node: n1, condition: Ready, status: 'true'}
             exp_annotations: {summary: node n1 is not ready, command: gantry timeline node/n1}
+      - eval_time: 9m
+        alertname: GPUsOutOfService
+        exp_alerts:
+          - exp_labels: {severity: warning, node: n2, condition: GPUsHealthy, status: 'false'}
+            exp_annotations: {summary: node n2 has GPUs that are out of service, command: gantry describe node/n2}
       - eval_time: 16m
         alertname: CrashLooping
         exp_alerts:

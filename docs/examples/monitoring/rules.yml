@@ -34,6 +34,13 @@ groups:
         annotations:
           summary: "node {{ $labels.node }} is not ready"
           command: "gantry timeline node/{{ $labels.node }}"
+      - alert: GPUsOutOfService
+        expr: kube_node_status_condition{condition="GPUsHealthy", status="false"} == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "node {{ $labels.node }} has GPUs that are out of service"
+          command: "gantry describe node/{{ $labels.node }}"
       - alert: ProbeDown
         expr: gantry_probe_up == 0
         for: 1m

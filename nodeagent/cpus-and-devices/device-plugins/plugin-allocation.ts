@@ -21,7 +21,7 @@ export interface AllocationRequest {
   /** The container's allocations by resource name, which `allocateFromPlugin` updates. */
   allocations: Record<string, PluginAllocation>;
   /** Unset if the resource has no plugin any more. */
-  plugin: Plugin | undefined;
+  plugin: { connection: Plugin['connection'] | undefined; healthy: () => string[] } | undefined;
   /** Returns the devices that other containers hold, as `resource=id`. */
   taken: () => ReadonlySet<string>;
   bootId: string;
@@ -53,7 +53,7 @@ async function reserve(
 ): Promise<PluginAllocation | undefined> {
   const free = (): string[] => {
     const held = taken();
-    return (plugin?.healthy ?? []).filter((id) => !held.has(`${resource}=${id}`));
+    return (plugin?.healthy() ?? []).filter((id) => !held.has(`${resource}=${id}`));
   };
   const before = free();
   if (before.length < count) return undefined;

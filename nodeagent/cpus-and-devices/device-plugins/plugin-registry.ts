@@ -30,6 +30,8 @@ export interface Plugin {
   /** The IDs of all its devices, and of the healthy ones. */
   all: string[];
   healthy: string[];
+  /** The IDs that it reports as unhealthy. Unset until it has reported its devices. */
+  unhealthy?: string[];
   disconnectedAtMs?: number;
 }
 
@@ -151,10 +153,11 @@ export class PluginRegistry {
   }
 }
 
-function idsOf(devices: readonly PluginDevice[]): Pick<Plugin, 'all' | 'healthy'> {
+function idsOf(devices: readonly PluginDevice[]): Pick<Plugin, 'all' | 'healthy' | 'unhealthy'> {
   const healthOf = new Map(devices.map(({ id, health }) => [id, health]));
   const all = [...healthOf.keys()];
-  return { all, healthy: all.filter((id) => healthOf.get(id) === 'Healthy') };
+  const isHealthy = (id: string): boolean => healthOf.get(id) === 'Healthy';
+  return { all, healthy: all.filter(isHealthy), unhealthy: all.filter((id) => !isHealthy(id)) };
 }
 
 function registrationProblem(

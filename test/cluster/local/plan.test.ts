@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { ApiError } from '../../../api/meta/api-error.ts';
 import { ReservedPorts } from '../../../cluster/host/ports.ts';
 import { type ClusterRecord, clusterHome } from '../../../cluster/local/cluster-home.ts';
-import { componentsOf } from '../../../cluster/local/components.ts';
+import { agentArgs, componentsOf } from '../../../cluster/local/components.ts';
 import { type Plan, planCluster, wholeNumber } from '../../../cluster/local/plan.ts';
 import { freePorts } from '../../kit/free-port.ts';
 
@@ -31,6 +31,14 @@ describe('the plan of a cluster', () => {
     expect(record.nodes.map(({ name }) => name)).toEqual(['n1', 'n2', 'n3']);
     expect(record.store).toBe('embedded:/home/ann/.gantry/dev/store');
     expect(new Set(record.nodes.map(({ port }) => port)).size).toBe(3);
+  });
+
+  it("lets only the first node offer the machine's GPUs", async () => {
+    const record = await plan({});
+    const sources = record.nodes.map(
+      (node) => /--nvidia-gpus (\w+)/.exec(agentArgs(home, record, node).join(' '))?.[1],
+    );
+    expect(sources).toEqual([undefined, 'none', 'none']);
   });
 
   it('resolves Mesos port 0 to a concrete port, so that frameworks can find it', async () => {

@@ -6,15 +6,19 @@ import type { Client } from '../../../client/client.ts';
 import { type TestCluster, testCluster } from '../../../cluster/testing/test-cluster.ts';
 import { silentLogger } from '../../../lib/logger.ts';
 import { nodeInfo } from '../../../nodeagent/node/machine.ts';
+import type { NodeState } from '../../../nodeagent/node/node-status.ts';
 import { Registration } from '../../../nodeagent/node/registration.ts';
 
 const key = { name: 'n1' };
 
 let cluster: TestCluster;
 let registration: Registration;
+let observed: Partial<NodeState>;
+let events: string[];
 
 beforeEach(async () => {
   cluster = await testCluster();
+  [observed, events] = [{}, []];
 });
 afterEach(async () => {
   await registration.stop();
@@ -35,7 +39,8 @@ async function start(client: Client = nodeClient(), driver: 'oci' | 'unconfined'
       driver,
       driverReason: 'it works',
     },
-    observe: async () => ({ conditions: [], images: [] }),
+    observe: async () => ({ conditions: [], images: [], ...observed }),
+    events: { record: (_node, { type, reason }) => void events.push(`${type} ${reason}`) },
     logger: silentLogger,
     clock: cluster.clock,
   });
@@ -65,6 +70,31 @@ it('a label that the agent may not set does not keep it from tainting an unconfi
     metadata: { labels: { disk: 'hdd' } },
     spec: { taints: expect.arrayContaining([expect.objectContaining({ key: 'gantry.dev/unconfined' })]) },
   });
+});
+
+it("the agent keeps its GPU labels and condition current, but not over Node Feature Discovery's labels", async () => {
+  const [product, count] = ['nvidia.com/gpu.product', 'nvidia.com/gpu.count'];
+  const annotations = { 'nfd.node.kubernetes.io/feature-labels': count };
+  await cluster.client.create(Node, {
+    metadata: { ...key, labels: { disk: 'hdd', [count]: '8' }, annotations },
+  });
+  const condition = {
+    type: 'GPUsHealthy',
+    status: 'False',
+    reason: 'GPUUnhealthy',
+    message: 'GPU 0',
+  } as const;
+  observed = { gpuLabels: { [product]: 'Tesla-T4', [count]: '2' }, conditions: [condition] };
+  await start();
+  await cluster.until(async () => events.length > 0);
+  expect(events[0]).toBe('Warning GPUUnhealthy');
+  expect((await node())?.metadata.labels).toMatchObject({ [product]: 'Tesla-T4', [count]: '8' });
+  observed = { gpuLabels: { [product]: null } };
+  registration.wake();
+  await cluster.until(
+    async () => !(await node())?.status.conditions?.some(({ type }) => type === condition.type),
+  );
+  expect((await node())?.metadata.labels?.[product]).toBeUndefined();
 });
 
 it('the agent reports its status even if the API server rejects labels that an operator changed', async () => {

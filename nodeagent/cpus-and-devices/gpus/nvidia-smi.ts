@@ -1,0 +1,139 @@
+/** Reads the machine's NVIDIA GPUs, their MIG instances and their health from `nvidia-smi`. */
+import { excerpt, type ProgramOutput, type VendorProgram } from './vendor-program.ts';
+
+export interface Gpu {
+  uuid: string;
+  /** The position in nvidia-smi's list. It can change at a reboot. */
+  index: number;
+  model: string;
+  memoryMiB?: number;
+  driverVersion: string;
+  /** The GPU's MIG instances. Unset unless MIG is enabled. */
+  instances?: MigInstance[];
+  /** Why the GPU is unhealthy, as a phrase that follows its name. */
+  problem?: string;
+}
+
+export interface MigInstance {
+  uuid: string;
+  index: number;
+  /** Such as `1g.10gb`. */
+  profile: string;
+}
+
+export const lostProblem = 'does not respond; it may have fallen off the bus';
+
+/** A GPU that needs a reset reports this in place of `pstate`. */
+const requiredFields = ['uuid', 'index', 'memory.total', 'driver_version', 'pstate'];
+/** Older drivers reject a query that has one of these fields. */
+const optionalFields = [
+  'mig.mode.current',
+  'ecc.errors.uncorrected.volatile.total',
+  'retired_pages.pending',
+  'remapped_rows.pending',
+  'remapped_rows.failure',
+  'gpu_recovery_action',
+];
+
+export class NvidiaSmi {
+  readonly #program: Pick<VendorProgram, 'run'>;
+  /** The name comes last, because it may contain commas. */
+  #fields = [...requiredFields, ...optionalFields, 'name'];
+
+  constructor(program: Pick<VendorProgram, 'run'>) {
+    this.#program = program;
+  }
+
+  /**
+   * Returns the GPUs that respond, and the `known` ones that no longer do. Throws an Error that describes the
+   * problem if the output does not tell.
+   */
+  async read(known: readonly Gpu[], signal: AbortSignal): Promise<Gpu[]> {
+    const gpus = await this.#query([], signal);
+    // With older drivers, one lost GPU ends the query before it lists any other.
+    if (gpus.length === 0)
+      for (const { index } of known) gpus.push(...(await this.#query([`--id=${index}`], signal)));
+    const hasMig = gpus.some(({ instances }) => instances);
+    const listed = hasMig ? instancesByGpu((await this.#program.run(['-L'], signal)).output) : undefined;
+    const all = new Map<string, Gpu>(known.map((gpu) => [gpu.uuid, { ...gpu, problem: lostProblem }]));
+    for (const gpu of gpus) {
+      const before = all.get(gpu.uuid);
+      // A failed GPU cannot report all of its properties.
+      if (before && gpu.problem) all.set(gpu.uuid, { ...before, problem: gpu.problem });
+      else if (!gpu.instances) all.set(gpu.uuid, gpu);
+      else {
+        const instances = listed?.get(gpu.uuid) ?? before?.instances;
+        if (!instances) throw new Error(`'nvidia-smi -L' does not list the MIG instances of ${gpu.uuid}`);
+        all.set(gpu.uuid, { ...gpu, instances });
+      }
+    }
+    return [...all.values()].sort((left, right) => left.index - right.index);
+  }
+
+  async #query(args: readonly string[], signal: AbortSignal): Promise<Gpu[]> {
+    const query = [`--query-gpu=${this.#fields.join(',')}`, '--format=csv,noheader,nounits', ...args];
+    const result = await this.#program.run(query, signal);
+    const [, rejected = ''] = /Field "(.+?)" is not a valid field/.exec(result.output) ?? [];
+    if (!optionalFields.includes(rejected) || !this.#fields.includes(rejected))
+      return parseQuery(result, this.#fields);
+    this.#fields = this.#fields.filter((field) => field !== rejected);
+    return this.#query(args, signal);
+  }
+}
+
+/** The exit code does not decide, because nvidia-smi also uses it for a problem of one GPU. */
+function parseQuery({ exitCode, output }: ProgramOutput, fields: readonly string[]): Gpu[] {
+  const rows = output.split('\n').filter((line) => line.startsWith('GPU-'));
+  const reportsLoss = /Unable to determine the device handle|GPU is lost|No devices were found/.test(output);
+  if (!reportsLoss && (rows.length === 0 || exitCode > 128))
+    throw new Error(`nvidia-smi listed no usable GPUs (exit code ${exitCode}): ${excerpt(output)}`);
+  return rows.map((row) => parseRow(row, fields));
+}
+
+function parseRow(row: string, fields: readonly string[]): Gpu {
+  const cells = row.split(',').map((cell) => cell.trim());
+  const value = (field: string): string => cells[fields.indexOf(field)] ?? '';
+  if (cells.length < fields.length || !/^GPU-[\w-]{1,40}$/.test(value('uuid')) || !isNumber(value('index')))
+    throw new Error(`nvidia-smi printed an invalid line: ${excerpt(row)}`);
+  const problem = problemOf(row, value);
+  return {
+    uuid: value('uuid'),
+    index: Number(value('index')),
+    model: excerpt(cells.slice(fields.length - 1).join(', ')),
+    driverVersion: value('driver_version'),
+    ...(isNumber(value('memory.total')) ? { memoryMiB: Number(value('memory.total')) } : {}),
+    ...(value('mig.mode.current') === 'Enabled' ? { instances: [] } : {}),
+    ...(problem ? { problem } : {}),
+  };
+}
+
+const isNumber = (text: string): boolean => /^\d{1,9}$/.test(text);
+
+/** A field that a model does not support has a value such as `[N/A]`, which is no problem. */
+function problemOf(row: string, value: (field: string) => string): string | undefined {
+  const isSet = (field: string): boolean => /^(yes|[1-9]\d*)$/i.test(value(field));
+  if (row.includes('GPU is lost')) return lostProblem;
+  if (isSet('remapped_rows.failure')) return 'has faulty memory that it cannot remap';
+  if (/reboot/i.test(value('gpu_recovery_action'))) return 'requires a reboot of the machine';
+  if (row.includes('GPU requires reset') || /reset|drain/i.test(value('gpu_recovery_action')))
+    return 'requires a reset';
+  if (isSet('remapped_rows.pending') || isSet('retired_pages.pending'))
+    return 'requires a reset to retire faulty memory';
+  if (isSet('ecc.errors.uncorrected.volatile.total'))
+    return 'has had uncorrectable memory errors since its last reset';
+  return undefined;
+}
+
+/** Parses the output of `nvidia-smi -L`, which lists each GPU's instances below it. */
+function instancesByGpu(output: string): Map<string, MigInstance[]> {
+  const all = new Map<string, MigInstance[]>();
+  let instances: MigInstance[] = [];
+  for (const line of output.split('\n')) {
+    const [, gpu] = /^GPU \d+: .*\(UUID: (GPU-[\w-]+)\)/.exec(line) ?? [];
+    if (gpu) all.set(gpu, (instances = []));
+    const [, profile, index, uuid] =
+      /^ +MIG (\S+) +Device +(\d+): \(UUID: (MIG-[\w-]{1,40})\)/.exec(line) ?? [];
+    if (profile && uuid) instances.push({ uuid, index: Number(index), profile });
+  }
+  return all;
+}
