@@ -36,6 +36,7 @@ const entries = {
   'controllers/volumes/block-copy/main': 'controllers/volumes/move/blocks/main.ts',
   'scheduler/main': 'scheduler/main.ts',
   'nodeagent/main': 'nodeagent/main.ts',
+  'nodeagent/distributed/mpi/main': 'nodeagent/distributed/mpi/main.ts',
   'nodeagent/fetch/main': 'nodeagent/fetch/main.ts',
   'nodeagent/simulated/main': 'nodeagent/simulated/main.ts',
   'frameworks/main': 'mesos/main.ts',

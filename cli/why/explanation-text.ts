@@ -18,6 +18,8 @@ export function explanationText(explanation: Explanation | Note, nowMs: number):
       return `${explanation.kind?.toLowerCase() ?? 'job'} ${explanation.job} ${explanation.message}\n`;
     case 'JobScale':
       return `job ${explanation.job} has ${explanation.message.join('\n  ')}\n`;
+    case 'GroupRestart':
+      return `job ${explanation.job} ${explanation.message.join('\n  ')}\n`;
     case 'TaskSize':
       return `size of job ${explanation.job}: ${explanation.message}\n`;
     case 'Ingress':

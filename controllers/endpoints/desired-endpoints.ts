@@ -64,14 +64,44 @@ export function desiredJobEndpointGroups(tasks: readonly Task[]): EndpointGroup[
   );
 }
 
+/**
+ * Returns the endpoints of the members of a distributed job's latest attempt. Members must find each other
+ * before they can become ready, and while they save a checkpoint, so they count as ready until they exit. They
+ * stay in the list even then, because a node starts a member only when it has seen all the others.
+ */
+export function memberEndpointGroups(tasks: readonly Task[]): EndpointGroup[] {
+  const attempt = Math.max(...tasks.map(({ spec }) => spec.attempt ?? 0));
+  const members = tasks.filter((task) => task.spec.attempt === attempt && hasFinalAddress(task));
+  return bothFamilies.flatMap((family) =>
+    groupedByPorts(members, family, (task, address) => {
+      const endpoint = endpointOf({}, task, address);
+      const conditions = { ...endpoint.conditions, ready: !isTerminal(task.status.phase) };
+      return {
+        ports: ownPortsOf(task),
+        endpoint: { ...endpoint, conditions, hostname: `${task.spec.index}` },
+      };
+    }),
+  );
+}
+
+/** A task with its own network reports the address of its node until that network is set up. */
+function hasFinalAddress(task: Task): boolean {
+  return task.spec.hostNetwork !== false || taskAddress(task) !== task.status.hostIP;
+}
+
 type Describe = (task: Task, address: string) => { ports: EndpointPort[]; endpoint: Endpoint };
 
 function grouped(tasks: readonly Task[], family: Family, describe: Describe): EndpointGroup[] {
+  const active = tasks.filter(({ status }) => !isTerminal(status.phase));
+  return groupedByPorts(active, family, describe);
+}
+
+function groupedByPorts(tasks: readonly Task[], family: Family, describe: Describe): EndpointGroup[] {
   const groups = new Map<string, EndpointGroup>();
   const relieved = tasksWithReadyReplacement(tasks, isReady);
   for (const task of [...tasks].sort((left, right) => (left.metadata.name < right.metadata.name ? -1 : 1))) {
     const address = taskAddress(task, family);
-    if (address === undefined || isTerminal(task.status.phase)) continue;
+    if (address === undefined) continue;
     const { ports, endpoint } = describe(task, address);
     const key = JSON.stringify(ports);
     const group = groups.get(key) ?? { addressType: familyNames[family], ports, endpoints: [] };

@@ -6,6 +6,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { isMarkedLeaving } from '../../api/kinds/disruptions/surge-replacement.ts';
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
+import { isFinished } from '../../api/kinds/jobs/job-state.ts';
 import { EndpointSlice, Endpoints, Job, Service, Task } from '../../api/kinds/resources.ts';
 import type { EndpointPort } from '../../api/kinds/services/endpoint-slice.ts';
 import {
@@ -25,6 +26,7 @@ import {
   desiredJobEndpointGroups,
   isMember,
   manualEndpointGroups,
+  memberEndpointGroups,
 } from './desired-endpoints.ts';
 import { isForeignPort, sharedNodeOf } from './foreign-ports.ts';
 import { writeSlices } from './slice-writes.ts';
@@ -121,10 +123,12 @@ async function reconcileService(service: Service, { cache, client, events }: Con
 
 /**
  * Returns whether the job's tasks get DNS names. Every node receives every change to a slice, and batch tasks
- * can start by the thousand. They therefore get names only if others may connect to them: if they form a gang
- * or declare a port.
+ * can start by the thousand. They therefore get names only if others may connect to them: if they form a gang,
+ * declare a port or are members of a distributed job.
  */
-function hasTaskNames({ spec: { type, gang, template } }: Job): boolean {
+function hasTaskNames(job: Job): boolean {
+  const { type, gang, distributed, template } = job.spec;
+  if (distributed) return !isFinished(job) || (job.status.terminating ?? 0) + (job.status.replicas ?? 0) > 0;
   const { containers, initContainers = [] } = template.spec;
   const hasPorts = [...containers, ...initContainers].some(({ ports = [] }) => ports.length > 0);
   return type !== 'Batch' || gang !== undefined || hasPorts;
@@ -135,7 +139,8 @@ async function reconcileJob(job: Job, { cache, client }: Context): Promise<undef
   if (deletionTimestamp !== undefined) return;
   const labels = { [jobNameLabel]: name, [managedByLabel]: endpointsManager };
   const tasks = hasTaskNames(job) ? cache(Task).ownedBy(job) : [];
-  const groups = desiredJobEndpointGroups(tasks.filter((task) => controllerOf(task)?.uid === uid));
+  const own = tasks.filter((task) => controllerOf(task)?.uid === uid);
+  const groups = job.spec.distributed ? memberEndpointGroups(own) : desiredJobEndpointGroups(own);
   const slices = cache(EndpointSlice).list(namespace);
   const actions = decideEndpoints({ uid, prefix: `${name}.tasks`, labels }, groups, slices);
   await writeSlices({ client, owner: job, labels }, actions);

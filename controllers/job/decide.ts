@@ -7,7 +7,7 @@
  *   suspended ──▶ stop all tasks
  *   Service   ──▶ plan-service.ts, or plan-replica-sets.ts for the job of a Deployment or ReplicaSet
  *   PerNode   ──▶ plan-per-node.ts
- *   Batch     ──▶ plan-batch.ts
+ *   Batch     ──▶ plan-batch.ts, or plan-distributed.ts for a distributed job
  */
 import { hasUnsent } from '../../api/kinds/alerts/receiver.ts';
 import { isFinished } from '../../api/kinds/jobs/job-state.ts';
@@ -19,6 +19,7 @@ import { isSizeAdmitted, withinAdmission } from './admission.ts';
 import { enforceAtMostOnce } from './at-most-once.ts';
 import { planBatch } from './batch/plan-batch.ts';
 import { deleteActiveTasks } from './deletions.ts';
+import { planDistributed } from './distributed/plan-distributed.ts';
 import { applyIdentityOrder } from './identity.ts';
 import { assignNodes, type NodeAssignments } from './node-assignments.ts';
 import { earlier, type JobDecision, type Plan } from './plan.ts';
@@ -47,9 +48,9 @@ export function decideJob(stored: Job, { tasks, nodes = [] }: JobObservation, no
   const places = stored.spec.type === 'PerNode' ? assignNodes(stored, facts, nodes) : undefined;
   const job = places ? { ...stored, status: { ...stored.status, nodes: places.wanted } } : stored;
   const plan = planOf(job, facts, { ...(places ? { places } : {}), nowMs });
-  const { outcome } = plan;
+  const { outcome, progress } = plan;
   const status = statusOf({
-    job,
+    job: progress ? { ...job, status: { ...job.status, ...progress } } : job,
     facts,
     nowMs,
     ...(outcome === undefined ? {} : { outcome }),
@@ -80,6 +81,7 @@ function planOf(
   if (!replicaSets && orphanedWorkloads(job).length > 0)
     return { actions: facts.some(({ own }) => own) ? [] : [{ type: 'deleteJob' }] };
   if (isFinished(job)) return planFinished(job, facts, nowMs);
+  if (job.spec.distributed) return planDistributed(job, facts, nowMs);
   if (job.spec.suspend) return { actions: deleteActiveTasks(facts, 'Suspended') };
   if (!isSizeAdmitted(job)) return { actions: [] };
   if (replicaSets) return planReplicaSets(job, facts, nowMs);

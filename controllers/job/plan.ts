@@ -12,6 +12,7 @@ export type DeleteReason =
   | 'Outdated'
   | 'Moved'
   | 'Superseded'
+  | 'Restarted'
   | 'Duplicate'
   | 'Suspended'
   | 'JobFinished';
@@ -83,6 +84,8 @@ export interface Plan {
   /** The wall-clock time at which to reconcile again, even if nothing changes. */
   wakeAtMs?: number;
   outcome?: Outcome;
+  /** For a distributed job, the status fields that record the state of its members. */
+  progress?: Pick<Job['status'], 'distributed' | 'succeeded' | 'failed' | 'completedIndexes'>;
 }
 
 export interface JobDecision {

@@ -102,7 +102,7 @@ export async function reconcileJob(
   if (pauseMs > 0) return { requeueAfterMs: pauseMs };
   const tasks = context.cache(Task).ownedBy(job);
   const expected = decideJob(job, { tasks, nodes: nodesFor(job, context) }, clock.now());
-  const isQuiet = expected.actions.length === 0 && !releasesQueueCapacity(job, expected.status);
+  const isQuiet = isSafeFromCache(job, expected);
   const decided: Decided | undefined = isQuiet ? { job, decision: expected } : await actOnLive(job, context);
   if (!decided) return undefined;
   if (isQuiet) await saveOutputsOrReport({ job, tasks }, context);
@@ -131,6 +131,19 @@ async function saveOutputsOrReport(
     if (!isDeepStrictEqual(status, job.status)) await writeStatus({ ...job, status }, context.client);
     throw error;
   }
+}
+
+/**
+ * Returns whether a decision can be stored although it was made from the cache. A member that the cache does
+ * not show yet must not restart a distributed job.
+ */
+export function isSafeFromCache(job: Job, { actions, status }: JobDecision): boolean {
+  const isRestart = restartsOf(status) > restartsOf(job.status);
+  return actions.length === 0 && !releasesQueueCapacity(job, status) && !isRestart;
+}
+
+function restartsOf({ distributed }: Job['status']): number {
+  return distributed?.restarts ?? 0;
 }
 
 function nodesFor({ spec }: Job, context: ReconcileContext): Node[] {
@@ -206,6 +219,7 @@ async function conclude(
     // user would see a duplicate.
     if (written && !isFinished(job) && isFinished({ status }) && !workloadOf(job))
       reportEnd({ ...job, status }, events);
+    if (written && restartsOf(status) > restartsOf(job.status)) reportRestart(written, events);
     if (written && !stuckBy(job)) reportStuck(written, events);
   }
   return requeueAfterMs === undefined ? undefined : { requeueAfterMs };
@@ -231,6 +245,12 @@ function reportEnd(job: Job, events: ReconcileContext['events']): void {
   const message = end?.message ?? '';
   if (end?.type === 'Complete') events.record(job, { type: 'Normal', reason: 'JobComplete', message });
   else events.record(job, { type: 'Warning', reason: end?.reason ?? 'Failed', message });
+}
+
+function reportRestart(job: Job, events: ReconcileContext['events']): void {
+  const { reason, message } = job.status.distributed?.lastRestart ?? {};
+  const type = reason === 'Suspended' ? 'Normal' : 'Warning';
+  events.record(job, { type, reason: 'GroupRestart', message: `Stopping all members: ${message}` });
 }
 
 function stuckBy({ status }: Job): Condition | undefined {

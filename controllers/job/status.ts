@@ -84,6 +84,7 @@ export function statusOf(input: StatusInput): JobStatus {
     ...(aborted === 0 ? {} : { aborted }),
     ...(job.status.highestAttempt === undefined ? {} : { highestAttempt: job.status.highestAttempt }),
     ...progress?.fields,
+    ...(job.status.distributed ? { distributed: job.status.distributed } : {}),
     ...(job.status.recommendation ? { recommendation: job.status.recommendation } : {}),
     // Preserve the scale status, which the autoscaler writes.
     ...(job.status.scale && job.spec.scale ? { scale: job.status.scale } : {}),
@@ -164,15 +165,21 @@ function countTasks(job: Job, facts: readonly TaskFacts[]) {
       failed: own.filter(({ failed }) => failed).length,
     };
   }
-  const { completed, failures, givenUp } = batchProgress(job, facts);
   const terminating = own.filter(({ isTerminating, mayRun }) => isTerminating && mayRun).length;
+  return { ...counts, ...batchCounts(job, facts), ...(terminating > 0 ? { terminating } : {}) };
+}
+
+function batchCounts(job: Job, facts: readonly TaskFacts[]) {
+  if (job.spec.distributed) {
+    const { succeeded = 0, failed = 0, completedIndexes = '' } = job.status;
+    return { succeeded, failed, completedIndexes };
+  }
+  const { completed, failures, givenUp } = batchProgress(job, facts);
   return {
-    ...counts,
     succeeded: completed.size,
     failed: failures,
     completedIndexes: formatRanges(completed),
     ...(givenUp.size > 0 ? { failedIndexes: formatRanges(givenUp) } : {}),
-    ...(terminating > 0 ? { terminating } : {}),
   };
 }
 

@@ -14,6 +14,7 @@ import {
   taskIndexLabel,
   templateHashLabel,
 } from '../../api/kinds/jobs/job-labels.ts';
+import { gangOf } from '../../api/kinds/jobs/job-state.ts';
 import { podAnnotation, workloadAnnotation } from '../../api/kinds/names.ts';
 import { annotatedWorkload, workloadAnnotationValue } from '../../api/kinds/pods/pod-owner.ts';
 import type { Job, Task } from '../../api/kinds/resources.ts';
@@ -22,6 +23,7 @@ import type { Draft } from '../../client/client.ts';
 import { withSortedKeys } from '../sort-keys.ts';
 import { withCompletionIndex } from './batch/completion-index.ts';
 import { outputFieldsOf } from './batch/job-outputs.ts';
+import { memberFields } from './distributed/member-spec.ts';
 import { pinnedToNode } from './node-fit.ts';
 import { type CreateTask, taskName } from './plan.ts';
 import { replicaSetNamed } from './replica-sets.ts';
@@ -68,6 +70,7 @@ export function taskDraft(job: Job, action: CreateTask): Draft<Task> {
   const priorityClassName = taskSpec.priorityClassName ?? job.spec.priorityClassName;
   const { namespace } = job.metadata;
   const { identity } = job.spec;
+  const gang = gangOf(job.spec);
   const name = taskName(job, index, attempt);
   const draft: Draft<Task> = {
     metadata: {
@@ -95,9 +98,10 @@ export function taskDraft(job: Job, action: CreateTask): Draft<Task> {
       ...(identity ? { hostname: name } : {}),
       ...(priorityClassName === undefined ? {} : { priorityClassName }),
       job: job.metadata.name,
-      ...(job.spec.gang ? { gang: job.spec.gang } : {}),
+      ...(gang ? { gang } : {}),
+      ...memberFields(job, taskSpec, index),
       ...(job.spec.runPolicy === 'AtMostOnce' ? { runPolicy: job.spec.runPolicy } : {}),
-      ...outputFieldsOf(job),
+      ...(job.spec.distributed && index > 0 ? {} : outputFieldsOf(job)),
       index,
       attempt,
     },

@@ -4,7 +4,7 @@
  */
 
 import { frameworkLabel, jobNameLabel, queueLabel } from '../../api/kinds/jobs/job-labels.ts';
-import { concurrencyIgnoringQueue, isFinished } from '../../api/kinds/jobs/job-state.ts';
+import { concurrencyIgnoringQueue, gangOf, isFinished } from '../../api/kinds/jobs/job-state.ts';
 import { isStandalone, waitsForQueue } from '../../api/kinds/jobs/queued-task.ts';
 import { isOfWorkload } from '../../api/kinds/pods/pod-owner.ts';
 import { nonPreemptingAnnotation, reservationFor } from '../../api/kinds/reservations/reservation-units.ts';
@@ -56,7 +56,7 @@ export function applicantOf(job: Job, { values, globalDefault }: Priorities): Ap
     priorityClassName,
     createdMs: Date.parse(metadata.creationTimestamp ?? '') || 0,
     wanted,
-    minMember: Math.max(1, Math.min(spec.gang?.minMember ?? 1, wanted)),
+    minMember: Math.max(1, Math.min(gangOf(spec)?.minMember ?? 1, wanted)),
     tasks: keptTasks(tasks, given, requests),
     reserved: keptTasks(reserved, given, requests),
     held: Math.max(tasks, held),

@@ -7,6 +7,7 @@ import type { EnvVariable } from '../../api/kinds/tasks/task-environment.ts';
 import { listeningPort } from '../../api/kinds/tasks/task-request.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import { messageOf } from '../../lib/errors.ts';
+import { memberVariables } from '../distributed/members.ts';
 import { containerHostName } from '../dns/container-host-name.ts';
 import { executorVariables } from '../executors/executor-environment.ts';
 import type { NodeFacts } from '../node/node-facts.ts';
@@ -33,6 +34,9 @@ export const environmentHook: StartHook = async (start) => {
   for (const [name, value] of Object.entries(ownVariables(record, container, node)))
     variables.set(name, value);
   for (const [name, value] of Object.entries(outputVariables(start))) variables.set(name, value);
+  if (start.members)
+    for (const [name, value] of Object.entries(memberVariables(record.task.spec, start.members)))
+      variables.set(name, value);
   const directory = container.workingDir ?? '/';
   for (const [name, value] of Object.entries(executorVariables(record, { node: node.name, directory })))
     variables.set(name, value);

@@ -59,13 +59,13 @@ export const blockCopyHook: StartHook = async (start) => {
 };
 
 /** Mounts Node.js and the programs, and returns the words that start `program` in the container. */
-async function mountProgram(
+export async function mountProgram(
   start: Start,
   { node, directory }: { node: string; directory: string },
   program: string,
 ): Promise<string[]> {
   if (isPlainProcess(start)) return [node, join(directory, program)];
-  const runtime = await nodeRuntime(node, place);
+  const runtime = await nodeRuntime(node, place, { hasImage: start.container.image !== undefined });
   start.spec.mounts = [
     ...(start.spec.mounts ?? []),
     ...runtime.mounts,

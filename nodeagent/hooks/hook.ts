@@ -3,6 +3,7 @@
  * spec.
  */
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
+import type { Members } from '../distributed/members.ts';
 import type { ImageConfig } from '../images/image-config.ts';
 import type { ImagePuller } from '../images/image-puller.ts';
 import type { NodeFacts } from '../node/node-facts.ts';
@@ -36,6 +37,8 @@ export interface Start {
   /** The image's configuration. Empty if the container has no image. */
   imageConfig: ImageConfig;
   imageID?: string;
+  /** For a member of a distributed job, the addresses of all members. */
+  members?: Members;
   spec: Partial<ContainerSpec>;
 }
 

@@ -24,6 +24,7 @@ import { imageVolumesHook } from './image-volumes.ts';
 import { ipcHook } from './ipc.ts';
 import { limitsHook } from './limits.ts';
 import { logHook } from './logs.ts';
+import { launcherHook, membersHook } from './members.ts';
 import { mountPointsHook } from './mount-points.ts';
 import { namesHook } from './names.ts';
 import { networkHook } from './network.ts';
@@ -51,6 +52,7 @@ export const startHooks: readonly StartHook[] = [
   uploadsHook,
   processHook,
   networkHook,
+  membersHook,
   usersHook,
   ipcHook,
   sysctlsHook,
@@ -65,6 +67,7 @@ export const startHooks: readonly StartHook[] = [
   sharedDirectoriesHook,
   fetchHook,
   blockCopyHook,
+  launcherHook,
   namesHook,
   terminationHook,
   outputsHook,

@@ -62,6 +62,8 @@ export class ServiceData implements ServiceNames {
    */
   #copied: Caches | undefined;
   #isCopied = true;
+  /** The listeners of `onNextJobChange`, by job and then by waiter. */
+  readonly #jobWaiters = new Map<string, Map<string, () => void>>();
 
   constructor({ client, directory, localDns, logger, clock }: ServiceDataOptions) {
     this.#file = join(directory, 'services.json');
@@ -70,6 +72,7 @@ export class ServiceData implements ServiceNames {
     this.#services = new Informer({ client, resource: Service, logger, clock });
     this.#slices = new Informer({ client, resource: EndpointSlice, logger, clock });
     for (const cache of [this.#services, this.#slices]) cache.onChange(() => this.#noteChange());
+    this.#slices.onChange(({ object }) => this.#wakeJobWaiters(object));
     addServiceIndexes(this.#services);
     addSliceIndexes(this.#slices);
     this.#copying = new Loop({
@@ -132,6 +135,22 @@ export class ServiceData implements ServiceNames {
 
   slicesOfJob(namespace: string, job: string): EndpointSlice[] {
     return this.#caches.slices.by(ofJob, `${namespace}/${job}`);
+  }
+
+  /** Calls `listener` once, when a slice of the job changes. It replaces an earlier listener of `waiter`. */
+  onNextJobChange(
+    { namespace, job, waiter }: Record<'namespace' | 'job' | 'waiter', string>,
+    listener: () => void,
+  ): void {
+    const key = `${namespace}/${job}`;
+    this.#jobWaiters.set(key, (this.#jobWaiters.get(key) ?? new Map()).set(waiter, listener));
+  }
+
+  #wakeJobWaiters({ metadata: { namespace, labels = {} } }: EndpointSlice): void {
+    const key = `${namespace}/${labels[jobNameLabel]}`;
+    const waiters = this.#jobWaiters.get(key);
+    this.#jobWaiters.delete(key);
+    for (const listener of waiters?.values() ?? []) listener();
   }
 
   /** Returns the EndpointSlices of a peer group: the pods that a network policy rule selects by label. */

@@ -11,6 +11,7 @@ import type { Fence } from '../fence/fence.ts';
 import type { PodLogs } from '../logs/pod-logs.ts';
 import type { RetainedLogs } from '../logs/retained-logs.ts';
 import type { NodePolicies } from '../network/policies/node-policies.ts';
+import type { ServiceData } from '../network/service-data.ts';
 import type { TaskNetworks } from '../network/task-networks.ts';
 import type { TaskRecord } from '../task/task-record.ts';
 import type { ApiAccess } from '../volumes/api-access.ts';
@@ -79,6 +80,8 @@ export interface NodeFacts {
   policies?: NodePolicies;
   /** Returns the Services that are exposed through environment variables to the tasks of a namespace. */
   linkedServices?: (namespace: string) => readonly Service[];
+  /** The node's cache of the endpoints of jobs. If unset, members of distributed jobs cannot start. */
+  jobEndpoints?: Pick<ServiceData, 'slicesOfJob' | 'onNextJobChange'>;
   /** Assigns devices to containers. Unset if tasks run as plain processes. */
   devices?: Pick<NodeDevices, 'prepare' | 'checkAfterFailure'>;
   /** Provides tasks with service account credentials for the API server. If unset, tasks get none. */

@@ -2,6 +2,7 @@
  * Chooses the explanation that applies to an object's current state. Used by `gantry why` and the dashboard.
  */
 
+import { isFinished } from '../../api/kinds/jobs/job-state.ts';
 import {
   BatchJob,
   DaemonSet,
@@ -23,6 +24,7 @@ import { autoscalerLines, autoscalersOf } from '../jobs/autoscalers.ts';
 import { replicaFailureOf } from '../jobs/replica-failure.ts';
 import { scaleLines } from '../jobs/scale-reason.ts';
 import { findTask, isTaskKind, type ObjectReference } from '../objects/task-name.ts';
+import { restartLines } from './distributed-why.ts';
 import { explainIngress, type IngressExplanation } from './ingress-why.ts';
 import { explainPool, type PoolExplanation } from './pool-why.ts';
 import { explainQueuedJob, type QueueExplanation } from './queue-why.ts';
@@ -52,6 +54,13 @@ interface JobScaleExplanation {
   message: string[];
 }
 
+/** Explains the last restart of a distributed job's members. */
+interface GroupRestartExplanation {
+  type: 'GroupRestart';
+  job: string;
+  message: string[];
+}
+
 /** The vertical autoscaler's message about the job's resource requests. */
 interface TaskSizeExplanation {
   type: 'TaskSize';
@@ -67,12 +76,14 @@ export type Note =
   | AutoscalerExplanation
   | ReplicaFailureExplanation
   | JobScaleExplanation
+  | GroupRestartExplanation
   | TaskSizeExplanation;
 
 export type Explanation = (
   | AutoscalerExplanation
   | ReplicaFailureExplanation
   | JobScaleExplanation
+  | GroupRestartExplanation
   | IngressExplanation
   | PoolExplanation
   | ReservationExplanation
@@ -181,6 +192,12 @@ async function explainJob(
     const failure: ReplicaFailureExplanation = { type: 'ReplicaFailure', job: key, message };
     if (replicas + pending === 0 && !isQueued) return failure;
     onNote?.(failure);
+  }
+  const restart = restartLines(job, clock.now());
+  if (restart) {
+    const explanation: GroupRestartExplanation = { type: 'GroupRestart', job: key, message: restart };
+    if (pending + unknown === 0 && (!isQueued || isFinished(job))) return explanation;
+    onNote?.(explanation);
   }
   if (isQueued) return explainQueuedJob(client, job, onWarning);
   const size = conditionOf(conditions, 'RightSized')?.message;

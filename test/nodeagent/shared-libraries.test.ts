@@ -25,7 +25,7 @@ it(
 );
 
 it("a Node.js with the system's libraries needs only its binary in a container", () => {
-  expect(planNodeRuntime('/opt/node/bin/node', parseLdd(systemLibraries), '/g')).toEqual({
+  expect(planNodeRuntime('/opt/node/bin/node', parseLdd(systemLibraries), { place: '/g' })).toEqual({
     mounts: [{ source: '/opt/node/bin/node', destination: '/g/node', readOnly: true }],
     command: ['/g/node'],
   });
@@ -33,7 +33,9 @@ it("a Node.js with the system's libraries needs only its binary in a container",
 
 it('a Node.js with libraries outside /usr gets them mounted, and starts through the loader', () => {
   const own = '\tlibnode.so.137 => /opt/my env/bin/../lib/libnode.so.137 (0x00007f0000000000)\n';
-  const { mounts, command } = planNodeRuntime('/opt/my env/bin/node', parseLdd(own + systemLibraries), '/g');
+  const { mounts, command } = planNodeRuntime('/opt/my env/bin/node', parseLdd(own + systemLibraries), {
+    place: '/g',
+  });
   expect(mounts.map(({ source, destination }) => [source, destination])).toEqual([
     ['/opt/my env/bin/node', '/g/node'],
     ['/lib64/ld-linux-x86-64.so.2', '/g/loader'],

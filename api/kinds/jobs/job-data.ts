@@ -13,7 +13,7 @@ export const jobDataFields = {
   outputs: optional(
     unsetDiffersFromEmpty(
       outputsShape(
-        'For a Batch job, the small results that each task writes to the files $GANTRY_OUTPUTS/NAME. The job stores them in ConfigMaps with the label gantry.dev/outputs-of. With an empty list, it stores only which task succeeded.',
+        'For a Batch job, the small results that each task writes to the files $GANTRY_OUTPUTS/NAME. The job stores them in ConfigMaps with the label gantry.dev/outputs-of. With an empty list, it stores only which task succeeded. In a distributed job, only the leader has outputs.',
       ),
     ),
   ),

@@ -5,6 +5,7 @@
 
 import { resolveCount } from '../../../lib/percent.ts';
 import { type Condition, isConditionTrue } from '../../meta/conditions.ts';
+import type { Gang } from '../tasks/gang.ts';
 
 interface DesiredCounts {
   type: 'Service' | 'PerNode' | 'Batch';
@@ -18,6 +19,7 @@ interface DesiredCounts {
 interface BudgetSpec extends DesiredCounts {
   suspend?: boolean;
   queue?: string;
+  distributed?: object;
   disruption?: { maxUnavailable: number | string };
 }
 
@@ -90,6 +92,11 @@ export function isWorkQueue({
  */
 export function defaultBackoffLimit({ backoffLimitPerIndex }: { backoffLimitPerIndex?: number }): number {
   return backoffLimitPerIndex === undefined ? 6 : 2 ** 31 - 1;
+}
+
+/** Returns the gang settings of a job's tasks. The members of a distributed job form a gang implicitly. */
+export function gangOf(spec: { gang?: Gang; distributed?: object; completions?: number }): Gang | undefined {
+  return spec.gang ?? (spec.distributed && { minMember: spec.completions ?? 1 });
 }
 
 /** Returns the lowest task index of the job. The other indexes follow consecutively. */
@@ -165,8 +172,10 @@ export function desiredConcurrency(job: WithProgress): number {
 
 /** Returns how many of the job's tasks should be running now, ignoring the limits of its queue. */
 export function concurrencyIgnoringQueue(job: WithProgress): number {
-  const { parallelism, suspend, type } = job.spec;
+  const { parallelism, suspend, type, distributed } = job.spec;
   if (suspend) return 0;
+  // A restart runs all members again, including those that have succeeded.
+  if (distributed) return desiredTaskCount(job);
   const left = desiredTaskCount(job) - (type === 'Batch' ? (job.status.succeeded ?? 0) : 0);
   return Math.min(left, parallelism ?? left);
 }

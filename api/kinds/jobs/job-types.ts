@@ -12,6 +12,7 @@ interface Typed {
 
 const batchOnly = [
   'completions',
+  'distributed',
   'parallelism',
   'backoffLimit',
   'activeDeadlineSeconds',

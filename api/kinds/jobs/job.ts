@@ -42,6 +42,7 @@ import { specWarnings } from '../tasks/task-warnings.ts';
 import { policyFields } from './batch-policies.ts';
 import { policyCauses } from './batch-policy-rules.ts';
 import { withClaims } from './claim-names.ts';
+import { distributedCauses, distributedShape, distributedStatusShape } from './distributed.ts';
 import { jobDataCauses, jobDataFields } from './job-data.ts';
 import {
   jobNameLabel,
@@ -104,7 +105,7 @@ export const jobSpecShape = closedObject(
     scale: optional(scaleShape),
     completions: optional(
       count(
-        'For a Batch job, the number of tasks that must succeed. Each has its own completion index, starting at 0. Defaults to 1.',
+        'For a Batch job, the number of tasks that must succeed. Each has its own completion index, starting at 0. For a distributed job, the number of members. Defaults to 1.',
         { maximum: 100_000 },
       ),
     ),
@@ -116,7 +117,7 @@ export const jobSpecShape = closedObject(
     ),
     backoffLimit: optional(
       count(
-        'For a Batch job, the number of failed attempts, across all indexes, that are allowed before the job fails. Tasks that were preempted, evicted or lost with their node do not count. Defaults to 6.',
+        'For a Batch job, the number of failed attempts, across all indexes, that are allowed before the job fails. Tasks that were preempted, evicted or lost with their node do not count. For a distributed job, the number of times that the group of members may fail. Defaults to 6.',
       ),
     ),
     activeDeadlineSeconds: optional(
@@ -143,6 +144,7 @@ export const jobSpecShape = closedObject(
       ),
     ),
     gang: optional(gangShape),
+    distributed: optional(distributedShape),
     disruption: optional(disruptionShape),
     update: withDefault(updateShape, {}),
     identity: optional(identityShape),
@@ -195,7 +197,11 @@ const jobStatusShape = closedObject(
     pending: optional(count('The number of tasks that are waiting to be scheduled or are starting.')),
     running: optional(count('The number of running tasks.')),
     succeeded: optional(count('The number of completion indexes for which a task has succeeded.')),
-    failed: optional(count("The number of failed attempts to run the job's tasks.")),
+    failed: optional(
+      count(
+        "The number of failed attempts to run the job's tasks. For a distributed job, the number of times that the group of members failed.",
+      ),
+    ),
     completedIndexes: optional(text('For a Batch job, the indexes that succeeded, as ranges such as 0-3,7.')),
     failedIndexes: optional(
       text('For a Batch job, the indexes that failed and will not be retried, as ranges such as 0-3,7.'),
@@ -222,6 +228,7 @@ const jobStatusShape = closedObject(
      */
     stableTemplate: optional(templateShape),
     admission: optional(admissionShape),
+    distributed: optional(distributedStatusShape),
     recommendation: optional(recommendationShape),
     scale: optional(scaleStatusShape),
     startTime: optional(time('The time at which the first task was created.')),
@@ -371,6 +378,7 @@ export function validateJob(job: WithSpec, old?: WithSpec): Cause[] {
     ...scaleCauses(job.spec.scale, 'spec.scale'),
     ...identityCauses(job, old),
     ...gangSizeCauses(job),
+    ...distributedCauses(job.spec),
     ...policyCauses(job.spec),
     ...jobDataCauses(job.spec),
     ...sizingCauses(job.spec),
@@ -418,7 +426,8 @@ function changeCauses({ spec }: WithSpec, { spec: old }: WithSpec): Cause[] {
   if (spec.type !== 'Batch') return causes;
   const ofBatch = 'field is immutable in a Batch job; create a new job instead';
   if (spec.completionMode !== old.completionMode) forbid('spec.completionMode', ofBatch);
-  if (spec.completions !== old.completions && spec.completionMode !== 'Indexed')
+  if (!isDeepStrictEqual(spec.distributed, old.distributed)) forbid('spec.distributed', ofBatch);
+  if (spec.completions !== old.completions && (spec.completionMode !== 'Indexed' || spec.distributed))
     forbid('spec.completions', ofBatch);
   if (!isDeepStrictEqual(spec.template, old.template)) forbid('spec.template', ofBatch);
   for (const field of ['outputs', 'skipIndexes'] as const)

@@ -17,6 +17,7 @@ export const taskOnlyFields = [
   'index',
   'attempt',
   'gang',
+  'distributed',
   'devices',
   'claimPaths',
   'claimVolumes',

@@ -8,7 +8,7 @@ import { qualifiedNameError } from '../../meta/names.ts';
 import { closedObject, count, optional, text } from '../shapes.ts';
 
 /** A gang is bound in a single store transaction, which can hold at most this many tasks. */
-const maxMinMember = 500;
+export const maxMinMember = 500;
 
 export const gangShape = closedObject(
   {

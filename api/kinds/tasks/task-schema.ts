@@ -18,6 +18,7 @@ import {
   withDefault,
 } from '../shapes.ts';
 import { gangShape } from './gang.ts';
+import { membershipShape } from './membership.ts';
 import { runPolicyShape } from './run-policy.ts';
 import { resourcesShape } from './task-container.ts';
 import { ephemeralContainerShape } from './task-ephemeral.ts';
@@ -122,6 +123,7 @@ export const taskSpecShape = closedObject(
     ),
     job: optional(text('The name of the job that the task belongs to.')),
     gang: optional(gangShape),
+    distributed: optional(membershipShape),
     index: optional(count('The index of the task within its job, starting at 0.')),
     runPolicy: optional(runPolicyShape),
     reservation: optional(

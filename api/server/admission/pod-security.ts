@@ -3,8 +3,10 @@
  * (namespace-policy.ts). `enforce` rejects the write, `warn` returns a warning, and `audit` adds an audit
  * annotation. Only new or changed specs are checked, so running tasks are never affected.
  */
+
 import { isDeepStrictEqual } from 'node:util';
 import { names } from '../../kinds/names.ts';
+import { unpublishLeaderPort } from '../../kinds/tasks/membership.ts';
 import type { Task, TaskSpec } from '../../kinds/tasks/task.ts';
 import { isTerminal } from '../../kinds/tasks/task-phase.ts';
 import { ApiError, type Cause } from '../../meta/api-error.ts';
@@ -53,7 +55,11 @@ export function admitSecurity(call: Call, object: AnyObject, old?: AnyObject): v
   // pods are rejected later.
   if (broken.length > 0 && workloadSpecsOf(kind, object).length === 0)
     throw forbiddenError(call, object, broken);
-  if (isTask && !old && forbidsHostNetwork(labels)) (object.spec ??= {})['hostNetwork'] ??= false;
+  if (isTask && !old && forbidsHostNetwork(labels)) {
+    const spec = (object.spec ??= {});
+    spec['hostNetwork'] ??= false;
+    if (spec['distributed']) unpublishLeaderPort(spec);
+  }
 
   const warned = brokenRules(rulesOf(labels, 'warn'), places);
   call.warnings.push(...describe(broken, 'no pods will be created, as they would violate'));

@@ -68,13 +68,14 @@ export function batchProgress(job: Job, facts: readonly TaskFacts[]): BatchProgr
   };
 }
 
-export function outcomeOf(
-  job: Job,
-  progress: BatchProgress,
-  { deadlineMs, nowMs }: { deadlineMs: number | undefined; nowMs: number },
-): Outcome | undefined {
+interface Times {
+  deadlineMs: number | undefined;
+  nowMs: number;
+}
+
+export function outcomeOf(job: Job, progress: BatchProgress, times: Times): Outcome | undefined {
   const { completed, failures, failedRuns, fatal, isActive } = progress;
-  const { backoffLimit = 6, activeDeadlineSeconds } = job.spec;
+  const { backoffLimit = 6 } = job.spec;
   const isQueue = isWorkQueue(job.spec);
   if (isQueue ? completed.size > 0 && !isActive : completed.size >= desiredTaskCount(job)) {
     const message = isQueue
@@ -90,11 +91,13 @@ export function outcomeOf(
     const message = `${failed} task ${failed === 1 ? 'attempt' : 'attempts'} failed, which exceeds the job's backoffLimit of ${backoffLimit}.`;
     return { type: 'Failed', reason: 'BackoffLimitExceeded', message };
   }
-  if (deadlineMs !== undefined && deadlineMs <= nowMs) {
-    const message = `The job ran longer than its deadline of ${activeDeadlineSeconds} seconds (activeDeadlineSeconds).`;
-    return { type: 'Failed', reason: 'DeadlineExceeded', message };
-  }
-  return indexOutcome(job, progress) ?? earlySuccess(job, progress);
+  return deadlineOutcome(job, times) ?? indexOutcome(job, progress) ?? earlySuccess(job, progress);
+}
+
+export function deadlineOutcome({ spec }: Job, { deadlineMs, nowMs }: Times): Outcome | undefined {
+  if (deadlineMs === undefined || deadlineMs > nowMs) return undefined;
+  const message = `The job ran longer than its deadline of ${spec.activeDeadlineSeconds} seconds (activeDeadlineSeconds).`;
+  return { type: 'Failed', reason: 'DeadlineExceeded', message };
 }
 
 function indexOutcome(job: Job, { completed, givenUp, invalidOutput }: BatchProgress): Outcome | undefined {

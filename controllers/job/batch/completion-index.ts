@@ -15,7 +15,9 @@ const variable = {
 export function withCompletionIndex({ metadata, spec }: Draft<Task>): Draft<Task> {
   const { hostname, job, index, containers = [], initContainers } = spec as Task['spec'];
   const indexMetadata = { [indexLabel]: String(index) };
-  const host = memberHostName({ containers, job: hostname ?? job, index } as Task['spec']);
+  const host = spec?.distributed
+    ? hostname
+    : memberHostName({ containers, job: hostname ?? job, index } as Task['spec']);
   const withIndexEnv = <C extends { env?: { name: string }[] }>(container: C): C => ({
     ...container,
     env: [variable, ...(container.env ?? []).filter(({ name }) => name !== variable.name)],

@@ -17,10 +17,10 @@ import {
 import { withCondition } from '../../../api/meta/conditions.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
 import { draftOf } from '../../../controllers/job/act.ts';
-import { releasesQueueCapacity } from '../../../controllers/job/admission.ts';
 import { decideJob } from '../../../controllers/job/decide.ts';
 import { targetNodeOf } from '../../../controllers/job/node-fit.ts';
 import { type Action, type JobDecision, taskName } from '../../../controllers/job/plan.ts';
+import { isSafeFromCache } from '../../../controllers/job/reconcile.ts';
 
 export type Snapshot = ReadonlyMap<string, Task>;
 
@@ -71,7 +71,7 @@ export class World {
    */
   reconcile({ view = this.tasks, writes = Number.POSITIVE_INFINITY } = {}): Action[] {
     const expected = this.decide(view);
-    if (expected.actions.length === 0 && !releasesQueueCapacity(this.job, expected.status)) {
+    if (isSafeFromCache(this.job, expected)) {
       if (writes > 0) this.job = { ...this.job, status: expected.status };
       return [];
     }

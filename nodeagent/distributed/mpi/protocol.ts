@@ -1,0 +1,66 @@
+/**
+ * The messages between the three roles of the MPI helper (see main.ts). Each is one line of JSON.
+ *
+ *    worker ──TCP──▶ leader           Hello, once
+ *    rsh ──Unix socket──▶ leader      Launch, which the leader passes on to the worker
+ *    worker ──▶ leader ──▶ rsh        Exit
+ */
+import type { Socket } from 'node:net';
+import { constants } from 'node:os';
+
+/** What the node agent tells the helper. */
+export interface MpiSettings {
+  addresses: string[];
+  leaderPort: number;
+  index: number;
+  hostname: string;
+  slots: number;
+  /** The shell command that starts the helper in this container. */
+  program: string;
+}
+
+export interface Message {
+  /** In a Hello, the sender. In a Launch, the member that must run the command. */
+  member?: number;
+  command?: string;
+  exitCode?: number;
+}
+
+const maxLineLength = 1 << 20;
+
+/** The signals with which a user may stop a member. Node.js would start its debugger on SIGUSR1. */
+export const stopSignals = ['SIGTERM', 'SIGINT', 'SIGHUP', 'SIGQUIT', 'SIGUSR1', 'SIGUSR2'] as const;
+
+export function send(socket: Socket, message: Message): void {
+  socket.write(`${JSON.stringify(message)}\n`);
+}
+
+/** Calls `handle` for each message. Closes the connection if the peer sends anything else. */
+export function receive(socket: Socket, handle: (message: Message) => void): void {
+  let pending = '';
+  socket.on('error', () => socket.destroy());
+  socket.setEncoding('utf8').on('data', (text: string) => {
+    const lines = (pending + text).split('\n');
+    pending = lines.pop() ?? '';
+    if (pending.length > maxLineLength) socket.destroy();
+    for (const line of lines) {
+      const message = parsed(line);
+      if (message && !socket.destroyed) handle(message);
+      else socket.destroy();
+    }
+  });
+}
+
+function parsed(line: string): Message | undefined {
+  try {
+    const value: unknown = JSON.parse(line);
+    return typeof value === 'object' && value !== null ? value : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/** Returns the exit code that a shell reports for a process. */
+export function exitCodeOf(code: number | null, signal: NodeJS.Signals | null): number {
+  return code ?? 128 + (signal ? constants.signals[signal] : 0);
+}

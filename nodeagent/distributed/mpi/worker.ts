@@ -1,0 +1,46 @@
+/**
+ * A worker's side of the MPI helper. It connects to the leader and runs the commands that it receives. It
+ * listens on no port, so nothing but the leader can make it run a command.
+ */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { connect, type Socket } from 'node:net';
+import { setTimeout as delay } from 'node:timers/promises';
+import { exitCodeOf, type MpiSettings, receive, send, stopSignals } from './protocol.ts';
+
+const reconnectMs = 200;
+
+/** Resolves when the leader has exited. The leader's exit code decides whether the job has succeeded. */
+export async function work(settings: MpiSettings): Promise<void> {
+  let isConnected = false;
+  // mpirun passes the leader's stop signal on to the ranks. The worker stays, so that they can save their state.
+  for (const signal of stopSignals)
+    process.on(signal, () => {
+      if (!isConnected) process.exit(exitCodeOf(null, signal));
+    });
+  const socket = await connectToLeader(settings);
+  isConnected = true;
+  receive(socket, ({ command = '' }) => {
+    spawn('/bin/sh', ['-c', command], { stdio: ['ignore', 'inherit', 'inherit'] })
+      .on('exit', (code, signal) => send(socket, { exitCode: exitCodeOf(code, signal) }))
+      .on('error', ({ message }) => {
+        process.stderr.write(`gantry-mpi: cannot start the Open MPI daemon: ${message}\n`);
+        send(socket, { exitCode: 127 });
+      });
+  });
+  send(socket, { member: settings.index });
+  await new Promise((resolve) => socket.on('close', resolve));
+}
+
+async function connectToLeader({ addresses: [host = ''], leaderPort: port }: MpiSettings): Promise<Socket> {
+  process.stderr.write(`gantry-mpi: connecting to the leader at ${host} port ${port}\n`);
+  for (;;) {
+    const socket = connect({ host, port, keepAlive: true, keepAliveInitialDelay: 30_000 });
+    try {
+      await once(socket, 'connect');
+      return socket;
+    } catch {
+      await delay(reconnectMs);
+    }
+  }
+}

@@ -1,0 +1,135 @@
+/** Runs the examples of distributed jobs with the real torchrun and Open MPI on three nodes. */
+import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { parseAllDocuments } from 'yaml';
+import type { Job, Task } from '../../api/kinds/resources.ts';
+import { eventually } from '../kit/eventually.ts';
+import { needs, onRequest, program } from '../kit/prerequisites.ts';
+import { scratchPath } from '../kit/scratch-path.ts';
+import { LocalCluster } from './local-cluster.ts';
+
+const pytorch = {
+  isMet: existsSync('/opt/pytorch/bin/torchrun'),
+  reason: 'run "micromamba create -p /opt/pytorch -c conda-forge pytorch-cpu"',
+  isOptional: true,
+};
+
+describe('distributed jobs', needs(onRequest('GANTRY_DISTRIBUTED'), pytorch, program('mpicc')), () => {
+  const cluster = new LocalCluster('distributed');
+  let checkpoints = '';
+
+  async function apply(...items: unknown[]): Promise<void> {
+    const input = JSON.stringify({ apiVersion: 'v1', kind: 'List', items });
+    expect(await cluster.gantry(['apply', '-f', '-'], { input })).toMatchObject({ exitCode: 0, stderr: '' });
+  }
+
+  function applyExample(file: string, change: (job: Job) => void = () => {}): Promise<void> {
+    const text = readFileSync(`docs/examples/distributed/${file}`, 'utf8');
+    const [job, source] = parseAllDocuments(text).map((document) => document.toJS());
+    change(job);
+    return apply(source, job);
+  }
+
+  /** Waits until the log of a task matches, and returns the first group of the match as a number. */
+  function logged(task: string, pattern: RegExp): Promise<number> {
+    return eventually(`${task} logs ${pattern}`, async () => {
+      const { stdout, stderr } = await cluster.gantry(['logs', task]);
+      const match = pattern.exec(stdout);
+      if (!match) throw new Error(stdout + stderr);
+      return Number(match[1]);
+    });
+  }
+
+  async function kill(name: string): Promise<void> {
+    const { status } = await cluster.json<Task>('get', 'task', name);
+    process.kill(status.containerStatuses![0]!.pid!, 'SIGKILL');
+  }
+
+  async function completion(job: string): Promise<Job['status']> {
+    await cluster.succeed('wait', '--for=condition=Complete', `job/${job}`, '--timeout=110s');
+    return (await cluster.json<Job>('get', 'job', job)).status;
+  }
+
+  /** Drains the node of a task, and lets the node take tasks again. */
+  async function drainNodeOf(name: string): Promise<void> {
+    const { nodeName = '' } = (await cluster.json<Task>('get', 'task', name)).spec;
+    await cluster.succeed('drain', nodeName);
+    await cluster.succeed('uncordon', nodeName);
+  }
+
+  beforeAll(async () => {
+    checkpoints = mkdtempSync(scratchPath('gantry-checkpoints-'));
+    const allowed = `allow-host-path=${checkpoints}:rw`;
+    await cluster.up('--nodes', '3', '--mount', '/opt/pytorch', '--agent-flag', allowed);
+    const metadata = { name: 'checkpoints' };
+    const [size, both] = [{ storage: '1Gi' }, { accessModes: ['ReadWriteMany'], storageClassName: '' }];
+    const volume = { ...both, capacity: size, hostPath: { path: checkpoints } };
+    const claim = { ...both, resources: { requests: size } };
+    await apply(
+      { apiVersion: 'v1', kind: 'PersistentVolume', metadata, spec: volume },
+      { apiVersion: 'v1', kind: 'PersistentVolumeClaim', metadata, spec: claim },
+    );
+  });
+
+  afterAll(async () => {
+    await cluster.remove();
+    rmSync(checkpoints, { recursive: true, force: true });
+  });
+
+  it('mpirun continues from its checkpoint after a member is killed, and saves one when a node is drained', async () => {
+    await applyExample('mpi.yaml');
+    await logged('pi-0-0', /saved step (\d+)/);
+    for (const rank of [0, 1, 2])
+      await logged('pi-0-0', new RegExp(`rank ${rank} of 3 starts at step (0) on pi-${rank}`));
+    await kill('pi-2-0');
+    expect(await logged('pi-0-1', /rank 0 of 3 starts at step (\d+)/)).toBeGreaterThan(0);
+    await drainNodeOf('pi-1-1');
+    const stop = await logged('pi-0-1', /stops at step (\d+)/);
+    expect(await logged('pi-0-2', /rank 2 of 3 starts at step (\d+)/)).toBe(stop);
+    expect(await completion('pi')).toMatchObject({ failed: 1, distributed: { restarts: 2 } });
+    expect(await logged('pi-0-2', /pi is about (\S+)/)).toBeCloseTo(Math.PI, 2);
+  }, 300_000);
+
+  it('mpirun starts ranks in members that share a node, with either kind of network', async () => {
+    for (const hostNetwork of [true, false]) {
+      const name = hostNetwork ? 'host' : 'own';
+      await applyExample('mpi.yaml', ({ metadata, spec }) => {
+        metadata.name = name;
+        Object.assign(spec, { completions: 4, distributed: { launcher: 'OpenMPI', processesPerMember: 2 } });
+        spec.template.spec.hostNetwork = hostNetwork;
+        spec.template.spec.containers[0]!.command![3] = '2';
+      });
+      for (const rank of [0, 1, 2, 3])
+        await logged(
+          `${name}-0-0`,
+          new RegExp(`rank ${2 * rank + 1} of 8 starts at step (0) on ${name}-${rank}`),
+        );
+      await logged(`${name}-0-0`, /pi is about (\S+)/);
+      expect(await completion(name)).toMatchObject({ failed: 0 });
+    }
+  }, 300_000);
+
+  it('torchrun continues from its checkpoint after a member is killed, and saves one when a node is drained', async () => {
+    await applyExample('torchrun.yaml');
+    await logged('train-0-0', /saved step (\d+)/);
+    await kill('train-1-0');
+    expect(await logged('train-2-1', /rank 2 of 3 starts at step (\d+)/)).toBeGreaterThan(0);
+    await drainNodeOf('train-2-1');
+    const stop = await logged('train-0-1', /stops at step (\d+)/);
+    expect(await logged('train-1-2', /rank 1 of 3 starts at step (\d+)/)).toBe(stop);
+    expect(await completion('train')).toMatchObject({ failed: 1, distributed: { restarts: 2 } });
+    expect(await logged('train-0-2', /finished step (\d+)/)).toBe(600);
+  }, 400_000);
+
+  it('python finds the other members through env://, on their own networks', async () => {
+    await applyExample('torchrun.yaml', ({ metadata, spec: { template } }) => {
+      metadata.name = 'plain';
+      template.spec.hostNetwork = false;
+      const [main] = template.spec.containers;
+      main!.command![0] = 'python';
+      main!.env![1]!.value = '5';
+    });
+    expect(await logged('plain-2-0', /rank 2 finished step (\d+)/)).toBe(5);
+    expect(await completion('plain')).toMatchObject({ failed: 0, succeeded: 3 });
+  }, 300_000);
+});
