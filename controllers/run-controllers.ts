@@ -54,6 +54,7 @@ import { NodeLifecycle } from './node-lifecycle/node-lifecycle.ts';
 import type { EvictionRates } from './node-lifecycle/zones.ts';
 import { ProviderCalls } from './node-pool/provider/calls.ts';
 import { nodePoolController } from './node-pool/reconcile.ts';
+import { preemptionGraceController } from './preemption-grace/reconcile.ts';
 import { probeController } from './probe/reconcile.ts';
 import { queueController } from './queue/reconcile.ts';
 import { replicaSetController, replicationControllerController } from './replica-set/reconcile.ts';
@@ -131,6 +132,7 @@ const controllers = (
   tokenCleaner,
   certificateSigner(signing),
   taintEvictionController(),
+  preemptionGraceController,
   ephemeralVolumeController,
   sharedDirectoryController,
   claimController,

@@ -384,6 +384,9 @@ export const poolFinalizer = 'gantry.dev/machines';
 /** The node label that holds the node's name. */
 export const hostnameLabel = 'kubernetes.io/hostname';
 
+/** The name of the port that Gantry adds to the leader of a distributed job. The other members connect to it. */
+export const leaderPortName = 'gantry-leader';
+
 /** The node condition that reports whether the node can give each task its own network. */
 export const taskNetworksCondition = 'TaskNetworks';
 

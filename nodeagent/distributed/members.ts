@@ -5,8 +5,9 @@
  * Invariant: the node's DNS server answers from the same slices. Once `findMembers` has succeeded, the name
  * of every member resolves on this node, and none resolves to a task of an earlier attempt.
  */
+
+import { leaderPortName } from '../../api/kinds/names.ts';
 import type { EndpointSlice, Task } from '../../api/kinds/resources.ts';
-import { leaderPortName } from '../../api/kinds/tasks/membership.ts';
 import { controllerOf } from '../../api/meta/object-meta.ts';
 
 export interface Members {

@@ -46,7 +46,7 @@ export const launcherHook: StartHook = async (start) => {
     slots: distributed.processesPerMember,
     program: program.map(shellQuoted).join(' '),
   };
-  const role = index === 0 ? ['leader', JSON.stringify(settings), ...(spec.args ?? [])] : undefined;
-  spec.args = [...program, ...(role ?? ['worker', JSON.stringify(settings)])];
+  const command = index === 0 ? (spec.args ?? []) : [];
+  spec.args = [...program, index === 0 ? 'leader' : 'worker', JSON.stringify(settings), ...command];
   return undefined;
 };

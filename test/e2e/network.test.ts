@@ -962,3 +962,51 @@ exec haproxy -db -f /tmp/cfg`;
     agent.destroy();
   });
 });
+
+describe('a distributed job', () => {
+  const job = (name: string, distributed: object, script: string, spec: object = {}) => ({
+    apiVersion: 'gantry.dev/v1',
+    kind: 'Job',
+    metadata: { name },
+    spec: {
+      completions: 2,
+      distributed,
+      template: {
+        spec: {
+          terminationGracePeriodSeconds: 1,
+          containers: [{ name: 'main', image: 'busybox', command: ['sh', '-c', script] }],
+          ...spec,
+        },
+      },
+    },
+  });
+  const logs = async (task: string) => (await cluster.gantry(['logs', task])).stdout;
+
+  it("restarts all members after a failure, and their names resolve to the new members' addresses", async () => {
+    const script = `[ $RANK.$GANTRY_RESTART_COUNT = 1.0 ] && exit 3
+      nslookup -type=a 1.ring.default.task.cluster.local.; echo "members $GANTRY_MEMBER_ADDRESSES"; sleep 1d`;
+    const readinessProbe = { exec: { command: ['false'] } };
+    const containers = [{ name: 'main', image: 'busybox', command: ['sh', '-c', script], readinessProbe }];
+    await apply(job('ring', { onePerNode: true }, '', { hostNetwork: false, containers }));
+    const log = await eventually('the new leader runs', async () => {
+      const text = await logs('ring-0-1');
+      return text.includes('members') && text;
+    });
+    const [first, second] = (await tasksOf('ring')).filter(({ spec }) => spec.attempt === 1);
+    const [leader, worker] = [first, second].map((task) => task?.status.addresses?.[0]);
+    expect(log).toContain(`Address: ${worker}\n`);
+    expect(log).toContain(`members ${leader},${worker}`);
+    expect(first?.spec.nodeName).not.toBe(second?.spec.nodeName);
+    await cluster.succeed('delete', 'job', 'ring');
+  });
+
+  it("runs the commands of Open MPI's remote shell in its workers", async () => {
+    const script = `cat $GANTRY_MPI_HOSTFILE; $OMPI_MCA_plm_rsh_agent mpi-1 exit '\${RANK}7'; echo "code $?"`;
+    await apply(job('mpi', { launcher: 'OpenMPI', processesPerMember: 2 }, script));
+    await cluster.succeed('wait', '--for=condition=Complete', 'job/mpi', '--timeout=90s');
+    await eventuallyPasses(async () => {
+      expect(await logs('mpi-0-0')).toMatch(/mpi-1 slots=2.*code 17/s);
+    });
+    await cluster.succeed('delete', 'job', 'mpi');
+  });
+});

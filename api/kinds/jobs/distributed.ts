@@ -4,9 +4,10 @@
  */
 import Type, { type Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
+import { leaderPortName } from '../names.ts';
 import { closedObject, count, flag, list, oneOf, optional, text, time, withDefault } from '../shapes.ts';
 import { type Gang, maxMinMember } from '../tasks/gang.ts';
-import { launcherShape, leaderPortName } from '../tasks/membership.ts';
+import { launcherShape } from '../tasks/membership.ts';
 import { type Container, duplicates, validateContainer } from '../tasks/task-container.ts';
 import type { TemplateSpec } from '../tasks/task-spec.ts';
 import type { BatchPolicies } from './batch-policies.ts';
@@ -90,18 +91,6 @@ export type Distributed = Static<typeof distributedShape>;
 export type DistributedStatus = Static<typeof distributedStatusShape>;
 export type GroupRestart = Static<typeof restartShape>;
 
-/** Returns the first container of the leader, given the first container of the template. */
-export function leaderContainer(container: Container, { leader = {} }: Distributed): Container {
-  const { command, args = command ? [] : container.args, env = [] } = leader;
-  const inherited = (container.env ?? []).filter(({ name }) => !env.some((own) => own.name === name));
-  return {
-    ...container,
-    ...(command ? { command } : {}),
-    ...(args ? { args } : {}),
-    ...(env.length > 0 ? { env: [...inherited, ...env] } : {}),
-  };
-}
-
 interface DistributedSpec extends BatchPolicies {
   type: string;
   distributed?: Distributed;
@@ -165,6 +154,7 @@ function leaderCauses({ leader }: Distributed, { containers: [first] }: Template
   const { command = ['true'], args = [], env = [] } = leader;
   const own: Container = { name: 'leader', resources: {}, command, args, env } as Container;
   const names = env.map(({ name }) => name);
+  // An empty command is valid only with an image.
   const causes = validateContainer(first.image ? { ...own, image: 'any' } : own, path);
   return [...causes, ...duplicates(names, `${path}.env`, 'name')];
 }

@@ -3,12 +3,10 @@
  * agent derives the member's environment from it.
  */
 import type { Static } from 'typebox';
+import { leaderPortName } from '../names.ts';
 import { closedObject, count, oneOf, optional } from '../shapes.ts';
 import { maxMinMember } from './gang.ts';
 import type { ContainerPort } from './task-container.ts';
-
-/** The name of the port that Gantry adds to the leader. The other members connect to it. */
-export const leaderPortName = 'gantry-leader';
 
 export const launcherShape = oneOf(
   ['OpenMPI'],

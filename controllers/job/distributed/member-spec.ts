@@ -1,11 +1,10 @@
 /** Turns the template of a distributed job into the spec of one member. Pure functions. */
-import { leaderContainer } from '../../../api/kinds/jobs/distributed.ts';
+import type { Distributed } from '../../../api/kinds/jobs/distributed.ts';
 import { jobNameLabel } from '../../../api/kinds/jobs/job-labels.ts';
 import { desiredTaskCount } from '../../../api/kinds/jobs/job-state.ts';
-import { hostnameLabel } from '../../../api/kinds/names.ts';
+import { hostnameLabel, leaderPortName } from '../../../api/kinds/names.ts';
 import type { Job, Task } from '../../../api/kinds/resources.ts';
 import { gpuMilli, wholeDevice } from '../../../api/kinds/tasks/devices.ts';
-import { leaderPortName } from '../../../api/kinds/tasks/membership.ts';
 import { memberHostName } from '../../../api/kinds/tasks/task-address.ts';
 import type { Container, ContainerPort, TemplateSpec } from '../../../api/kinds/tasks/task-spec.ts';
 import { resourceAmounts } from '../../../api/meta/quantity.ts';
@@ -25,6 +24,18 @@ export function memberFields(job: Job, template: TemplateSpec, index: number): P
     hostname: memberHostName({ job: job.metadata.name, index } as Task['spec'])!,
     ...(index === 0 ? { containers: [{ ...leaderContainer(first, distributed), ports }, ...others] } : {}),
     ...(onePerNode ? { affinity: apartFromMembers(job, template) } : {}),
+  };
+}
+
+/** Returns the first container of the leader, given the first container of the template. */
+function leaderContainer(container: Container, { leader = {} }: Distributed): Container {
+  const { command, args = command ? [] : container.args, env = [] } = leader;
+  const inherited = (container.env ?? []).filter(({ name }) => !env.some((own) => own.name === name));
+  return {
+    ...container,
+    ...(command ? { command } : {}),
+    ...(args ? { args } : {}),
+    ...(env.length > 0 ? { env: [...inherited, ...env] } : {}),
   };
 }
 

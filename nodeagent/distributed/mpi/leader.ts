@@ -2,12 +2,12 @@
  * The leader's side of the MPI helper. It waits until all workers have connected, runs the user's command
  * with Open MPI's settings, and passes the commands of mpirun on to the workers.
  */
-import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { execa } from 'execa';
 import { shellQuoted } from '../../../lib/shell-quote.ts';
 import { exitCodeOf, type MpiSettings, receive, send, stopSignals } from './protocol.ts';
 
@@ -18,19 +18,28 @@ interface Worker {
 }
 
 /** Returns the exit code of the command. */
-export async function lead(settings: MpiSettings, [command = '', ...args]: string[]): Promise<number> {
-  let stop = (signal: NodeJS.Signals): unknown => process.exit(exitCodeOf(null, signal));
+export async function lead(
+  settings: MpiSettings,
+  [command = '', ...args]: string[],
+  environment: NodeJS.ProcessEnv,
+): Promise<number> {
+  let stop = (signal: NodeJS.Signals): unknown => process.exit(exitCodeOf({ signal }));
   for (const signal of stopSignals) process.on(signal, () => stop(signal));
   const workers = await awaitWorkers(settings);
   // Only this user can enter the directory, so nobody else can send commands to the workers.
   const directory = mkdtempSync(join(tmpdir(), 'gantry-mpi-'));
   try {
     await once(relay(workers).listen(join(directory, 'socket')), 'listening');
-    const env = { ...configure(settings, directory), ...process.env };
-    const child = spawn(command, args, { stdio: 'inherit', env });
+    const env = { ...configure(settings, directory), ...environment };
+    const child = execa(command, args, {
+      stdio: 'inherit',
+      env,
+      reject: false,
+      cleanup: false,
+      forceKillAfterDelay: false,
+    });
     stop = (signal) => child.kill(signal);
-    const [code, signal] = (await once(child, 'exit')) as [number | null, NodeJS.Signals | null];
-    return exitCodeOf(code, signal);
+    return exitCodeOf(await child);
   } finally {
     rmSync(directory, { recursive: true, force: true });
   }

@@ -30,7 +30,7 @@ function remoteShell(path: string, [host = '', ...words]: string[]): Promise<num
 async function main([role, first = '', ...rest]: string[]): Promise<number> {
   if (role === 'rsh') return remoteShell(first, rest);
   const settings = JSON.parse(first) as MpiSettings;
-  if (role === 'leader') return lead(settings, rest);
+  if (role === 'leader') return lead(settings, rest, process.env);
   await work(settings);
   return 0;
 }

@@ -60,7 +60,17 @@ function parsed(line: string): Message | undefined {
   }
 }
 
-/** Returns the exit code that a shell reports for a process. */
-export function exitCodeOf(code: number | null, signal: NodeJS.Signals | null): number {
-  return code ?? 128 + (signal ? constants.signals[signal] : 0);
+interface Ending {
+  exitCode?: number | undefined;
+  signal?: keyof typeof constants.signals | undefined;
+  /** Why the process could not be started. */
+  originalMessage?: string | undefined;
+}
+
+/** Returns the exit code that a shell reports for a process. Prints why if the process never started. */
+export function exitCodeOf({ exitCode, signal, originalMessage }: Ending): number {
+  if (exitCode !== undefined) return exitCode;
+  if (signal !== undefined) return 128 + constants.signals[signal];
+  process.stderr.write(`gantry-mpi: cannot start the command: ${originalMessage}\n`);
+  return 127;
 }

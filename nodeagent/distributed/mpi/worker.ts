@@ -2,10 +2,10 @@
  * A worker's side of the MPI helper. It connects to the leader and runs the commands that it receives. It
  * listens on no port, so nothing but the leader can make it run a command.
  */
-import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
+import { execa } from 'execa';
 import { exitCodeOf, type MpiSettings, receive, send, stopSignals } from './protocol.ts';
 
 const reconnectMs = 200;
@@ -16,17 +16,14 @@ export async function work(settings: MpiSettings): Promise<void> {
   // mpirun passes the leader's stop signal on to the ranks. The worker stays, so that they can save their state.
   for (const signal of stopSignals)
     process.on(signal, () => {
-      if (!isConnected) process.exit(exitCodeOf(null, signal));
+      if (!isConnected) process.exit(exitCodeOf({ signal }));
     });
   const socket = await connectToLeader(settings);
   isConnected = true;
-  receive(socket, ({ command = '' }) => {
-    spawn('/bin/sh', ['-c', command], { stdio: ['ignore', 'inherit', 'inherit'] })
-      .on('exit', (code, signal) => send(socket, { exitCode: exitCodeOf(code, signal) }))
-      .on('error', ({ message }) => {
-        process.stderr.write(`gantry-mpi: cannot start the Open MPI daemon: ${message}\n`);
-        send(socket, { exitCode: 127 });
-      });
+  receive(socket, async ({ command = '' }) => {
+    const stdio = ['ignore', 'inherit', 'inherit'] as const;
+    const result = await execa('/bin/sh', ['-c', command], { stdio, reject: false, cleanup: false });
+    send(socket, { exitCode: exitCodeOf(result) });
   });
   send(socket, { member: settings.index });
   await new Promise((resolve) => socket.on('close', resolve));
