@@ -22,6 +22,7 @@ interface Program {
 
 /** The entry points that only Gantry starts. They take no flags. */
 export const internalPrograms = {
+  'nodeagent/distributed/mpi/main': 'Starts the daemons of Open MPI in the members of a distributed job.',
   'cluster/supervisor-main': 'Supervises the components of a local cluster.',
   'cluster/machines/main': 'Supervises the components of a server or node.',
   'cluster/pool/main': 'Adds and removes the nodes of a node pool in a local cluster.',

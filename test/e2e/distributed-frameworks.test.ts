@@ -14,6 +14,11 @@ const pytorch = {
   isOptional: true,
 };
 
+function example(file: string) {
+  const text = readFileSync(`docs/examples/distributed/${file}`, 'utf8');
+  return parseAllDocuments(text).map((document) => document.toJS());
+}
+
 describe('distributed jobs', needs(onRequest('GANTRY_DISTRIBUTED'), pytorch, program('mpicc')), () => {
   const cluster = new LocalCluster('distributed');
   let checkpoints = '';
@@ -24,8 +29,7 @@ describe('distributed jobs', needs(onRequest('GANTRY_DISTRIBUTED'), pytorch, pro
   }
 
   function applyExample(file: string, change: (job: Job) => void = () => {}): Promise<void> {
-    const text = readFileSync(`docs/examples/distributed/${file}`, 'utf8');
-    const [job, source] = parseAllDocuments(text).map((document) => document.toJS());
+    const [job, source] = example(file);
     change(job);
     return apply(source, job);
   }
@@ -61,14 +65,9 @@ describe('distributed jobs', needs(onRequest('GANTRY_DISTRIBUTED'), pytorch, pro
     checkpoints = mkdtempSync(scratchPath('gantry-checkpoints-'));
     const allowed = `allow-host-path=${checkpoints}:rw`;
     await cluster.up('--nodes', '3', '--mount', '/opt/pytorch', '--agent-flag', allowed);
-    const metadata = { name: 'checkpoints' };
-    const [size, both] = [{ storage: '1Gi' }, { accessModes: ['ReadWriteMany'], storageClassName: '' }];
-    const volume = { ...both, capacity: size, hostPath: { path: checkpoints } };
-    const claim = { ...both, resources: { requests: size } };
-    await apply(
-      { apiVersion: 'v1', kind: 'PersistentVolume', metadata, spec: volume },
-      { apiVersion: 'v1', kind: 'PersistentVolumeClaim', metadata, spec: claim },
-    );
+    const [volume, claim] = example('checkpoints.yaml');
+    volume.spec.hostPath.path = checkpoints;
+    await apply(volume, claim);
   });
 
   afterAll(async () => {
