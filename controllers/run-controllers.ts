@@ -77,6 +77,7 @@ import { sharedDirectoryController } from './volumes/shared-directory/reconcile.
 import { claimSizeController } from './volumes/size/reconcile.ts';
 import { localSnapshotController } from './volumes/snapshots/local-driver.ts';
 import { snapshotController, snapshotSourceController } from './volumes/snapshots/reconcile.ts';
+import { stepCacheController } from './workflow/data/step-cache.ts';
 import { workflowController } from './workflow/reconcile.ts';
 
 const garbageCollectorName = 'garbage-collector';
@@ -115,6 +116,7 @@ const controllers = (
   statefulSetController(),
   daemonSetController(),
   workflowController(),
+  stepCacheController,
   queueController,
   reservationController,
   endpointsController,

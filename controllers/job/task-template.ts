@@ -101,7 +101,7 @@ export function taskDraft(job: Job, action: CreateTask): Draft<Task> {
       ...(gang ? { gang } : {}),
       ...memberFields(job, taskSpec, index),
       ...(job.spec.runPolicy === 'AtMostOnce' ? { runPolicy: job.spec.runPolicy } : {}),
-      ...(job.spec.distributed && index > 0 ? {} : outputFieldsOf(job)),
+      ...outputFieldsOf(job, index),
       index,
       attempt,
     },

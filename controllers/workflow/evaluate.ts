@@ -5,17 +5,18 @@ import { outputTypesOf, stepsReferencedBy } from '../../api/kinds/workflows/step
 import type { Values } from '../../api/kinds/workflows/values.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import type { Run, RunStep } from './run.ts';
-import { type Evaluate, readOutputs, type StepContext } from './step-data.ts';
+import type { Evaluate, StepContext } from './step-context.ts';
+import { readOutputs } from './step-data.ts';
 import { StepError } from './step-error.ts';
 
 export type Context = Pick<StepContext, 'cache' | 'client' | 'clock' | 'events'>;
 
 export function stepContext(
-  { workflow, definition }: Run,
+  { workflow, definition, steps }: Run,
   { step, status }: RunStep,
   context: Context,
 ): StepContext {
-  return { ...context, workflow, definition, step, status };
+  return { ...context, workflow, definition, step, status, stepNamed: (name) => steps.get(name) };
 }
 
 /** Returns a function that can evaluate the expressions `sources`. */

@@ -4,7 +4,7 @@
  * controller loads the run again from the API server, so it never acts on a stale copy.
  */
 import { isFinished } from '../../api/kinds/jobs/job-state.ts';
-import { Job, Workflow } from '../../api/kinds/resources.ts';
+import { ConfigMap, Job, Workflow } from '../../api/kinds/resources.ts';
 import { isWorkflowFinished } from '../../api/kinds/workflows/workflow-state.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
@@ -33,6 +33,7 @@ export function workflowController(): ControllerDefinition {
   return controller(Workflow)
     .owns(Job, affectsStep)
     .owns(Workflow)
+    .reads(ConfigMap)
     .index(Workflow, rootWorkflowLabel, ({ metadata: { namespace, labels } }) =>
       labels?.[rootWorkflowLabel] ? [`${namespace}/${labels[rootWorkflowLabel]}`] : [],
     )

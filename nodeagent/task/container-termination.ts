@@ -13,7 +13,7 @@ import type { NodeFacts } from '../node/node-facts.ts';
 import type { Runtime } from '../runtime/runtime.ts';
 import type { TaskVolumes } from '../volumes/task-volumes.ts';
 import { decideAfterExit } from './decide-after-exit.ts';
-import { isMain, stopOf } from './task-order.ts';
+import { isForfeited, isMain, stopOf } from './task-order.ts';
 import { type ContainerRecord, containerSpec, type TaskRecord, type Termination } from './task-record.ts';
 import { failedToStart } from './terminations.ts';
 
@@ -86,6 +86,8 @@ export class ContainerTerminator {
   async abandon(container: ContainerRecord): Promise<void> {
     const { clock, save } = this.#options;
     const termination = container.last ?? failedToStart('', { reason: 'ContainerNotStarted' }, clock.now());
+    // A podFailurePolicy must see only the exit code of the container that failed.
+    if (isForfeited(this.#record, container)) termination.exitCode = 0;
     container.life = { state: 'ended', termination };
     await save();
   }

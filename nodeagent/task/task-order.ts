@@ -3,7 +3,8 @@
  *
  * Init containers run one at a time, and each must succeed before the next starts. A sidecar is an init
  * container that keeps running instead. Then all main containers start together. After the last main
- * container terminates, the sidecars stop in reverse order.
+ * container terminates, the sidecars stop in reverse order. A final container is a main container that waits
+ * until the others have succeeded, and never starts if one of them fails.
  *
  * Ephemeral containers start immediately and stop with the main containers. If an init container fails and is
  * not retried, the task fails. After a reboot, or after the task loses its network, the unfinished containers
@@ -44,6 +45,7 @@ export function mayStart(
   container: ContainerRecord,
 ): boolean {
   if (lost) return false;
+  if (container.isFinal && !othersOf(containers, container).every(hasExitedWithZero)) return false;
   if ((container.starts > 0 && !container.waitsAgain) || isEphemeral(container)) return true;
   const before = isMain(container) ? containers : containers.slice(0, containers.indexOf(container));
   return before.every((each) => isMain(each) || isEphemeral(each) || isInitialised(each));
@@ -110,9 +112,26 @@ function taskStop(record: TaskRecord, container: ContainerRecord): Stop | undefi
   const failedAtMs = initFailureMs(record);
   if (failedAtMs !== undefined) return { sinceMs: failedAtMs, graceSeconds };
   const mains = record.containers.filter(isMain);
+  if (isForfeited(record, container)) return { sinceMs: Math.max(...mains.map(endTimeMs)), graceSeconds };
   const outlivesNone = container.role === 'sidecar' || isEphemeral(container);
   if (!outlivesNone || mains.some(({ life }) => life.state !== 'ended')) return undefined;
   return { sinceMs: Math.max(...mains.map(endTimeMs)), graceSeconds };
+}
+
+/** Reports whether this is a final container that will never start, because another main container has failed. */
+export function isForfeited({ containers }: TaskRecord, container: ContainerRecord): boolean {
+  if (!container.isFinal) return false;
+  return othersOf(containers, container).some(
+    (each) => each.life.state === 'ended' && !hasExitedWithZero(each),
+  );
+}
+
+function othersOf(containers: readonly ContainerRecord[], container: ContainerRecord): ContainerRecord[] {
+  return containers.filter((each) => isMain(each) && each !== container);
+}
+
+function hasExitedWithZero({ life }: ContainerRecord): boolean {
+  return life.state === 'ended' && life.termination.exitCode === 0;
 }
 
 function initFailureMs({ containers }: TaskRecord): number | undefined {

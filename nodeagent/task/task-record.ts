@@ -5,6 +5,7 @@
  * Invariant: a container's ID is saved in the record before the container is created. A container that no
  * record references is an orphan and is removed.
  */
+import { finalContainerAnnotation } from '../../api/kinds/jobs/job-labels.ts';
 import type { Task } from '../../api/kinds/resources.ts';
 import type { TaskOutputs } from '../../api/kinds/tasks/output-values.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
@@ -85,6 +86,8 @@ export interface ContainerRecord {
    * running. An ephemeral container is one that was added while the task was running.
    */
   role?: 'init' | 'sidecar' | 'ephemeral';
+  /** Set for a main container that starts only after the other main containers have succeeded. */
+  isFinal?: true;
   life: ContainerLife;
   /** The number of times that the container has been created. Log files are named by this counter. */
   starts: number;
@@ -218,8 +221,9 @@ export function newRecord(task: Task, nowMs: number): TaskRecord {
 }
 
 /** Creates the container records of a new task, with init containers first and in order. */
-function newContainers({ spec }: Task): ContainerRecord[] {
+function newContainers({ metadata, spec }: Task): ContainerRecord[] {
   const inits = spec.initContainers ?? [];
+  const final = metadata.annotations?.[finalContainerAnnotation];
   const reason = inits.length > 0 ? 'TaskInitializing' : 'ContainerCreating';
   return [
     ...inits.map(({ name, restartPolicy }): ContainerRecord => {
@@ -227,7 +231,12 @@ function newContainers({ spec }: Task): ContainerRecord[] {
       return { name, role, life: { state: 'waiting', reason, retryAtMs: 0 }, ...fresh };
     }),
     ...spec.containers.map(
-      ({ name }): ContainerRecord => ({ name, life: { state: 'waiting', reason, retryAtMs: 0 }, ...fresh }),
+      ({ name }): ContainerRecord => ({
+        name,
+        life: { state: 'waiting', reason, retryAtMs: 0 },
+        ...fresh,
+        ...(name === final ? { isFinal: true } : {}),
+      }),
     ),
     ...newEphemeral(spec, []),
   ];

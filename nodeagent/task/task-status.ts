@@ -72,7 +72,7 @@ function phaseOf(record: TaskRecord): TaskPhase {
   // A container that is waiting to restart does not move a running task back to Pending.
   const hasRun = ({ life, last }: ContainerRecord): boolean =>
     life.state === 'running' || (life.state === 'ended' && life.termination.cid !== '') || last !== undefined;
-  return containers.filter(isMain).every(hasRun) ? 'Running' : 'Pending';
+  return containers.every((each) => !isMain(each) || each.isFinal || hasRun(each)) ? 'Running' : 'Pending';
 }
 
 function outputProblem({ outputs }: TaskRecord): string | undefined {
@@ -100,7 +100,8 @@ function firstFailure(containers: readonly ContainerRecord[]): Termination | und
 function conditionsOf(record: TaskRecord, phase: TaskPhase, nowMs: number): Condition[] {
   const { task, containers, startedAtMs } = record;
   const ready = containers.every(
-    (container) => container.role === 'init' || isEphemeral(container) || isReady(container),
+    (container) =>
+      container.role === 'init' || container.isFinal || isEphemeral(container) || isReady(container),
   );
   const over = phase === 'Succeeded' || phase === 'Failed';
   const readiness = {

@@ -1,5 +1,9 @@
 import { readdirSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import type { Task, Workflow } from '../../api/kinds/resources.ts';
+import { actionPath, type WorkflowAction } from '../../api/kinds/workflows/workflow-state.ts';
+import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
+import { connect } from '../../client/http-client.ts';
 import { LocalCluster } from './local-cluster.ts';
 
 /** The state that each manifest must reach. Every file under manifests/ has an entry. */
@@ -85,13 +89,60 @@ const outcomes: Record<string, string[][]> = {
   ],
 };
 
+/** This manifest has a test of its own. */
+const pipeline = '36-training-pipeline.yaml';
+
 describe('the manifests', () => {
   const cluster = new LocalCluster('manifests');
   beforeAll(() => cluster.up());
   afterAll(() => cluster.remove());
 
   it('all have an expected outcome', () => {
-    expect(readdirSync('manifests').sort()).toEqual(Object.keys(outcomes).sort());
+    expect(readdirSync('manifests').sort()).toEqual([...Object.keys(outcomes), pipeline].sort());
+  });
+
+  it('the training pipeline fails midway, resumes with the failed part, and publishes the best model', async () => {
+    const workflow = 'workflow/first-run';
+    const act = async (action: WorkflowAction, body: object): Promise<void> => {
+      const client = connect(await loadClusterConfig([cluster.environment['KUBECONFIG']!]));
+      await client
+        .raw(actionPath({ name: 'first-run' }, action), { method: 'POST', body })
+        .finally(() => client.close());
+    };
+    const waitFor = (state: string) => cluster.succeed('wait', workflow, `--for=${state}`, '--timeout=60s');
+    await cluster.kubectl('create', 'configmap', 'training-faults', '--from-literal', 'part=part-2');
+    await cluster.succeed('apply', '-f', `manifests/${pipeline}`);
+    await waitFor('condition=Failed');
+    await cluster.succeed('delete', 'configmap', 'training-faults');
+    await act('retry', {});
+    await waitFor('jsonpath={.status.steps[3].reason}=WaitingForApproval');
+    await act('approval', { step: 'publishable', decision: 'Approved' });
+    await waitFor('condition=Complete');
+
+    const { items } = await cluster.json<{ items: Task[] }>('get', 'tasks');
+    const runs = items.flatMap(({ spec, status }) => {
+      const step = /^first-run-([a-z]+)/.exec(spec.job ?? '')?.[1];
+      return step === undefined ? [] : `${step} ${spec.index} ${status.phase}`;
+    });
+    expect(runs.sort()).toEqual([
+      'pick 0 Succeeded',
+      'publish 0 Succeeded',
+      'split 0 Succeeded',
+      'train 0 Succeeded',
+      'train 1 Succeeded',
+      'train 2 Failed',
+      'train 2 Succeeded',
+    ]);
+    const { best, errors } = (await cluster.json<Workflow>('get', workflow)).status.outputs as {
+      best: number;
+      errors: number[];
+    };
+    expect(errors[best]).toBe(Math.min(...errors));
+    const models = (await cluster.succeed('logs', 'job/first-run-pick')).stdout;
+    expect(models).toMatch(/^(\/models\/\d\/slope:[23]\.\d+\n?){3}$/);
+    const slope = (await cluster.succeed('logs', 'job/first-run-publish')).stdout.trim().split(' ').at(-1);
+    expect(models).toContain(`/models/${best}/slope:${slope}`);
+    await cluster.succeed('delete', '-f', `manifests/${pipeline}`, '--timeout=60s');
   });
 
   it.each(Object.keys(outcomes))(

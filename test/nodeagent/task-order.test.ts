@@ -128,3 +128,24 @@ describe('the status of a task with init containers', () => {
     expect(statusOf({ side: ended(143), main: ended(0) }).phase).toBe('Succeeded');
   });
 });
+
+describe('a final container', () => {
+  function withFinal(life: ContainerLife): TaskRecord {
+    const metadata = { annotations: { 'gantry.dev/final-container': 'upload' } };
+    const containers = [container(), container({ name: 'upload' })];
+    const record = newRecord(task({ metadata, spec: { restartPolicy: 'Never', containers } }), 0);
+    record.containers[0]!.life = life;
+    return record;
+  }
+
+  it('waits while the task is Running, and starts after the other containers have succeeded', () => {
+    expect(stepsOf(withFinal(running))).toEqual([]);
+    expect(stepsOf(withFinal(ended(0)))).toEqual(['start upload']);
+    for (const life of [running, ended(0)])
+      expect(taskStatus(withFinal(life), { address: '10.0.0.1' }, 0).phase).toBe('Running');
+  });
+
+  it('never starts after another container has failed', () => {
+    expect(stepsOf(withFinal(ended(1)))).toEqual(['abandon upload']);
+  });
+});

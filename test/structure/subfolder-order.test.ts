@@ -39,7 +39,7 @@ const orders: Record<string, readonly string[]> = {
     'access alerts control-plane custom history nodes',
     'define-kind shapes',
     'names',
-    'causes formats infrastructure-names selector-rules',
+    'bucket-url causes formats infrastructure-names selector-rules',
   ],
 };
 

@@ -3,6 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Static } from 'typebox';
 import { type Cause, causeIf } from '../../meta/api-error.ts';
 import { isPlainPath } from '../../meta/names.ts';
+import { bucketUrlProblem } from '../bucket-url.ts';
 import { forbidden } from '../causes.ts';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
@@ -92,10 +93,4 @@ function targetCauses({ spec }: BackupTarget, old?: BackupTarget): Cause[] {
       ? [forbidden('spec', 'is immutable; delete the target, which keeps its data, and create it again')]
       : []),
   ];
-}
-
-function bucketUrlProblem(url: string): string | undefined {
-  return /^https?:\/\/[^\s/@?#]+\/[^\s/?#][^\s?#]*$/.test(url) && URL.canParse(url)
-    ? undefined
-    : 'must name a bucket and contain no credentials, such as https://s3.example.com/bucket';
 }

@@ -60,6 +60,12 @@ export const workflowLabel = 'gantry.dev/workflow';
 /** Label on the jobs of a Workflow: the name of the step. */
 export const workflowStepLabel = 'gantry.dev/workflow-step';
 
+/**
+ * Annotation on a task: the name of a container that starts only after all other containers have succeeded. Workflows
+ * upload artifacts in such a container.
+ */
+export const finalContainerAnnotation = 'gantry.dev/final-container';
+
 /** Label on the ConfigMaps that hold the outputs of a job: the name of the job. */
 export const outputsOfLabel = 'gantry.dev/outputs-of';
 

@@ -120,7 +120,9 @@ function resetStatus(status: StepStatus, reset: Reset | undefined): StepStatus {
   if (!reset) return status;
   const { name, phase, startTime, workflowRetries } = status;
   const { attempt = 0 } = status;
-  const waiting = { name, phase: 'Waiting', ...(attempt > 0 ? { attempt } : {}) } as const;
+  // A resumed fan-out skips the items that already have results.
+  const done = reset === 'Resume' && status.results ? { results: status.results } : {};
+  const waiting = { name, phase: 'Waiting', ...(attempt > 0 ? { attempt } : {}), ...done } as const;
   if (reset === 'Resume' && workflowRetries !== undefined)
     return { ...waiting, workflowRetries: workflowRetries + (startTime === undefined ? 0 : 1) };
   const hasRun = phase !== 'Skipped' || workflowRetries !== undefined;

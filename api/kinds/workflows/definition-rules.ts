@@ -6,6 +6,7 @@ import { defaultJob, jobWarnings, validateJob } from '../jobs/job.ts';
 import type { NamedDefinition, StepJobSpec, WorkflowDefinition, WorkflowStep } from './definition.ts';
 import { expressionCauses } from './expression-rules.ts';
 import { scriptProblem } from './script-rules.ts';
+import { dataCauses } from './step-data-rules.ts';
 import { calledBy } from './step-expressions.ts';
 import { argumentNameCauses, argumentProblem, valueProblem } from './values.ts';
 import { isServiceStep, jobSpecOf, jobSpecsIn, stepsIn } from './workflow-state.ts';
@@ -41,6 +42,7 @@ export function definitionCauses(definition: WorkflowDefinition, path: string): 
     ),
     ...jobSpecsIn(definition, path).flatMap((job) => jobCauses(job.spec, job.path)),
     ...Object.keys(outputs).flatMap((name) => causeIf(`${path}.outputs.${name}`, identifierError(name))),
+    ...dataCauses(definition, path),
     ...expressionCauses(definition, path),
   ];
 }

@@ -5,6 +5,7 @@
 import Type, { type Static } from 'typebox';
 import { jobSpecShape } from '../jobs/job.ts';
 import { closedObject, count, flag, list, oneOf, optional, stringMap, text, withDefault } from '../shapes.ts';
+import { artifactStoreShape, stepDataFields } from './step-data.ts';
 import { valueTypes } from './values.ts';
 
 export const maxSteps = 10_000;
@@ -65,6 +66,7 @@ export const stepShape = closedObject({
   env: optional(
     stringMap("Environment variables for all containers of the step's job. Each value is a CEL expression."),
   ),
+  ...stepDataFields,
   allowFailure: optional(
     flag('If true, a failure of this step neither fails the workflow nor holds back later steps.'),
   ),
@@ -107,6 +109,7 @@ export const definitionFields = {
   outputs: optional(
     stringMap('The results of the workflow, by name. Each value is a CEL expression, evaluated on success.'),
   ),
+  artifactStore: optional(artifactStoreShape),
   parallelism: optional(
     count('The maximum number of steps that run at once, not counting service and approval steps.', {
       minimum: 1,

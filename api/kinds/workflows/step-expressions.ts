@@ -20,9 +20,27 @@ export function expressionsOf(
   templates: readonly NamedDefinition[] = [],
 ): StepExpression[] {
   const parameters = calledBy(step, templates)?.parameters;
+  const perItem = step.forEach !== undefined;
   return [
     ...(step.if === undefined ? [] : [{ source: step.if, field: 'if', result: 'boolean' as const }]),
-    ...Object.entries(step.env ?? {}).map(([name, source]) => ({ source, field: `env.${name}` })),
+    ...Object.entries(step.env ?? {}).map(([name, source]) => ({ source, field: `env.${name}`, perItem })),
+    ...(step.forEach === undefined
+      ? []
+      : [{ source: step.forEach, field: 'forEach', result: 'list' as const }]),
+    ...(step.artifacts?.inputs ?? []).flatMap(({ step: producer, index }, position): StepExpression[] => [
+      // An input artifact needs its step in the same way as an expression that refers to that step.
+      { source: `steps[${JSON.stringify(producer)}].phase`, field: `artifacts.inputs[${position}].step` },
+      ...(index === undefined
+        ? []
+        : [
+            {
+              source: index,
+              field: `artifacts.inputs[${position}].index`,
+              result: 'integer' as const,
+              perItem,
+            },
+          ]),
+    ]),
     ...Object.entries(step.workflow?.arguments ?? {}).map(([name, source]) => ({
       source,
       field: `workflow.arguments.${name}`,
@@ -39,7 +57,13 @@ export function outputTypesOf(
   step: WorkflowStep,
   templates: readonly NamedDefinition[] = [],
 ): ReadonlyMap<string, DeclaredType | undefined> | undefined {
-  if (!step.workflow) return new Map();
+  if (!step.workflow)
+    return new Map(
+      step.outputs?.map(({ name, type }) => [
+        name,
+        step.forEach === undefined ? { type } : { type: 'list', items: type },
+      ]),
+    );
   const called = calledBy(step, templates);
   return called && new Map(Object.keys(called.outputs ?? {}).map((name) => [name, undefined]));
 }

@@ -18,6 +18,7 @@ import {
   time,
 } from '../shapes.ts';
 import { maxSteps, type WorkflowDefinition } from './definition.ts';
+import { stepDataStatusFields } from './step-data.ts';
 
 export const approvalDecisions = ['Approved', 'Rejected'] as const;
 
@@ -36,6 +37,7 @@ const stepStatusShape = closedObject({
   workflowRetries: optional(
     count('For a step that runs a workflow, the number of times that this workflow is to have been retried.'),
   ),
+  ...stepDataStatusFields,
   approval: optional(
     closedObject(
       {

@@ -27,9 +27,13 @@ const maxJobOutputBytes = 32 * 1024 ** 2;
 /** Small enough that rewriting a ConfigMap for each new result is cheap. */
 const chunkBytes = 64 * 1024;
 
-/** Returns the fields that make a task of the job report its outputs. */
-export function outputFieldsOf({ spec }: Job): Pick<Task['spec'], 'outputs' | 'maxOutputBytes'> {
+/** Returns the fields that make a task report its outputs. Of a distributed job, only the leader does. */
+export function outputFieldsOf(
+  { spec }: Job,
+  index: number,
+): Pick<Task['spec'], 'outputs' | 'maxOutputBytes'> {
   if (!spec.outputs?.length) return {};
+  if (spec.distributed) return index === 0 ? { outputs: spec.outputs } : {};
   const share = Math.floor(maxJobOutputBytes / (spec.completions ?? spec.parallelism ?? 1));
   return { outputs: spec.outputs, ...(share < maxTaskOutputBytes ? { maxOutputBytes: share } : {}) };
 }

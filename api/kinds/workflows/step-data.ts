@@ -1,0 +1,112 @@
+/** Schemas for the data flow of a workflow: outputs, fan-out, artifacts and caching. step-data-rules.ts validates them. */
+import type { Static } from 'typebox';
+import { closedObject, count, flag, list, optional, text } from '../shapes.ts';
+import { outputsShape } from '../tasks/task-outputs.ts';
+
+const artifactName = (description: string) =>
+  text(description, { pattern: '^[A-Za-z0-9][A-Za-z0-9_-]*$', maxLength: 63 });
+
+const artifactsShape = closedObject(
+  {
+    inputs: optional(
+      list(
+        closedObject({
+          step: text('The earlier step that produced the artifact.'),
+          name: artifactName('The name of the artifact in that step.'),
+          index: optional(
+            text(
+              'For an artifact of a step with forEach, a CEL expression for the index of one item. If unset, the directory has a subdirectory for each item, named 0, 1 and so on.',
+              { minLength: 1 },
+            ),
+          ),
+          path: text('The absolute path of the read-only directory in the containers.'),
+        }),
+        'The artifacts of earlier steps that this step reads.',
+        { maxItems: 20, mapKeys: ['path'] },
+      ),
+    ),
+    outputs: optional(
+      list(
+        closedObject({
+          name: artifactName('The name by which later steps refer to the artifact.'),
+          path: text('The absolute path of the directory in the containers. It is empty when a task starts.'),
+        }),
+        'The artifacts that this step produces.',
+        { maxItems: 20, mapKeys: ['name'] },
+      ),
+    ),
+  },
+  { description: "Directories of files that pass between steps through the workflow's artifactStore." },
+);
+
+export const stepDataFields = {
+  outputs: optional(
+    outputsShape(
+      "The small results that the step's job writes to the files $GANTRY_OUTPUTS/NAME. Later steps read them as steps.STEP.outputs.NAME.",
+    ),
+  ),
+  forEach: optional(
+    text(
+      'A CEL expression for a list. The job runs one task for each item, and env can use `item` and `index`. Each output becomes a list in the order of the items.',
+      { minLength: 1 },
+    ),
+  ),
+  artifacts: optional(artifactsShape),
+  cache: optional(
+    closedObject(
+      {
+        ttlSeconds: count('The number of seconds for which a result may be reused.', { minimum: 1 }),
+      },
+      {
+        description:
+          'Reuses the result of an earlier step in the same namespace that had the same job, variables and input artifacts.',
+      },
+    ),
+  ),
+};
+
+export const artifactStoreShape = closedObject(
+  {
+    claimName: optional(
+      text('A PersistentVolumeClaim. Steps can run on different nodes only if its volume is shared.'),
+    ),
+    s3: optional(
+      closedObject(
+        {
+          url: text(
+            'The URL of the bucket, with an optional prefix, such as https://s3.example.com/bucket/prefix.',
+            { maxLength: 1024 },
+          ),
+          region: optional(text('The region of the bucket, if the service requires one.', { maxLength: 64 })),
+          secretName: text(
+            'A Secret with the keys `accessKeyId`, `secretAccessKey` and, for a private CA, `ca.crt`.',
+          ),
+        },
+        { description: 'A bucket of an S3-compatible service. Tasks copy their artifacts with rclone.' },
+      ),
+    ),
+    image: optional(
+      text(
+        "The image of the containers that Gantry adds to tasks to provide artifacts. It needs sh and, for S3, rclone. If unset, the containers run the node's programs.",
+        { minLength: 1, maxLength: 512 },
+      ),
+    ),
+  },
+  {
+    description:
+      "Where the steps' artifacts are stored. Set either claimName or s3. Deleting the workflow deletes no artifacts.",
+  },
+);
+
+export const stepDataStatusFields = {
+  results: optional(
+    list(
+      text('The name of a ConfigMap.'),
+      "The ConfigMaps that hold the step's outputs and the location of its artifacts, keyed by the index of the item.",
+    ),
+  ),
+  cached: optional(flag('True if the result came from the cache, so that no job ran.')),
+};
+
+export type ArtifactStore = Static<typeof artifactStoreShape>;
+export type ArtifactInput = NonNullable<Static<typeof artifactsShape>['inputs']>[number];
