@@ -42,10 +42,15 @@ export async function extractEntries(
   { from, to, onSkip, onCount }: ExtractOptions,
 ): Promise<number> {
   let count = 0;
+  // No entry can replace a directory, so the entries of one directory need a single check.
+  let checkedParent: string | undefined;
   for await (const entry of entries) {
     const path = relativeTo(from, entry.path);
     const target = path === '' ? to : join(to, path);
-    if (path !== '') await checkParents(to, path);
+    if (path !== '' && dirname(path) !== checkedParent) {
+      await checkParents(to, path);
+      checkedParent = dirname(path);
+    }
     if (await unpack(entry, { path, target, onSkip })) count++;
     onCount?.(count);
   }

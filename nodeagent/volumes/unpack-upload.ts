@@ -13,6 +13,7 @@ import { formatBytes } from '../../api/meta/quantity.ts';
 import type { ArchiveEntry } from '../../lib/archive/entry.ts';
 import { extractEntries } from '../../lib/archive/extract.ts';
 import { readTar } from '../../lib/archive/tar-reader.ts';
+import { allDone } from '../task/all-done.ts';
 import { removeFiles } from './task-directory.ts';
 
 /** Leaves room for the headers of the entries, and bounds the data that may follow the last one. */
@@ -78,6 +79,7 @@ function tooLarge(): Error {
 async function openToAll(path: string): Promise<void> {
   const stats = await lstat(path);
   if (stats.isSymbolicLink()) return;
-  if (stats.isDirectory()) for (const name of await readdir(path)) await openToAll(join(path, name));
+  // A directory becomes writable only after its contents, which nobody can then swap for a link.
+  if (stats.isDirectory()) await allDone((await readdir(path)).map((name) => openToAll(join(path, name))));
   await chmod(path, stats.isDirectory() || stats.mode & 0o100 ? 0o777 : 0o666);
 }

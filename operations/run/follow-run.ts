@@ -47,6 +47,7 @@ export interface RunListener {
 const retryMs = 1000;
 /** A reason to wait is reported once two checks in a row have found it. */
 const waitCheckMs = 1000;
+const quietAfterStartMs = 5000;
 /** A reason that differs only in its numbers, such as the progress of a pull, is repeated at most this often. */
 const sameReasonMs = 30_000;
 /** The output of further tasks waits on their nodes until one of these has ended. */
@@ -66,7 +67,7 @@ export async function followRun(
   const states = jobStates(own, submitted, listener).pipe(tap((state) => (job = state)));
   const until = <T>(stream: Observable<T>) =>
     firstValueFrom(stream.pipe(takeUntil(aborted(life.signal))), { defaultValue: undefined });
-  void reportWaits(own, () => job && whyWaiting(job, tasks.live), listener);
+  void reportWaits(own, () => (job && !tasks.hasJustStartedOne ? whyWaiting(job, tasks.live) : undefined), listener);
   try {
     const finished = states.pipe(filter((state) => !state || isFinished(state)));
     await until(merge(tasks.changes().pipe(ignoreElements()), finished));
@@ -141,6 +142,7 @@ class RunTasks {
   /** By UID. Each promise resolves when the task's output and its end have been reported. */
   readonly #ended = new Map<string, Promise<void>>();
   readonly #slots = new InFlightLimit(maxFollowedTasks);
+  #lastStartMs = Number.NEGATIVE_INFINITY;
 
   constructor(context: WatchContext, job: Job, listener: RunListener) {
     this.#context = context;
@@ -150,6 +152,11 @@ class RunTasks {
 
   get live(): Task[] {
     return [...this.#live.values()].map(({ task }) => task);
+  }
+
+  /** Between the short tasks of an array, none may be running although the job does not wait. */
+  get hasJustStartedOne(): boolean {
+    return this.#context.clock.monotonicMs() - this.#lastStartMs < quietAfterStartMs;
   }
 
   /** Lists and watches the tasks, and emits after each change. */
@@ -207,6 +214,7 @@ class RunTasks {
 
   async #copy({ task, ended }: LiveTask): Promise<void> {
     const { onEvent, onOutput } = this.#listener;
+    this.#lastStartMs = this.#context.clock.monotonicMs();
     onEvent({ type: 'started', task });
     const lost = (reason: string): void => onEvent({ type: 'outputLost', task, reason });
     const copy = (stream: OutputStream): Promise<void> =>
