@@ -34,10 +34,10 @@ describe('distributed jobs', needs(onRequest('GANTRY_DISTRIBUTED'), pytorch, pro
     return apply(source, job);
   }
 
-  /** Waits until the log of a task matches, and returns the first group of the match as a number. */
+  /** Waits until the log of a task or a job matches, and returns the first group of the match as a number. */
   function logged(task: string, pattern: RegExp): Promise<number> {
     return eventually(`${task} logs ${pattern}`, async () => {
-      const { stdout, stderr } = await cluster.gantry(['logs', task]);
+      const { stdout, stderr } = await cluster.gantry(['logs', task, '--since=1h']);
       const match = pattern.exec(stdout);
       if (!match) throw new Error(stdout + stderr);
       return Number(match[1]);
@@ -83,8 +83,8 @@ describe('distributed jobs', needs(onRequest('GANTRY_DISTRIBUTED'), pytorch, pro
     await kill('pi-2-0');
     expect(await logged('pi-0-1', /rank 0 of 3 starts at step (\d+)/)).toBeGreaterThan(0);
     await drainNodeOf('pi-1-1');
-    const stop = await logged('pi-0-1', /stops at step (\d+)/);
-    expect(await logged('pi-0-2', /rank 2 of 3 starts at step (\d+)/)).toBe(stop);
+    const resumed = await logged('pi-0-2', /rank 2 of 3 starts at step (\d+)/);
+    expect(await logged('job/pi', /rank 0 stops at step (\d+)/)).toBe(resumed);
     expect(await completion('pi')).toMatchObject({ failed: 1, distributed: { restarts: 2 } });
     expect(await logged('pi-0-2', /pi is about (\S+)/)).toBeCloseTo(Math.PI, 2);
   }, 300_000);
@@ -114,8 +114,8 @@ describe('distributed jobs', needs(onRequest('GANTRY_DISTRIBUTED'), pytorch, pro
     await kill('train-1-0');
     expect(await logged('train-2-1', /rank 2 of 3 starts at step (\d+)/)).toBeGreaterThan(0);
     await drainNodeOf('train-2-1');
-    const stop = await logged('train-0-1', /stops at step (\d+)/);
-    expect(await logged('train-1-2', /rank 1 of 3 starts at step (\d+)/)).toBe(stop);
+    const resumed = await logged('train-1-2', /rank 1 of 3 starts at step (\d+)/);
+    expect(await logged('job/train', /rank 0 stops at step (\d+)/)).toBe(resumed);
     expect(await completion('train')).toMatchObject({ failed: 1, distributed: { restarts: 2 } });
     expect(await logged('train-0-2', /finished step (\d+)/)).toBe(600);
   }, 400_000);
