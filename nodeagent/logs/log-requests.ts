@@ -64,9 +64,10 @@ export class LogRequests {
       metadata.name === task &&
       (!uid || uid === held) &&
       (notBeforeMs === undefined || Date.parse(metadata.creationTimestamp ?? '') >= notBeforeMs);
-    const kept = uid ? await this.#options.keptLogs?.find(uid) : undefined;
-    const record = [...this.#options.records(), ...(kept ? [kept] : [])].find(isMeant);
-    if (!record)
+    // A task moves from the agent's records to the retained ones, so they are searched in that order.
+    const held = this.#options.records().find(isMeant);
+    const record = held ?? (uid ? await this.#options.keptLogs?.find(uid) : undefined);
+    if (!record || !isMeant(record))
       throw new ApiError(
         'NotFound',
         `task ${namespace}/${task} is not on this node; its logs are no longer available`,

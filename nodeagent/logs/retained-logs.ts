@@ -35,6 +35,8 @@ interface RetainedLog {
 
 export class RetainedLogs {
   readonly #options: RetainedLogsOptions;
+  /** The records that `keep` has not written yet, by UID. */
+  readonly #unwritten = new Map<string, TaskRecord>();
 
   constructor(options: RetainedLogsOptions) {
     this.#options = options;
@@ -48,9 +50,14 @@ export class RetainedLogs {
 
   /**
    * Retains the logs of a task that the agent is removing. The logs are deleted instead if they are empty or
-   * if log retention is disabled.
+   * if log retention is disabled. `find` returns the record as soon as this method is called.
    */
-  async keep(record: TaskRecord): Promise<void> {
+  keep(record: TaskRecord): Promise<void> {
+    this.#unwritten.set(record.uid, record);
+    return this.#write(record).finally(() => this.#unwritten.delete(record.uid));
+  }
+
+  async #write(record: TaskRecord): Promise<void> {
     const { logDirectory, keepMs, areCopied = false } = this.#options;
     const directory = join(logDirectory, record.uid);
     if ((keepMs === 0 && !areCopied) || (await sizeOf(directory)) === 0)
@@ -66,6 +73,8 @@ export class RetainedLogs {
    */
   async find(uid: string): Promise<TaskRecord | undefined> {
     if (!/^[\w-]+$/.test(uid)) return undefined;
+    const unwritten = this.#unwritten.get(uid);
+    if (unwritten) return unwritten;
     try {
       return JSON.parse(
         await readFile(join(this.#options.logDirectory, uid, recordFile), 'utf8'),

@@ -195,11 +195,11 @@ export class TaskRunner {
    * enabled.
    */
   async forget(): Promise<void> {
-    await this.halt();
     const { keptLogs, podLogs, logDirectory } = this.#context.node;
+    // The agent no longer lists the task, so retention starts at once. Otherwise a request for its log would fail.
+    await allDone([keptLogs?.keep(this.record) ?? Promise.resolve(), this.halt()]);
     await podLogs?.withdraw(this.record);
-    if (keptLogs) await keptLogs.keep(this.record);
-    else await rm(join(logDirectory, this.record.uid), { recursive: true, force: true });
+    if (!keptLogs) await rm(join(logDirectory, this.record.uid), { recursive: true, force: true });
     await this.#context.records.remove(this.record.uid);
   }
 

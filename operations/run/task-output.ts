@@ -45,15 +45,19 @@ interface Position {
 export async function copyOutput(context: WatchContext, source: OutputSource): Promise<void> {
   const { clock, signal } = context;
   const position: Position = { bytes: 0, timeMs: 0 };
+  let isWhole = false;
   for (let lastTries = 0; !signal.aborted; ) {
     const isLast = source.ended.aborted;
     try {
-      const isWhole = await copyOnce(context, source, position);
+      isWhole = await copyOnce(context, source, position);
       if (isLast && isWhole) return;
       if (isLast && ++lastTries >= maxLastTries) return source.onGap();
       await sleep(clock, endReportMs, source.ended);
       if (isWhole && source.ended.aborted && position.bytes > rotatedBytes) return;
     } catch (error) {
+      // A node retains no empty log of a deleted task.
+      if (isLast && isWhole && hasReason(error, 'NotFound')) return;
+      isWhole = false;
       const isTransient = hasReason(error, ...transientReasons, 'TooManyRequests', 'InternalError');
       if (isLast && (!isTransient || ++lastTries >= maxLastTries)) throw error;
       if (hasReason(error, 'Forbidden', 'Unauthorized')) throw error;

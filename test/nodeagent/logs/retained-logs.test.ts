@@ -54,6 +54,15 @@ it('logs of deleted tasks are retained within an age and size limit, newest firs
   expect(readdirSync(logDirectory)).toEqual(['running']);
 });
 
+it('the logs of a deleted task can be found while its record is being written', async () => {
+  mkdirSync(join(logDirectory, 'gone'));
+  writeFileSync(join(logDirectory, 'gone/0.log'), 'x');
+  const kept = keeping(hour, 2500);
+  const writing = kept.keep({ uid: 'gone' } as TaskRecord);
+  expect(await kept.find('gone')).toEqual({ uid: 'gone' });
+  await writing;
+});
+
 it('logs are deleted with their task if retention is disabled', async () => {
   await keptLogs(0);
   expect(readdirSync(logDirectory)).toEqual(['running']);
