@@ -8,6 +8,8 @@
 
 import { leaderPortName } from '../../api/kinds/names.ts';
 import type { EndpointSlice, Task } from '../../api/kinds/resources.ts';
+import { memberHostName } from '../../api/kinds/tasks/task-address.ts';
+import type { HostAlias } from '../../api/kinds/tasks/task-dns.ts';
 import { controllerOf } from '../../api/meta/object-meta.ts';
 
 export interface Members {
@@ -43,6 +45,16 @@ export function findMembers(task: Task, slices: readonly EndpointSlice[]): Membe
     return { waitsFor: `the removal of the DNS names of earlier members of job ${job}` };
   const leaderPort = members.get(0)?.ports.find(({ name }) => name === leaderPortName)?.port;
   return leaderPort === undefined ? { waitsFor: `the leader's port` } : { addresses, leaderPort };
+}
+
+/**
+ * Returns the hostnames of the other members, for /etc/hosts. MPI and PyTorch look them up, and would otherwise
+ * ask the upstream DNS server, and wait for a timeout if there is none.
+ */
+export function otherMemberHosts({ job, index: own }: Task['spec'], { addresses }: Members): HostAlias[] {
+  return addresses
+    .map((ip, index) => ({ ip, hostnames: [memberHostName({ job, index } as Task['spec']) ?? ''] }))
+    .filter((_, index) => index !== own);
 }
 
 /**

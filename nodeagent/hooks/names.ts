@@ -5,6 +5,7 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { taskHostName } from '../../api/kinds/tasks/task-address.ts';
+import { otherMemberHosts } from '../distributed/members.ts';
 import { containerHostName, hostNameProblem } from '../dns/container-host-name.ts';
 import { hostsFile } from '../dns/hosts-file.ts';
 import { parseResolvConf, type ResolvConf, resolvConfText, taskResolvConf } from '../dns/resolv-conf.ts';
@@ -23,7 +24,7 @@ export const namesHook: StartHook = async (start) => {
   const directory = join(containerDirectory(taskDirectory(node, record.uid), cid), 'names');
   mkdirSync(directory, { recursive: true, mode: 0o711 });
   const mounts = spec.mounts ?? [];
-  for (const [name, text] of Object.entries(filesOf({ node, record }))) {
+  for (const [name, text] of Object.entries(filesOf(start))) {
     const destination = `/etc/${name}`;
     // Do not generate this file if the task mounts its own volume at the same path.
     if (mounts.some((mount) => mount.destination === destination)) continue;
@@ -35,7 +36,7 @@ export const namesHook: StartHook = async (start) => {
   return undefined;
 };
 
-function filesOf({ node, record }: Pick<Start, 'node' | 'record'>): Record<string, string> {
+function filesOf({ node, record, members }: Start): Record<string, string> {
   const { metadata, spec } = record.task;
   const { namespace = '' } = metadata;
   const { resolution } = node;
@@ -58,7 +59,7 @@ function filesOf({ node, record }: Pick<Start, 'node' | 'record'>): Record<strin
       addresses: allAddresses(record.address === undefined ? node : record),
       names: spec.hostnameOverride === undefined ? names : [spec.hostnameOverride],
       nodeHosts,
-      ...(spec.hostAliases ? { hostAliases: spec.hostAliases } : {}),
+      hostAliases: [...(spec.hostAliases ?? []), ...(members ? otherMemberHosts(spec, members) : [])],
     }),
   };
 }

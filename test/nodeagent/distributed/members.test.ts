@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import type { EndpointSlice, Task } from '../../../api/kinds/resources.ts';
 import { memberEndpointGroups } from '../../../controllers/endpoints/desired-endpoints.ts';
-import { findMembers, memberVariables } from '../../../nodeagent/distributed/members.ts';
+import { findMembers, memberVariables, otherMemberHosts } from '../../../nodeagent/distributed/members.ts';
 
 const ownedBy = (uid: string) => ({ ownerReferences: [{ uid, controller: true }] });
 const port = { name: 'gantry-leader', protocol: 'TCP', containerPort: 29_500, hostPort: 21_000 };
@@ -46,6 +46,14 @@ test("a member gets the leader's address and its allocated port", () => {
     GANTRY_MEMBER_ADDRESSES: '10.0.1.0,10.0.1.1',
     TORCH_ELASTIC_SHUTDOWN_TIMEOUT: '90',
   });
+});
+
+test("a member's hosts file has the hostnames of the other members", () => {
+  const members = { addresses: ['10.0.1.0', '10.0.1.1', '10.0.1.2'], leaderPort: 1 };
+  expect(otherMemberHosts({ ...worker.spec, hostname: 'j-1' }, members)).toEqual([
+    { ip: '10.0.1.0', hostnames: ['j-0'] },
+    { ip: '10.0.1.2', hostnames: ['j-2'] },
+  ]);
 });
 
 test.each<[string, EndpointSlice[], string]>([
