@@ -1,5 +1,7 @@
 /** Parses the flags of `gantry run`. Every function throws UsageError for a bad value. */
-import { isAbsolute, resolve } from 'node:path';
+import { basename, isAbsolute, resolve } from 'node:path';
+import { maxProcessesPerMember } from '../../api/kinds/jobs/distributed.ts';
+import { maxMinMember } from '../../api/kinds/tasks/gang.ts';
 import {
   dnsLabelError,
   dnsSubdomainError,
@@ -13,6 +15,7 @@ import {
   type ClaimMount,
   type RunRequest,
   type TaskArray,
+  type TaskGroup,
   workingDirectory,
 } from '../../operations/run/run-job.ts';
 import type { CommandContext } from '../command.ts';
@@ -29,6 +32,8 @@ export interface RunOptions {
   queue?: string;
   array?: string;
   nodes?: string;
+  processesPerNode?: string;
+  mpi?: boolean;
   retries: string;
   env?: string[];
   volume?: string[];
@@ -42,7 +47,6 @@ export interface RunOptions {
 }
 
 const maxIndex = 99_999;
-const maxNodes = 500;
 
 export function parseRunRequest(
   command: readonly string[],
@@ -69,7 +73,7 @@ export function parseRunRequest(
     claims: options.volume?.map((text) => parseMount(text, options.upload !== false)) ?? [],
     queue: given(options.queue, (name) => checked('--queue', name, dnsSubdomainError)),
     array: given(options.array, parseArray),
-    nodes: given(options.nodes, (text) => parseCount('--nodes', text, [1, maxNodes])),
+    group: parseGroup(command, options),
     retries: parseCount('--retries', options.retries, [0, 1000]),
     timeLimitSeconds: given(options.time, parseTimeLimit),
     ttlSeconds: parseTtl(options.ttl),
@@ -91,6 +95,25 @@ export function parseArray(text: string): TaskArray {
   if (Number(limit) === 0) throw bad('--array', text, 'the limit after % must be at least 1');
   const parallelism = limit === undefined ? undefined : Math.min(Number(limit), indexes.size);
   return { indexes: [...indexes].sort((left, right) => left - right), parallelism };
+}
+
+function parseGroup(
+  [program = '']: readonly string[],
+  { nodes, processesPerNode, mpi }: RunOptions,
+): TaskGroup | undefined {
+  if (nodes === undefined) {
+    if (mpi || processesPerNode !== undefined)
+      throw new UsageError('--mpi and --processes-per-node require --nodes');
+    return undefined;
+  }
+  return {
+    nodes: parseCount('--nodes', nodes, [1, maxMinMember]),
+    processesPerNode:
+      processesPerNode === undefined
+        ? undefined
+        : parseCount('--processes-per-node', processesPerNode, [1, maxProcessesPerMember]),
+    usesMpi: mpi === true || /^mpi(run|exec)(\.openmpi)?$/.test(basename(program)),
+  };
 }
 
 /** Accepts a duration, or one of Slurm's forms: M:S, H:M:S, D-H, D-H:M and D-H:M:S. */

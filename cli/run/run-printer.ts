@@ -20,8 +20,10 @@ export function say({ io }: Pick<Streams, 'io'>, text: string): void {
   io.err(`gantry: ${text}\n`);
 }
 
-export function runPrinter(streams: Streams, { array, nodes = 1 }: RunRequest): RunListener {
-  const hasSeveral = array !== undefined || nodes > 1;
+export function runPrinter(streams: Streams, { array, group }: RunRequest): RunListener {
+  const hasSeveral = array !== undefined || (group?.nodes ?? 1) > 1;
+  // mpirun collects the output of all ranks in the first task.
+  const hasPrefixes = hasSeveral && !group?.usesMpi;
   const writers = new Map<string, OutputWriter>();
   const nameOf = ({ spec }: Task): string => (hasSeveral ? `task ${spec.index}` : 'the task');
   const textOf = (event: RunEvent): string | undefined => {
@@ -48,7 +50,7 @@ export function runPrinter(streams: Streams, { array, nodes = 1 }: RunRequest): 
     onOutput(task, stream, bytes) {
       const key = `${task.metadata.uid}/${stream}`;
       const writer =
-        writers.get(key) ?? new OutputWriter(streams, stream, hasSeveral ? `[${task.spec.index}] ` : '');
+        writers.get(key) ?? new OutputWriter(streams, stream, hasPrefixes ? `[${task.spec.index}] ` : '');
       writers.set(key, writer);
       return writer.write(bytes);
     },

@@ -45,6 +45,21 @@ export const runRow: CommandRow = {
       description:
         'run a task for each index, such as 0-99 or 1,3,10-20:2; a suffix such as %4 limits how many run at once',
     },
+    {
+      flags: '--nodes <count>',
+      description:
+        'run a distributed job with one task on each of this many nodes, as for torchrun or mpirun',
+    },
+    {
+      flags: '--processes-per-node <count>',
+      description:
+        'with --nodes, how many processes torchrun or mpirun starts in each task (default: --gpus, or 1)',
+    },
+    {
+      flags: '--mpi',
+      description:
+        'with --nodes, run the command on the first node only, where it calls mpirun (default: if the command is mpirun or mpiexec)',
+    },
     { flags: '--retries <count>', description: 'how often to run a failed task again', default: '0' },
     {
       flags: '-e, --env <name[=value]>',
@@ -78,6 +93,7 @@ export const runRow: CommandRow = {
   ],
   examples: `  gantry run --cpu 4 --gpus 1 --queue research -- python train.py
   gantry run --array 0-99%10 --volume results:out -- ./simulate.sh
+  gantry run --nodes 4 --retries 3 -- torchrun train.py
   gantry run --detach --image python:3.13 --time 8h -- python train.py`,
   load: async () => (await import('./run.ts')).run,
 };

@@ -56,7 +56,7 @@ async function submitAndFollow(
     throw new UsageError('-o prints the job as yaml, json or name, and requires --dry-run or --detach');
   const session = await openSession(context, options);
   const cluster: RunContext = {
-    client: session.client,
+    client: session.withWarningHandler(warningPrinter(context)),
     namespace: session.namespace,
     signal: context.signal,
   };
@@ -161,6 +161,15 @@ function printJob({ io }: CommandContext, job: Job, format: OutputFormat): Promi
     format,
     single: true,
   });
+}
+
+/** Prints each warning once, because the API server sees the job twice: in a dry run, and when it is created. */
+function warningPrinter(context: CommandContext): (text: string) => void {
+  const printed = new Set<string>();
+  return (text) => {
+    if (!printed.has(text)) say(context, `warning: ${text}`);
+    printed.add(text);
+  };
 }
 
 function progressPrinter(context: CommandContext): (progress: UploadProgress) => void {

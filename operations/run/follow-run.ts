@@ -67,7 +67,11 @@ export async function followRun(
   const states = jobStates(own, submitted, listener).pipe(tap((state) => (job = state)));
   const until = <T>(stream: Observable<T>) =>
     firstValueFrom(stream.pipe(takeUntil(aborted(life.signal))), { defaultValue: undefined });
-  void reportWaits(own, () => (job && !tasks.hasJustStartedOne ? whyWaiting(job, tasks.live) : undefined), listener);
+  void reportWaits(
+    own,
+    () => (job && !tasks.hasJustStartedOne ? whyWaiting(job, tasks.live) : undefined),
+    listener,
+  );
   try {
     const finished = states.pipe(filter((state) => !state || isFinished(state)));
     await until(merge(tasks.changes().pipe(ignoreElements()), finished));

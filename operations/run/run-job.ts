@@ -1,5 +1,6 @@
 /** Builds the Job that `gantry run` creates. Pure functions. */
 import { basename, resolve } from 'node:path';
+import type { Distributed } from '../../api/kinds/jobs/distributed.ts';
 import { formatRanges } from '../../api/kinds/jobs/index-ranges.ts';
 import type { Job } from '../../api/kinds/resources.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
@@ -18,6 +19,14 @@ export interface TaskArray {
   parallelism?: number | undefined;
 }
 
+/** The members of a distributed job, each on a node of its own. */
+export interface TaskGroup {
+  nodes: number;
+  processesPerNode?: number | undefined;
+  /** Whether only the first member runs the command, and mpirun starts processes in the others. */
+  usesMpi: boolean;
+}
+
 export interface RunRequest {
   /** The program and its arguments, which reach it unchanged. */
   command: readonly string[];
@@ -33,8 +42,7 @@ export interface RunRequest {
   claims: readonly ClaimMount[];
   queue?: string | undefined;
   array?: TaskArray | undefined;
-  /** The number of members of a distributed job, each on a node of its own. */
-  nodes?: number | undefined;
+  group?: TaskGroup | undefined;
   retries: number;
   /** The time limit of each task, which starts on its node. */
   timeLimitSeconds?: number | undefined;
@@ -89,7 +97,8 @@ export function runJob(request: RunRequest, setting: RunSetting): Draft<Job> {
   };
 }
 
-function taskCounts({ array, retries }: RunRequest): DeepPartial<Job['spec']> {
+function taskCounts({ array, group, retries }: RunRequest): DeepPartial<Job['spec']> {
+  if (group) return { completions: group.nodes, distributed: distributedOf(group), backoffLimit: retries };
   if (!array) return { backoffLimit: retries };
   const { indexes, parallelism } = array;
   const completions = (indexes.at(-1) ?? 0) + 1;
@@ -100,6 +109,14 @@ function taskCounts({ array, retries }: RunRequest): DeepPartial<Job['spec']> {
     ...(gaps.size === 0 ? {} : { skipIndexes: formatRanges(gaps) }),
     ...(parallelism === undefined ? {} : { parallelism }),
     backoffLimitPerIndex: retries,
+  };
+}
+
+function distributedOf({ processesPerNode, usesMpi }: TaskGroup): Distributed {
+  return {
+    onePerNode: true,
+    ...(processesPerNode === undefined ? {} : { processesPerMember: processesPerNode }),
+    ...(usesMpi ? { launcher: 'OpenMPI' } : {}),
   };
 }
 

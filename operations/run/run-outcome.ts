@@ -83,9 +83,12 @@ export function outcomeOf(
     return { exitCode: noResult, failedIndexes: [], problem: 'the job was deleted before it finished' };
   if (isConditionTrue(job.status.conditions, 'Complete')) return { exitCode: 0, failedIndexes: [] };
   const completed = parseRanges(job.status.completedIndexes ?? '', job.spec.completions ?? 1);
-  const byAttempt = failures.toSorted(
-    (left, right) => (left.task.spec.attempt ?? 0) - (right.task.spec.attempt ?? 0),
-  );
+  // The members of a distributed job share their attempts, so only the last one has a result.
+  const { restarts = 0 } = job.status.distributed ?? {};
+  const attemptOf = ({ task }: { task: Task }): number => task.spec.attempt ?? 0;
+  const byAttempt = failures
+    .filter((failure) => attemptOf(failure) >= restarts)
+    .sort((left, right) => attemptOf(left) - attemptOf(right));
   const codes = new Map(byAttempt.map(({ task, exitCode }) => [task.spec.index ?? 0, exitCode]));
   for (const index of completed) codes.delete(index);
   const failedIndexes = [...codes.keys()].sort((left, right) => left - right);

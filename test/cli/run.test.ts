@@ -50,6 +50,9 @@ describe('the flags of run', () => {
     ['--array 0-9:0', 'step'],
     ['--array 0-9%0', 'limit'],
     ['--array 1,,2', 'expected indexes'],
+    ['--nodes 0', 'from 1 to 500'],
+    ['--nodes 2 --array 0-1', 'mutually exclusive'],
+    ['--mpi', 'require --nodes'],
     ['--time 30', '30m'],
     ['--memory 4096', 'units'],
     ['--memory 512m', 'units'],
@@ -80,6 +83,16 @@ describe('the flags of run', () => {
       containers: [{ resources: { limits: { cpu: '1', memory: '1Gi', 'nvidia.com/gpu': '2' } } }],
     });
     expect((await jobOf('--cpu 2')).spec.backoffLimit).toBe(0);
+  });
+
+  it('make a distributed job with --nodes, and use the MPI launcher for mpirun', async () => {
+    const { spec } = await jobOf('--nodes 4 --retries 2', ['torchrun', 'train.py']);
+    expect(spec).toMatchObject({ completions: 4, backoffLimit: 2 });
+    expect(spec.distributed).toEqual({ onePerNode: true });
+    const mpi = { onePerNode: true, launcher: 'OpenMPI', processesPerMember: 8 };
+    const flags = '--nodes 2 --processes-per-node 8';
+    expect((await jobOf(flags, ['/usr/bin/mpirun', 'solver'])).spec.distributed).toEqual(mpi);
+    expect((await jobOf(`${flags} --mpi`, ['./job.sh'])).spec.distributed).toEqual(mpi);
   });
 
   it("protect arguments and variables from the node's expansion", async () => {

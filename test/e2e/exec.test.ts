@@ -283,6 +283,13 @@ describe('access to a running task', () => {
       });
     });
 
+    it('runs one task on each of --nodes, and stops the others when one fails', async () => {
+      const script = 'echo "$RANK of $WORLD_SIZE"; [ "$RANK" = 0 ] && exec sleep 600; exit 5';
+      const { exitCode, stdout, stderr } = await run('--nodes', '2', '--', 'sh', '-c', script);
+      expect({ exitCode, stdout }).toEqual({ exitCode: 5, stdout: expect.stringContaining('[1] 1 of 2') });
+      expect(stderr).toContain('task 1 exited with code 5');
+    });
+
     it('exits with 127 if the program does not exist', async () => {
       const { exitCode, stderr } = await run('--no-upload', '--', 'no-such-program');
       expect({ exitCode, stderr }).toEqual({

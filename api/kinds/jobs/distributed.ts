@@ -12,6 +12,8 @@ import { type Container, duplicates, validateContainer } from '../tasks/task-con
 import type { TemplateSpec } from '../tasks/task-spec.ts';
 import type { BatchPolicies } from './batch-policies.ts';
 
+export const maxProcessesPerMember = 4096;
+
 const words = (description: string) => optional(Type.Array(Type.String(), { maxItems: 1000, description }));
 
 const leaderShape = closedObject(
@@ -41,7 +43,7 @@ export const distributedShape = closedObject(
     processesPerMember: optional(
       count(
         'The number of processes that torchrun or mpirun starts in each member. Defaults to the number of whole GPUs that the first container requests, or to 1.',
-        { minimum: 1, maximum: 4096 },
+        { minimum: 1, maximum: maxProcessesPerMember },
       ),
     ),
     leader: optional(leaderShape),

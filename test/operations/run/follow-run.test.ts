@@ -30,11 +30,16 @@ const setStatus = (resource: typeof Job | typeof Task, name: string, status: obj
     { subresource: 'status' },
   );
 
-async function addTask(index: number, status: object): Promise<void> {
+async function addTask(index: number, status: object, attempt = 0): Promise<void> {
   const { name, uid = '' } = job.metadata;
   const ownerReferences = [{ apiVersion: job.apiVersion, kind: job.kind, name, uid, controller: true }];
-  const metadata = { namespace, name: `j-${index}-0`, labels: { [jobNameLabel]: name }, ownerReferences };
-  await cluster.client.create(Task, { metadata, spec: { ...spec, job: name, index, attempt: 0 } });
+  const metadata = {
+    namespace,
+    name: `j-${index}-${attempt}`,
+    labels: { [jobNameLabel]: name },
+    ownerReferences,
+  };
+  await cluster.client.create(Task, { metadata, spec: { ...spec, job: name, index, attempt } });
   await setStatus(Task, metadata.name, status);
 }
 
@@ -83,6 +88,14 @@ describe('following a run', () => {
     expect(seen.output).toBe('line\n'.repeat(3));
   });
 
+  it('takes the exit code of a distributed job from its last attempt', async () => {
+    await addTask(0, exited(9));
+    await addTask(1, exited(3), 1);
+    await setStatus(Job, 'j', { distributed: { restarts: 1 } });
+    await finish('Failed');
+    expect(await follow().outcome()).toEqual({ exitCode: 3, failedIndexes: [1] });
+  });
+
   it('delivers each byte once although connections break, or end early', async () => {
     await addTask(0, running);
     const text = 'one\ntwo\nthree\nfour\n';
@@ -97,6 +110,20 @@ describe('following a run', () => {
     await finish('Complete');
     expect(await outcome()).toMatchObject({ exitCode: 0 });
     expect(seen.output).toBe(text);
+  });
+
+  it('does not warn if the node has dropped the empty log of a task that it had read to the end', async () => {
+    await addTask(0, running);
+    let requests = 0;
+    const { seen, outcome } = follow(() => {
+      if (++requests > 1) throw new ApiError('NotFound', 'its logs are no longer available');
+      return (async function* () {})();
+    });
+    await cluster.until(() => requests === 1);
+    await setStatus(Task, 'j-0-0', exited(0));
+    await finish('Complete');
+    await outcome();
+    expect(seen.events.map(({ type }) => type)).toEqual(['started', 'ended']);
   });
 
   it('returns the result, with a warning, if the node of an ended task stays unreachable', async () => {
