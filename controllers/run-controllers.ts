@@ -77,6 +77,7 @@ import { sharedDirectoryController } from './volumes/shared-directory/reconcile.
 import { claimSizeController } from './volumes/size/reconcile.ts';
 import { localSnapshotController } from './volumes/snapshots/local-driver.ts';
 import { snapshotController, snapshotSourceController } from './volumes/snapshots/reconcile.ts';
+import { artifactCleanupController } from './workflow/data/artifact-cleanup.ts';
 import { stepCacheController } from './workflow/data/step-cache.ts';
 import { workflowController } from './workflow/reconcile.ts';
 
@@ -117,6 +118,7 @@ const controllers = (
   daemonSetController(),
   workflowController(),
   stepCacheController,
+  artifactCleanupController,
   queueController,
   reservationController,
   endpointsController,

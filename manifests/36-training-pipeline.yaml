@@ -22,7 +22,7 @@ metadata: {name: training}
 spec:
   parameters:
     - {name: parts, type: integer, default: 3, description: The number of parts and of models.}
-  artifactStore: {claimName: training}
+  artifactStore: {claimName: training, reclaimPolicy: Delete}   # deleting a run deletes its files
   outputs: {best: steps.pick.outputs.best, errors: steps.train.outputs.error}
   steps:
     - name: split

@@ -195,11 +195,10 @@ export class Pass {
       await this.#storeDecisions();
       await suspendJob(job, decision.suspend.failure, this.#context.client);
     } else if (step.isService) this.#change(step, decision.change, decision.change.ready);
-    else
-      this.#change(step, {
-        ...decision.change,
-        ...(await finishJob(job, stepContext(run, step, this.#context))),
-      });
+    else {
+      const results = await finishJob(job, stepContext(run, step, this.#context));
+      if (results) this.#change(step, { ...decision.change, ...results });
+    }
   }
 
   /** Decides whether a step that is due runs or is skipped. */
@@ -256,7 +255,8 @@ export class Pass {
     }
     const draft = { metadata: childMetadata(run, step), spec: jobSpecOf(run.definition, step.step)! };
     const prepared = await prepareJob(draft, { ...stepContext(run, step, context), evaluate });
-    if ('status' in prepared) return this.#change(step, { phase: 'Complete', ...prepared.status }, true);
+    if (!prepared.job) return this.#change(step, { phase: 'Complete', ...prepared.status }, true);
+    if (prepared.status) this.#change(step, prepared.status, true);
     await this.#storeDecisions();
     this.#noteStarted(step, await createChild(run, { step, draft: prepared.job }, context));
   }

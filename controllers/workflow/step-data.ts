@@ -1,17 +1,19 @@
 /** The data that flows into and out of the job of a step. Each function may be called again after a crash. */
 import { formatRanges } from '../../api/kinds/jobs/index-ranges.ts';
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
-import { type Job, Task } from '../../api/kinds/resources.ts';
+import { Job, Task } from '../../api/kinds/resources.ts';
 import { invalidOutputReason, outputValue } from '../../api/kinds/tasks/output-values.ts';
 import type { StepJobSpec, WorkflowStep } from '../../api/kinds/workflows/definition.ts';
 import type { Values } from '../../api/kinds/workflows/values.ts';
 import { conditionOf, isConditionTrue } from '../../api/meta/conditions.ts';
 import type { ObjectMeta } from '../../api/meta/object-meta.ts';
 import type { Entries } from '../config-map-chunks.ts';
-import { attemptsDirectory, withArtifacts } from './data/artifact-volumes.ts';
-import { readCache, writeCache } from './data/step-cache.ts';
+import { ignoringChanges } from '../ignoring-changes.ts';
+import { stepDirectory, withArtifacts } from './data/artifact-volumes.ts';
+import { type CachedResult, deleteEntry, readCache, writeCache } from './data/step-cache.ts';
 import { inputsOf, listFiles, type StepInputs } from './data/step-inputs.ts';
-import { gatherResults, loadResults, succeededItems } from './data/step-results.ts';
+import { gatherResults, type ItemResult, loadResults, succeededItems } from './data/step-results.ts';
+import { scriptJob } from './data/store-access.ts';
 import { digestOf, loadEntries, storeEntries } from './data/stored-entries.ts';
 import type { StepChange } from './decide.ts';
 import { withVariables } from './job-variables.ts';
@@ -25,35 +27,86 @@ export interface JobDraft {
 
 /** Annotation on the job of a step with `cache`: the digest of everything that determines the step's result. */
 const inputsAnnotation = 'gantry.dev/step-inputs';
+/** Annotation on a job that only checks the artifacts of a cache entry: the UID of the entry. */
+const checkAnnotation = 'gantry.dev/checks-cache-entry';
 
-/** Returns the job to create, or the change that completes the step without a job. Throws StepError. */
+/**
+ * Returns the job to create, or no job if the step is complete without one. The caller must store the change to the
+ * step's status before it creates the job. Throws StepError.
+ */
 export async function prepareJob(
   { metadata, spec }: JobDraft,
   context: StartContext,
-): Promise<{ job: JobDraft } | { status: StepChange }> {
-  const { definition, step, status } = context;
+): Promise<{ job?: JobDraft; status?: StepChange }> {
+  const { step, status } = context;
   const inputs = await inputsOf(context);
-  if (inputs.variables.length === 0) return { status: {} };
+  if (inputs.variables.length === 0) return {};
   if (!step.cache) return { job: { metadata, spec: await specWith(inputs, spec, context) } };
-  const store = step.artifacts && definition.artifactStore;
-  const isFanOut = step.forEach !== undefined;
-  const paths = step.artifacts?.outputs;
-  const { variables, artifacts, lines } = inputs;
-  const digest = digestOf({
-    spec,
-    isFanOut,
-    outputs: step.outputs,
-    paths,
-    store,
-    variables,
-    artifacts,
-    lines,
+  const digest = cacheKey(spec, inputs, context);
+  const annotated = (more = {}): ObjectMeta => ({
+    ...metadata,
+    annotations: { ...metadata.annotations, [inputsAnnotation]: digest, ...more },
   });
   // A user who retries a step wants it to run.
   const cached = status.attempt ? undefined : await readCache(digest, context);
-  if (cached) return { status: { cached: true, ...(await storeResults(cached, context)) } };
-  const annotations = { ...metadata.annotations, [inputsAnnotation]: digest };
-  return { job: { metadata: { ...metadata, annotations }, spec: await specWith(inputs, spec, context) } };
+  if (!cached) return { job: { metadata: annotated(), spec: await specWith(inputs, spec, context) } };
+  if (cached.directory === undefined) return { status: await reuse(cached, context) };
+  return {
+    job: {
+      metadata: annotated({ [checkAnnotation]: cached.entry.metadata.uid }),
+      spec: await checkJobSpec(cached, spec, context),
+    },
+    status: { reusedArtifacts: cached.directory },
+  };
+}
+
+function cacheKey(spec: StepJobSpec, inputs: StepInputs, { definition, step }: StepContext): string {
+  return digestOf({
+    spec,
+    inputs,
+    isFanOut: step.forEach !== undefined,
+    outputs: step.outputs,
+    artifacts: step.artifacts?.outputs,
+    store: step.artifacts && definition.artifactStore,
+  });
+}
+
+async function reuse({ results }: CachedResult, context: StepContext): Promise<StepChange> {
+  return { cached: true, ...(await storeResults(results, context)) };
+}
+
+/** Only a task can look into the store, so a job takes the step's place and checks that the files still exist. */
+async function checkJobSpec(
+  { results }: CachedResult,
+  like: StepJobSpec,
+  context: StepContext,
+): Promise<StepJobSpec> {
+  const { definition, step } = context;
+  const lines = results.flatMap(([, text]) => {
+    const { artifacts }: ItemResult = JSON.parse(text);
+    return (step.artifacts?.outputs ?? []).map(({ name }) => `- ${artifacts}/${name}\n`);
+  });
+  const lists = await storeEntries(listFiles(lines), 'inputs', context);
+  const run = { name: 'check-cache', script: 'check', args: [] } as const;
+  return { ...scriptJob(run, { store: definition.artifactStore!, lists }, like), backoffLimit: 0 };
+}
+
+/** On a miss, deletes the job. The controller then starts the step again, as it does for any job that is gone. */
+async function finishCheck(job: Job, context: StepContext): Promise<StepChange | undefined> {
+  const { client, events, workflow, step } = context;
+  const { annotations = {}, uid, deletionTimestamp } = job.metadata;
+  if (deletionTimestamp !== undefined) return undefined;
+  const hasFailed = isConditionTrue(job.status.conditions, 'Failed');
+  if (!hasFailed && !isConditionTrue(job.status.conditions, 'Complete')) return {};
+  const cached = await readCache(annotations[inputsAnnotation] ?? '', context);
+  if (cached && cached.entry.metadata.uid === annotations[checkAnnotation]) {
+    if (!hasFailed) return reuse(cached, context);
+    await deleteEntry(cached.entry, client);
+    const message = `step ${step.name} runs again, because its cached artifacts are missing or unreadable`;
+    events.record(workflow, { type: 'Normal', reason: 'CachedArtifactsLost', message });
+  }
+  const options = { propagationPolicy: 'Foreground', preconditions: { uid } } as const;
+  return ignoringChanges(() => client.delete(Job, job.metadata, options));
 }
 
 async function specWith(
@@ -68,9 +121,9 @@ async function specWith(
       store: definition.artifactStore,
       inputs: inputs.artifacts,
       lists: await storeEntries(listFiles(inputs.lines), 'inputs', context),
-      hasCachedInput: inputs.hasCachedInput,
+      isCacheable: step.cache !== undefined,
       outputs: step.artifacts.outputs ?? [],
-      directory: attemptsDirectory(context),
+      directory: stepDirectory(context.workflow, step.name),
     });
   if (step.forEach === undefined) return withVariables(spec, inputs.variables[0] ?? {});
   return { ...spec, ...(await fanOutFields(inputs, context)) };
@@ -88,9 +141,13 @@ async function fanOutFields({ variables }: StepInputs, context: StepContext): Pr
   };
 }
 
-/** Returns additions to the status of a step whose batch job has ended, with any result. Throws StepError. */
-export async function finishJob(job: Job, context: StepContext): Promise<StepChange> {
+/**
+ * Returns additions to the status of a step whose batch job has ended, or undefined if the step has not ended with
+ * that job. Throws StepError.
+ */
+export async function finishJob(job: Job, context: StepContext): Promise<StepChange | undefined> {
   const { step } = context;
+  if (job.metadata.annotations?.[checkAnnotation] !== undefined) return finishCheck(job, context);
   if (!isConditionTrue(job.status.conditions, 'Complete')) {
     const done = step.forEach === undefined ? [] : [...(await succeededItems(job, context))];
     return { ...(await storeResults(done, context)), ...(await failureDetails(job, context)) };

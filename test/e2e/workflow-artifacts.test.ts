@@ -1,7 +1,11 @@
-/** Passes artifacts between the steps of real workflows, on a volume and on MinIO, in a restricted namespace. */
+/**
+ * Passes artifacts between the steps of real workflows, on a volume and on MinIO, as a user with the role edit
+ * in a restricted namespace.
+ */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { execa } from 'execa';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Workflow } from '../../api/kinds/resources.ts';
 import { eventually } from '../kit/eventually.ts';
@@ -12,6 +16,7 @@ import { scratchPath } from '../kit/scratch-path.ts';
 import { LocalCluster } from './local-cluster.ts';
 
 const namespace = 'restricted';
+const inNamespace = ['-n', namespace];
 const securityContext = {
   runAsNonRoot: true,
   runAsUser: 1234,
@@ -32,7 +37,7 @@ const read = {
   after: ['train'],
   outputs: [{ name: 'text' }],
   artifacts: { inputs: [model] },
-  job: job('cd /in; grep . */* > "$GANTRY_OUTPUTS/text"; ! touch 0/new'),
+  job: job('cd /in; grep . */*.txt > "$GANTRY_OUTPUTS/text"; if touch 0/new; then exit 1; fi'),
 };
 
 /** The first attempt of item 1 leaves a file and fails. */
@@ -48,7 +53,9 @@ const train = {
     ],
   },
   job: job(
-    'umask 077; if [ "$GANTRY_TASK_INDEX$GANTRY_TASK_ATTEMPT" = 10 ]; then echo broken > /model/partial; exit 1; fi; echo "$ITEM" > /model/file',
+    `umask 077; cd /model
+    if [ "$GANTRY_TASK_INDEX$GANTRY_TASK_ATTEMPT" = 10 ]; then echo broken > partial.txt; exit 1; fi
+    echo "$ITEM" > file.txt; ln -s file.txt link; mkdir '# é'; echo odd > '# é/ *[a]\\ '; chmod 500 '# é'`,
     { backoffLimit: 1 },
   ),
 };
@@ -64,7 +71,10 @@ const each = {
       { step: 'train', name: 'empty', index: 'index', path: '/empty' },
     ],
   },
-  job: job('cat /in/* > "$GANTRY_OUTPUTS/text"; test -z "$(ls /empty)"'),
+  job: job(
+    `cd /in; cat link > "$GANTRY_OUTPUTS/text"; grep odd '# é/ *[a]\\ '; test -z "$(ls /empty)"
+    test ! -e /var/run/gantry/artifacts/secret`,
+  ),
 };
 
 describe(
@@ -76,14 +86,23 @@ describe(
     let minio: ChildProcess | undefined;
     let url = '';
 
-    async function apply(apiVersion: string, kind: string, object: object): Promise<void> {
+    async function apply(
+      apiVersion: string,
+      kind: string,
+      object: object,
+      ...flags: string[]
+    ): Promise<void> {
       const file = join(scratch, 'object.json');
       writeFileSync(file, JSON.stringify({ apiVersion, kind, ...object }));
-      await cluster.succeed('apply', '-f', file);
+      expect(await cluster.kubectl('apply', '-f', file, ...flags)).toMatchObject({ exitCode: 0 });
     }
 
     async function run(name: string, spec: object): Promise<Workflow['status']> {
-      await apply('gantry.dev/v1', 'Workflow', { metadata: { namespace, name }, spec });
+      await apply('gantry.dev/v1', 'Workflow', { metadata: { namespace, name }, spec }, '--as=editor');
+      return ended(name);
+    }
+
+    async function ended(name: string): Promise<Workflow['status']> {
       await cluster.succeed(
         'wait',
         '-n',
@@ -125,11 +144,28 @@ describe(
     }
 
     beforeAll(async () => {
-      mkdirSync(scratch);
-      await cluster.up('--nodes', '2');
+      const path = join(scratch, 'shared');
+      mkdirSync(path, { recursive: true });
+      writeFileSync(join(path, '.gantry-volumes'), '');
+      await cluster.up('--nodes', '2', '--agent-flag', `allow-host-path=${path}:rw`);
+      const provisioner = 'gantry.dev/shared-directory';
+      await apply('storage.k8s.io/v1', 'StorageClass', {
+        metadata: { name: 'files' },
+        provisioner,
+        parameters: { path },
+      });
       const labels = { 'pod-security.kubernetes.io/enforce': 'restricted' };
       await apply('v1', 'Namespace', { metadata: { name: namespace, labels } });
-      const spec = { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '16Mi' } } };
+      await apply('rbac.authorization.k8s.io/v1', 'RoleBinding', {
+        metadata: { namespace, name: 'editor' },
+        roleRef: { apiGroup: 'rbac.authorization.k8s.io', kind: 'ClusterRole', name: 'edit' },
+        subjects: [{ kind: 'User', name: 'editor' }],
+      });
+      const spec = {
+        storageClassName: 'files',
+        accessModes: ['ReadWriteMany'],
+        resources: { requests: { storage: '16Mi' } },
+      };
       await apply('v1', 'PersistentVolumeClaim', { metadata: { namespace, name: 'store' }, spec });
       await startMinio();
     });
@@ -139,42 +175,85 @@ describe(
       rmSync(scratch, { recursive: true, force: true });
     });
 
-    async function emptyVolume(): Promise<void> {
-      const { template } = job(`rm -rf /store/${namespace}`);
-      const containers = [
-        { ...template.spec.containers[0], volumeMounts: [{ name: 'store', mountPath: '/store' }] },
-      ];
+    let commands = 0;
+    /** Runs a command in the root of the volume, and returns its output. */
+    async function onVolume(command: string): Promise<string> {
+      const { spec } = job(`cd /store; (${command}) > "$GANTRY_OUTPUTS/text"`).template;
+      const containers = [{ ...spec.containers[0], volumeMounts: [{ name: 'store', mountPath: '/store' }] }];
       const volumes = [{ name: 'store', persistentVolumeClaim: { claimName: 'store' } }];
-      const steps = [
-        { name: 'delete', job: { backoffLimit: 0, template: { spec: { containers, volumes } } } },
-      ];
-      expect((await run('delete', { steps })).phase).toBe('Complete');
+      const template = { spec: { containers, volumes } };
+      const steps = [{ name: 'run', outputs: [{ name: 'text' }], job: { backoffLimit: 0, template } }];
+      const status = await run(`command-${commands++}`, {
+        steps,
+        outputs: { text: 'steps.run.outputs.text' },
+      });
+      expect(status).toMatchObject({ phase: 'Complete' });
+      return String(status.outputs?.['text']);
     }
 
-    const emptyBucket = async () => rmSync(join(scratch, 'data', 'bucket', 'runs'), { recursive: true });
+    /** MinIO keeps each object in a directory of its name. */
+    async function inBucket(command: string): Promise<string> {
+      const cwd = join(scratch, 'data', 'bucket', 'runs');
+      mkdirSync(cwd, { recursive: true });
+      return (await execa('sh', ['-euc', command], { cwd })).stdout;
+    }
+
+    async function remove(name: string): Promise<void> {
+      await cluster.succeed('delete', `workflow/${name}`, ...inNamespace);
+      const label = `gantry.dev/deletes-artifacts-of=${name}`;
+      await cluster.succeed(
+        'wait',
+        'jobs',
+        '-l',
+        label,
+        '--for=condition=Complete',
+        '--timeout=60s',
+        ...inNamespace,
+      );
+    }
 
     it.each([
-      ['volume', () => ({ claimName: 'store' }), emptyVolume],
-      ['bucket', () => ({ s3: { url, secretName: 'bucket' } }), emptyBucket],
-    ])('pass through a %s, are cached, and are missed once deleted', async (name, store, empty) => {
-      const outputs = { all: 'steps.read.outputs.text', each: 'steps.each.outputs.text' };
-      const spec = { artifactStore: store(), outputs, steps: [train, read, each] };
-      const expected = {
-        phase: 'Complete',
-        outputs: { all: '0/file:a b\n1/file:$(HOME)', each: ['$(HOME)', 'a b'] },
-      };
-      expect(await run(name, spec)).toMatchObject(expected);
-      expect(await run(`${name}-again`, spec)).toMatchObject({
-        ...expected,
-        steps: [{ cached: true }, {}, {}],
-      });
-      await empty();
-      const lost = {
-        phase: 'Failed',
-        message: expect.stringContaining('is no longer in the artifact store'),
-      };
-      expect((await run(`${name}-lost`, spec)).steps).toMatchObject([{ cached: true }, lost, lost]);
-    });
+      ['volume', () => ({ claimName: 'store' }), onVolume],
+      ['bucket', () => ({ s3: { url, secretName: 'bucket' } }), inBucket],
+    ])(
+      'pass through a %s, are cached while they exist, and are deleted with their last workflow',
+      async (name, store, inStore) => {
+        const outputs = { all: 'steps.read.outputs.text', each: 'steps.each.outputs.text' };
+        const artifactStore = { ...store(), reclaimPolicy: 'Delete' };
+        const spec = { artifactStore, outputs, steps: [train, read, each] };
+        const isCached = async (workflow: string): Promise<boolean> => {
+          const status = await run(workflow, spec);
+          expect(status.steps?.filter(({ phase }) => phase === 'Failed')).toEqual([]);
+          expect(status.outputs).toEqual({
+            all: '0/file.txt:a b\n1/file.txt:$(HOME)',
+            each: ['$(HOME)', 'a b'],
+          });
+          return status.steps?.[0]?.cached === true;
+        };
+        const retry = async (workflow: string) => {
+          await cluster.succeed('retry', `workflow/${workflow}`, '--from', 'read', ...inNamespace);
+          return ended(workflow);
+        };
+        expect([await isCached(`${name}-a`), await isCached(`${name}-b`)]).toEqual([false, true]);
+
+        await cluster.succeed('delete', `workflow/${name}-a`, ...inNamespace);
+        expect((await retry(`${name}-b`)).phase).toBe('Complete');
+
+        await inStore(`rm -r ${namespace}/*/train/*/model/link*`);
+        expect(await isCached(`${name}-c`)).toBe(false);
+
+        await remove(`${name}-b`);
+        await inStore(`rm -r ${namespace}/${name}-c-*/train/*/empty*`);
+        await cluster.succeed('retry', `workflow/${name}-c`, '--from', 'each', ...inNamespace);
+        expect((await ended(`${name}-c`)).steps?.[2]?.message).toContain(
+          'is no longer in the artifact store',
+        );
+
+        await remove(`${name}-c`);
+        expect(await inStore('find . -mindepth 2')).toBe('');
+      },
+      180_000,
+    );
 
     it('fail their step if the upload fails', async () => {
       const artifactStore = { s3: { url: url.replace('/bucket/', '/missing/'), secretName: 'bucket' } };

@@ -122,7 +122,9 @@ function resetStatus(status: StepStatus, reset: Reset | undefined): StepStatus {
   const { attempt = 0 } = status;
   // A resumed fan-out skips the items that already have results.
   const done = reset === 'Resume' && status.results ? { results: status.results } : {};
-  const waiting = { name, phase: 'Waiting', ...(attempt > 0 ? { attempt } : {}), ...done } as const;
+  // The workflow may be the last that holds these files, and must then delete them.
+  const held = status.reusedArtifacts ? { reusedArtifacts: status.reusedArtifacts } : {};
+  const waiting = { name, phase: 'Waiting', ...(attempt > 0 ? { attempt } : {}), ...done, ...held } as const;
   if (reset === 'Resume' && workflowRetries !== undefined)
     return { ...waiting, workflowRetries: workflowRetries + (startTime === undefined ? 0 : 1) };
   const hasRun = phase !== 'Skipped' || workflowRetries !== undefined;

@@ -1,6 +1,6 @@
 /** Schemas for the data flow of a workflow: outputs, fan-out, artifacts and caching. step-data-rules.ts validates them. */
 import type { Static } from 'typebox';
-import { closedObject, count, flag, list, optional, text } from '../shapes.ts';
+import { closedObject, count, flag, list, oneOf, optional, text } from '../shapes.ts';
 import { outputsShape } from '../tasks/task-outputs.ts';
 
 const artifactName = (description: string) =>
@@ -85,16 +85,21 @@ export const artifactStoreShape = closedObject(
         { description: 'A bucket of an S3-compatible service. Tasks copy their artifacts with rclone.' },
       ),
     ),
+    reclaimPolicy: optional(
+      oneOf(
+        ['Retain', 'Delete'],
+        'What happens to the artifacts when the workflow is deleted. Defaults to Retain. Delete spares cached artifacts that another workflow still uses.',
+      ),
+    ),
     image: optional(
       text(
-        "The image of the containers that Gantry adds to tasks to provide artifacts. It needs sh and, for S3, rclone. If unset, the containers run the node's programs.",
+        "The image of the containers that Gantry adds to provide, save and delete artifacts. It needs sh and, for S3, rclone. If unset, the containers run the node's programs.",
         { minLength: 1, maxLength: 512 },
       ),
     ),
   },
   {
-    description:
-      "Where the steps' artifacts are stored. Set either claimName or s3. Deleting the workflow deletes no artifacts.",
+    description: "Where the steps' artifacts are stored. Set either claimName or s3.",
   },
 );
 
@@ -105,7 +110,12 @@ export const stepDataStatusFields = {
       "The ConfigMaps that hold the step's outputs and the location of its artifacts, keyed by the index of the item.",
     ),
   ),
-  cached: optional(flag('True if the result came from the cache, so that no job ran.')),
+  cached: optional(flag('True if the result came from the cache, so that its program did not run.')),
+  reusedArtifacts: optional(
+    text(
+      'The directory in the artifact store to which the cache referred the step. It is kept while this workflow exists.',
+    ),
+  ),
 };
 
 export type ArtifactStore = Static<typeof artifactStoreShape>;

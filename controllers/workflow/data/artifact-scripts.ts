@@ -1,9 +1,11 @@
 /**
- * The shell scripts of the containers that provide and save artifacts.
+ * The shell scripts of the containers that provide, save, check and delete artifacts.
  *
- * The scripts that provide inputs read lines of `TARGET SOURCE`, from their arguments and from the files in
- * `paths.lists`. TARGET is a directory below `paths.inputs`, and SOURCE is a directory of the store. The controller
- * builds both from names without spaces or special characters.
+ * The scripts that provide or check artifacts read lines of `TARGET SOURCE`, from their arguments and from the files
+ * in `paths.lists`. TARGET is a directory below `paths.inputs`, and SOURCE is an artifact's directory in the store.
+ * The controller builds both from names without spaces or special characters.
+ *
+ * The file SOURCE.files lists the files of an artifact, so that the scripts notice if some of them were deleted.
  */
 
 const root = '/var/run/gantry/artifacts';
@@ -17,49 +19,107 @@ export const paths = {
   secret: `${root}/secret`,
 } as const;
 
-const forEachInput = (body: string): string => `
+/** The arguments of `save` are the names of the artifacts. Those of `delete` are directories of the store. */
+export type Scripts = Record<'provide' | 'save' | 'check' | 'delete', string>;
+
+const inputFunctions = `
 lost() {
-  echo "artifact $1 is no longer in the artifact store; run the step that produced it again (gantry retry --from)" >&2
+  echo "$1 is no longer in the artifact store; run the step that produced it again (gantry retry --from)" >&2
   exit 1
 }
-{
+inputs() {
   for line in "$@"; do echo "$line"; done
   for list in ${paths.lists}/*; do if [ -f "$list" ]; then cat "$list"; fi; done
-} | while read -r target source; do
+}
+`;
+
+const eachOnVolume = (body: string): string => `${inputFunctions}
+cd ${paths.store}
+inputs "$@" | while read -r target source; do
+  [ -d "$source" ] || lost "$source"
 ${body}
 done
 `;
 
-/** Checks that the inputs exist on the volume, and links each item of a gathered input into its directory. */
-export const linkScript = forEachInput(`  [ -d "${paths.store}/$source" ] || lost "$source"
-  case $target in */*) ln -sfn "${paths.store}/$source" "${paths.inputs}/$target" ;; esac`);
+/** Tasks write to a volume directly, so `save` only lists the files, for `check`. */
+export const volumeScripts: Scripts = {
+  provide: eachOnVolume(
+    `  case $target in */*) mkdir -p "${paths.inputs}/\${target%/*}"; ln -sfn "$PWD/$source" "${paths.inputs}/$target" ;; esac`,
+  ),
+  save: `
+cd ${paths.outputs}
+for name in "$@"; do find "$name" ! -type d > "$name.files"; done
+`,
+  check: eachOnVolume(`  [ -f "$source.files" ] || lost "$source"
+  while IFS= read -r file; do
+    [ -e "\${source%/*}/$file" ] || [ -L "\${source%/*}/$file" ] || lost "\${source%/*}/$file"
+  done < "$source.files"`),
+  delete: `
+cd ${paths.store}
+for directory in "$@"; do
+  chmod -R u+rwx "$directory" 2>/dev/null || true
+  rm -rf "$directory"
+  rmdir "\${directory%/*}" 2>/dev/null || true
+done
+`,
+};
 
 const rclonePrelude = `
 if ! command -v rclone >/dev/null; then
   echo "rclone was not found; install the package rclone on node $GANTRY_NODE_NAME, or set artifactStore.image" >&2
   exit 1
 fi
-export RCLONE_CONFIG=/dev/null RCLONE_S3_NO_CHECK_BUCKET=true RCLONE_LINKS=true RCLONE_LOG_LEVEL=ERROR
-export RCLONE_RETRIES=1 RCLONE_LOW_LEVEL_RETRIES=5
+export LC_ALL=C RCLONE_CONFIG=/dev/null RCLONE_S3_NO_CHECK_BUCKET=true RCLONE_LINKS=true RCLONE_LOG_LEVEL=ERROR
+export RCLONE_RETRIES=1 RCLONE_LOW_LEVEL_RETRIES=5 RCLONE_CONTIMEOUT=15s RCLONE_TRANSFERS=8 RCLONE_BUFFER_SIZE=4M
 RCLONE_S3_ACCESS_KEY_ID=$(cat ${paths.secret}/accessKeyId)
 RCLONE_S3_SECRET_ACCESS_KEY=$(cat ${paths.secret}/secretAccessKey)
 export RCLONE_S3_ACCESS_KEY_ID RCLONE_S3_SECRET_ACCESS_KEY
 if [ -f ${paths.secret}/ca.crt ]; then export RCLONE_CA_CERT=${paths.secret}/ca.crt; fi
+mkdir -p ${paths.inputs}/work/store
+cd ${paths.inputs}/work
+export TMPDIR=$PWD
 `;
 
-/** S3 has no empty directories, so the object NAME.saved tells an empty artifact from a deleted one. */
-export const downloadScript =
-  rclonePrelude +
-  forEachInput(`  saved=$(rclone lsf --files-only ":s3:$BUCKET/\${source%/*}")
-  case $saved in *"\${source##*/}.saved"*) ;; *) lost "$source" ;; esac
-  mkdir -p "${paths.inputs}/$target"
-  rclone copy ":s3:$BUCKET/$source" "${paths.inputs}/$target"`);
+/** Writes the names of all objects of the inputs to the file `wanted`. rclone skips a name that does not exist. */
+const listObjects = `${rclonePrelude}${inputFunctions}
+requireAllIn() {
+  rclone lsf -R --files-only --no-traverse --files-from-raw wanted "$1" > present
+  missing=$(sort wanted present | uniq -u | head -n 1)
+  [ -z "$missing" ] || lost "$missing"
+}
+inputs "$@" > inputs
+while read -r target source; do echo "$source.files"; done < inputs > lists
+rclone copy --no-traverse --files-from-raw lists ":s3:$BUCKET" store
+while read -r target source; do
+  [ -f "store/$source.files" ] || lost "$source"
+  while IFS= read -r file; do printf '%s/%s\\n' "$source" "$file"; done < "store/$source.files"
+done < inputs > objects
+sort -u objects > wanted
+`;
 
-/** Its arguments are the names of the artifacts. */
-export const uploadScript = `${rclonePrelude}
+/** The number of rclone processes does not depend on the number of items. */
+export const bucketScripts: Scripts = {
+  provide: `${listObjects}
+rclone copy --no-traverse --files-from-raw wanted ":s3:$BUCKET" store
+requireAllIn store
+while read -r target source; do
+  mkdir -p "store/$source" "../$target"
+  cp -al "store/$source/." "../$target"
+done < inputs
+rm -rf store
+`,
+  save: `${rclonePrelude}
 for name in "$@"; do
   target=":s3:$BUCKET/$DIRECTORY/$GANTRY_TASK_UID/$name"
+  rclone lsf -R --files-only "${paths.outputs}/$name" > files
   rclone copy "${paths.outputs}/$name" "$target"
-  rclone touch "$target.saved"
+  rclone copyto files "$target.files"
 done
-`;
+`,
+  check: `${listObjects}
+requireAllIn ":s3:$BUCKET"
+`,
+  delete: `${rclonePrelude}
+for directory in "$@"; do rclone delete ":s3:$BUCKET/$directory"; done
+`,
+};

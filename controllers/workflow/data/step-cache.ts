@@ -2,23 +2,35 @@
  * The cache of step results. An entry is a ConfigMap that is named after the digest of the step's inputs. It belongs
  * to no workflow, and is deleted when it expires. A large result continues in ConfigMaps that the entry owns.
  *
- * Invariant: an entry counts only if all its parts exist, so one that a killed controller left is a miss.
+ * Invariant: an entry counts only if it is complete and unchanged, so one that a killed controller left is a miss.
  */
 import { ConfigMap } from '../../../api/kinds/resources.ts';
 import { hasReason } from '../../../api/meta/api-error.ts';
 import { ownerReference, timestamp } from '../../../api/meta/object-meta.ts';
 import type { Client } from '../../../client/client.ts';
 import { controller } from '../../../client/controller.ts';
+import { messageOf } from '../../../lib/errors.ts';
 import { type Entries, splitEntries } from '../../config-map-chunks.ts';
 import { found } from '../../found.ts';
 import { ignoringChanges } from '../../ignoring-changes.ts';
 import type { StepContext } from '../step-context.ts';
-import { chunkBytes, readConfigMap } from './stored-entries.ts';
+import { stepDirectory } from './artifact-volumes.ts';
+import { chunkBytes, digestOf, readConfigMap } from './stored-entries.ts';
 
 /** Label on a cache entry: the name of the step that stored it. */
 const cacheLabel = 'gantry.dev/step-cache';
 const expiresAnnotation = 'gantry.dev/expires-at';
 const partsAnnotation = 'gantry.dev/parts';
+const digestAnnotation = 'gantry.dev/result-digest';
+/** Annotation on a cache entry: the step's directory in the artifact store. */
+export const artifactsAnnotation = 'gantry.dev/artifacts';
+
+export interface CachedResult {
+  entry: ConfigMap;
+  results: Entries;
+  /** The directory of the step that produced the artifacts, if it has any. */
+  directory: string | undefined;
+}
 
 const entryName = (inputs: string): string => `step-cache-${inputs.slice(0, 40)}`;
 
@@ -31,7 +43,7 @@ function expiryMs({ metadata }: ConfigMap): number {
 }
 
 /** Returns the cached result, unless it has expired or is older than the step allows. */
-export async function readCache(inputs: string, context: StepContext): Promise<Entries | undefined> {
+export async function readCache(inputs: string, context: StepContext): Promise<CachedResult | undefined> {
   const { workflow, step, clock, client } = context;
   if (!step.cache) return undefined;
   // A user may have just deleted the entry to force a new run, so the informer's copy will not do.
@@ -50,7 +62,17 @@ export async function readCache(inputs: string, context: StepContext): Promise<E
     if (!map) return undefined;
     maps.push(map);
   }
-  return maps.flatMap(({ data = {} }) => Object.entries(data));
+  const results = maps.flatMap(({ data = {} }) => Object.entries(data));
+  if (annotations?.[digestAnnotation] !== resultDigest(results)) return undefined;
+  const directory = annotations[artifactsAnnotation];
+  // The directory may later be deleted, so it must be that of a step in this namespace.
+  const stepOfNamespace = new RegExp(`^${key.namespace}(/[a-z0-9][a-z0-9.-]*){2}$`);
+  const isValid = step.artifacts?.outputs?.length ? stepOfNamespace.test(directory ?? '') : !directory;
+  return isValid ? { entry, results, directory } : undefined;
+}
+
+function resultDigest(results: Entries): string {
+  return digestOf(Object.fromEntries(results));
 }
 
 /** Replaces the entry for these inputs. */
@@ -63,6 +85,8 @@ export async function writeCache(inputs: string, results: Entries, context: Step
   const annotations = {
     [expiresAnnotation]: timestamp(clock.now() + step.cache.ttlSeconds * 1000),
     [partsAnnotation]: String(1 + rest.length),
+    [digestAnnotation]: resultDigest(results),
+    ...(step.artifacts?.outputs?.length ? { [artifactsAnnotation]: stepDirectory(workflow, step.name) } : {}),
   };
   const metadata = { ...key, labels: { [cacheLabel]: step.name }, annotations };
   await ignoringChanges(() => client.delete(ConfigMap, key));
@@ -74,7 +98,11 @@ export async function writeCache(inputs: string, results: Entries, context: Step
     }
   } catch (error) {
     // Another workflow has just stored its result for the same inputs.
-    if (!hasReason(error, 'AlreadyExists')) throw error;
+    if (hasReason(error, 'AlreadyExists')) return;
+    // A full quota must not hold up a step that has succeeded.
+    if (!hasReason(error, 'Forbidden')) throw error;
+    const message = `cannot cache the result of step ${step.name}: ${messageOf(error)}`;
+    context.events.record(workflow, { type: 'Warning', reason: 'FailedCache', message });
   }
 }
 
@@ -94,6 +122,6 @@ export const stepCacheController = controller(ConfigMap)
     return deleteEntry(entry, client);
   });
 
-function deleteEntry({ metadata }: ConfigMap, client: Client): Promise<undefined> {
+export function deleteEntry({ metadata }: ConfigMap, client: Client): Promise<undefined> {
   return ignoringChanges(() => client.delete(ConfigMap, metadata, { preconditions: { uid: metadata.uid } }));
 }

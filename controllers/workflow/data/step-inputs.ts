@@ -18,7 +18,6 @@ export interface StepInputs {
   artifacts: { path: string; isGathered: boolean }[];
   /** One line for each item of the gathered artifacts, in the format of artifact-scripts.ts. */
   lines: string[];
-  hasCachedInput: boolean;
 }
 
 /** The maximum of a job's `completions`. */
@@ -51,7 +50,6 @@ export async function inputsOf(context: StartContext): Promise<StepInputs> {
     lines: sources.flatMap(({ isGathered, directories }, position) =>
       isGathered ? directories.map((directory, index) => `${position}/${index} ${directory}\n`) : [],
     ),
-    hasCachedInput: sources.some(({ isCached }) => isCached),
   };
 }
 
@@ -93,7 +91,6 @@ interface Source {
   /** The artifact's directory in the store, for each item of the step that produced it. */
   directories: string[];
   isGathered: boolean;
-  isCached: boolean;
 }
 
 async function sourceOf(input: ArtifactInput, context: StartContext): Promise<Source> {
@@ -109,7 +106,6 @@ async function sourceOf(input: ArtifactInput, context: StartContext): Promise<So
     input,
     directories: results.map(({ artifacts }) => `${artifacts}/${input.name}`),
     isGathered: isFanOut && input.index === undefined,
-    isCached: status.cached === true,
   };
 }
 

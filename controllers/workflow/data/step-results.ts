@@ -8,7 +8,7 @@ import type { Entries } from '../../config-map-chunks.ts';
 import { type IndexResult, readIndexResults } from '../../job/batch/job-outputs.ts';
 import type { StepContext } from '../step-context.ts';
 import { StepError } from '../step-error.ts';
-import { attemptsDirectory } from './artifact-volumes.ts';
+import { stepDirectory } from './artifact-volumes.ts';
 import { loadEntries } from './stored-entries.ts';
 
 export interface ItemResult {
@@ -54,7 +54,7 @@ export async function succeededItems(job: Job, context: StepContext): Promise<Ma
     const hasFiles = context.step.artifacts?.outputs?.length;
     const result: ItemResult = {
       outputs,
-      ...(hasFiles ? { artifacts: `${attemptsDirectory(context)}/${task}` } : {}),
+      ...(hasFiles ? { artifacts: `${stepDirectory(context.workflow, context.step.name)}/${task}` } : {}),
     };
     results.set(index, JSON.stringify(result));
   }

@@ -1,22 +1,37 @@
 /** Tests outputs, fan-out, artifacts and the step cache with the job and workflow controllers and a simulated node. */
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { ConfigMap, Job, Namespace, type Task, Workflow } from '../../../api/kinds/resources.ts';
+import { ConfigMap, Job, Namespace, type Resource, Task, Workflow } from '../../../api/kinds/resources.ts';
 import { actionPath } from '../../../api/kinds/workflows/workflow-state.ts';
+import type { KubeObject } from '../../../api/meta/object-meta.ts';
 import { FaultyClient } from '../../../client/testing/index.ts';
+import { garbageCollectors } from '../../../controllers/garbage-collector/garbage-collector.ts';
 import { jobController } from '../../../controllers/job/reconcile.ts';
+import { artifactCleanupController } from '../../../controllers/workflow/data/artifact-cleanup.ts';
 import { stepCacheController } from '../../../controllers/workflow/data/step-cache.ts';
 import { workflowController } from '../../../controllers/workflow/reconcile.ts';
 import { SimulatedCluster } from '../simulated-cluster.ts';
 
 const namespace = 'default';
-const controllers = () => [jobController(), workflowController(), stepCacheController];
+const controllers = () => [
+  jobController(),
+  workflowController(),
+  stepCacheController,
+  artifactCleanupController,
+  ...garbageCollectors([Workflow, Job, Task, ConfigMap]),
+];
 let cluster: SimulatedCluster;
+/** Runs whenever a test polls. */
+let supervise: () => Promise<void>;
 
 beforeEach(async () => {
+  supervise = async () => {};
   cluster = await SimulatedCluster.start();
   await cluster.runControllers(controllers());
 });
 afterEach(() => cluster.stop());
+
+const until = (condition: () => boolean | Promise<boolean>) =>
+  cluster.api.until(() => supervise().then(condition), { limitMs: 60_000 });
 
 function job(output = '', more: object = {}) {
   const metadata = { annotations: { 'output.simulated.gantry.dev/out': output } };
@@ -52,9 +67,7 @@ const create = (spec: object, name = 'wf', inside = namespace): Promise<Workflow
 
 async function ended(name = 'wf', inside = namespace): Promise<Workflow['status']> {
   const status = async () => (await cluster.api.client.get(Workflow, { namespace: inside, name })).status;
-  await cluster.api.until(async () => /Complete|Failed/.test((await status()).phase ?? ''), {
-    limitMs: 60_000,
-  });
+  await until(async () => /Complete|Failed/.test((await status()).phase ?? ''));
   return status();
 }
 
@@ -121,20 +134,6 @@ describe('a fan-out', () => {
     expect((await retry({ from })).phase).toBe('Complete');
     expect(indexesOf('work')).toEqual([0, 1]);
   });
-
-  test.each([1, 2, 3, 4, 5, 6])(
-    'runs each item once if the controllers crash after ConfigMap %i',
-    async (nth) => {
-      const faulty = new FaultyClient(cluster.controllersClient);
-      faulty.inject({ verb: 'create', kind: 'ConfigMap', nth, fault: 'crashAfter' });
-      await cluster.runControllers(controllers(), faulty.client);
-      await create(pipeline(['a', 'b'], { work: { cache: { ttlSeconds: 600 } } }));
-      await cluster.api.until(() => faulty.crashed);
-      await cluster.runControllers(controllers());
-      expect((await ended()).outputs).toEqual({ all: ['0:a', '1:b'] });
-      expect(cluster.created.size).toBe(3);
-    },
-  );
 });
 
 test('an invalid output fails the step, and names the output', async () => {
@@ -161,7 +160,7 @@ test('only the leader of a distributed job has outputs', async () => {
   const members = job('$(GANTRY_TASK_INDEX)', { completions: 2, distributed: {} });
   const steps = [{ name: 'train', outputs: [{ name: 'out' }], job: members }];
   await create({ steps });
-  await cluster.api.until(() => cluster.created.size === 2);
+  await until(() => cluster.created.size === 2);
   expect(
     tasksOf('train')
       .filter(({ spec }) => spec.outputs)
@@ -203,6 +202,15 @@ describe('the cache', () => {
     expect(tasksOf('work')).toHaveLength(1);
   });
 
+  test('ignores an entry that was edited', async () => {
+    await run(cached(['a']));
+    const { name, labels, annotations } = (await entries())[0]!.metadata;
+    await cluster.api.client.delete(ConfigMap, { namespace, name });
+    const metadata = { namespace, name, labels: labels!, annotations: annotations! };
+    await cluster.api.client.create(ConfigMap, { metadata, data: { 0: 'text' } });
+    expect(await isHit(cached(['a']), 'second')).toBe(false);
+  });
+
   test('holds no failed step, and deletes an entry when it expires', async () => {
     cluster.fails = isOf('work');
     await run(
@@ -214,7 +222,7 @@ describe('the cache', () => {
     await run(cached(['a'], 60));
     expect(await entries()).toHaveLength(1);
     await cluster.api.clock.advance(61_000);
-    await cluster.api.until(async () => (await entries()).length === 0);
+    await until(async () => (await entries()).length === 0);
   });
 });
 
@@ -237,9 +245,7 @@ describe('artifacts', () => {
     const source = tasksOf('read')[0]?.spec.containers[0]?.env?.find(
       ({ name }) => name === 'GANTRY_ARTIFACT_0',
     );
-    expect(source?.value).toMatch(
-      new RegExp(`^default/wf-\\w{8}/work/attempts/${winner?.metadata.uid}/model$`),
-    );
+    expect(source?.value).toMatch(new RegExp(`^default/wf-\\w{8}/work/${winner?.metadata.uid}/model$`));
   });
 
   test.each([
@@ -263,6 +269,88 @@ describe('artifacts', () => {
     await expect(create(withReader(input))).rejects.toMatchObject({
       details: { causes: [{ field: `spec.steps[2].artifacts.inputs[0].${field}` }] },
     });
+  });
+});
+
+describe('cached artifacts', () => {
+  const s3 = { url: 'https://s3.example.com/bucket', secretName: 'bucket' };
+  const work = { cache: { ttlSeconds: 600 }, artifacts: { outputs: [{ name: 'model', path: '/model' }] } };
+  const spec = { ...pipeline(['a', 'b'], { work }), artifactStore: { s3, reclaimPolicy: 'Delete' } };
+  const runs = (container: string) => (task: Task) => task.spec.containers[0]?.name === container;
+  const programRuns = () => tasksOf('work').filter(runs('main')).length;
+  /** The steps whose directories a task has deleted, as WORKFLOW/STEP. */
+  const deleted = () =>
+    [...cluster.created.values()]
+      .filter(runs('delete'))
+      .flatMap(({ spec }) => spec.containers[0]?.command?.slice(4) ?? [])
+      .map((directory) => directory.replace(/^default\/(.*)-\w{8}/, '$1'))
+      .sort();
+  const names = async (resource: Resource<KubeObject>) =>
+    (await cluster.api.client.list(resource, { namespace })).items.map(({ metadata }) => metadata.name);
+
+  async function remove(name: string): Promise<void> {
+    await cluster.api.client.delete(Workflow, { namespace, name });
+    await until(async () => !(await names(Workflow)).includes(name));
+    await until(async () => {
+      const { items } = await cluster.api.client.list(Job, { namespace });
+      return items.every(({ status }) => status.phase === 'Complete');
+    });
+  }
+
+  test('stay until the last workflow that uses them is deleted', async () => {
+    await run(spec, 'a');
+    expect((await run(spec, 'b')).steps?.[1]?.cached).toBe(true);
+    await remove('a');
+    expect(deleted()).toEqual([]);
+    expect((await run(spec, 'c')).steps?.[1]?.cached).toBe(true);
+    await remove('c');
+    expect(deleted()).toEqual(['c/work']);
+    await remove('b');
+    expect(deleted()).toEqual(['a/work', 'b/work', 'c/work']);
+    expect((await run(spec, 'd')).steps?.[1]?.cached).toBeUndefined();
+  });
+
+  test('stay by default', async () => {
+    await run({ ...spec, artifactStore: { s3 } });
+    await remove('wf');
+    expect(deleted()).toEqual([]);
+  });
+
+  test("are not taken from another namespace's directory", async () => {
+    await run(spec, 'a');
+    const { client } = cluster.api;
+    const [entry] = (await client.list(ConfigMap, { labelSelector: 'gantry.dev/step-cache' })).items;
+    const body = { metadata: { annotations: { 'gantry.dev/artifacts': 'other/a-12345678/work' } } };
+    await client.patch(ConfigMap, entry!.metadata, { type: 'merge', body });
+    expect((await run(spec, 'b')).steps?.[1]).not.toHaveProperty('reusedArtifacts');
+  });
+
+  /** A run, a cache hit, a hit whose files are gone, and the deletion of all three workflows. */
+  async function lifeCycle(): Promise<void> {
+    const outputs = { all: ['0:a', '1:b'] };
+    expect(await run(spec, 'a')).toMatchObject({ outputs });
+    expect(await run(spec, 'b')).toMatchObject({ outputs, steps: [{}, { cached: true }] });
+    expect(programRuns()).toBe(2);
+    cluster.fails = runs('check-cache');
+    expect(await run(spec, 'c')).toMatchObject({ outputs });
+    expect(programRuns()).toBe(4);
+    for (const name of ['a', 'b', 'c']) await remove(name);
+    expect(deleted()).toEqual(['a/work', 'b/work', 'c/work']);
+  }
+
+  test.each([0, 1, 2])('are right although the controllers keep crashing (series %i)', async (series) => {
+    let crashes = 0;
+    let faulty: FaultyClient | undefined;
+    supervise = async () => {
+      if (faulty && !faulty.crashed) return;
+      faulty = new FaultyClient(cluster.controllersClient);
+      const nth = 1 + ((series + crashes++) % (4 + series));
+      for (const verb of ['create', 'update', 'updateStatus', 'patch', 'delete'] as const)
+        faulty.inject({ verb, nth, fault: 'crashAfter' });
+      await cluster.runControllers(controllers(), faulty.client);
+    };
+    await lifeCycle();
+    expect(crashes).toBeGreaterThan(10);
   });
 });
 
