@@ -49,12 +49,13 @@ export function findMembers(task: Task, slices: readonly EndpointSlice[]): Membe
 
 /**
  * Returns the hostnames of the other members, for /etc/hosts. MPI and PyTorch look them up, and would otherwise
- * ask the upstream DNS server, and wait for a timeout if there is none.
+ * ask the upstream DNS server, and wait for a timeout if there is none. Members that share this member's address
+ * are left out, because mpirun would take them for its own host and refuse the host file.
  */
-export function otherMemberHosts({ job, index: own }: Task['spec'], { addresses }: Members): HostAlias[] {
+export function otherMemberHosts({ job, index: own = 0 }: Task['spec'], { addresses }: Members): HostAlias[] {
   return addresses
     .map((ip, index) => ({ ip, hostnames: [memberHostName({ job, index } as Task['spec']) ?? ''] }))
-    .filter((_, index) => index !== own);
+    .filter(({ ip }) => ip !== addresses[own]);
 }
 
 /**

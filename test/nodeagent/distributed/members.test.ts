@@ -48,8 +48,8 @@ test("a member gets the leader's address and its allocated port", () => {
   });
 });
 
-test("a member's hosts file has the hostnames of the other members", () => {
-  const members = { addresses: ['10.0.1.0', '10.0.1.1', '10.0.1.2'], leaderPort: 1 };
+test("a member's hosts file has the hostnames of the members with other addresses", () => {
+  const members = { addresses: ['10.0.1.0', '10.0.1.1', '10.0.1.2', '10.0.1.1'], leaderPort: 1 };
   expect(otherMemberHosts({ ...worker.spec, hostname: 'j-1' }, members)).toEqual([
     { ip: '10.0.1.0', hostnames: ['j-0'] },
     { ip: '10.0.1.2', hostnames: ['j-2'] },
