@@ -36,6 +36,7 @@ const slow = [
   'test/controllers/queue/fair-share.test.ts',
   'test/controllers/volumes/move/scripts.test.ts',
   'test/controllers/workflow/data.test.ts',
+  'test/controllers/workflow/crashes.test.ts',
   'test/docs/several-machines.test.ts',
   'test/nodeagent/logs/archive/bucket-archive.test.ts',
   'test/nodeagent/fetch/fetch-files.test.ts',

@@ -1,5 +1,5 @@
 /** One pass over a run: it examines the running steps, skips or starts the steps that are due, and concludes. */
-import { type Job, Workflow } from '../../api/kinds/resources.ts';
+import type { Job, Workflow } from '../../api/kinds/resources.ts';
 import { approvalDeadlineMs } from '../../api/kinds/workflows/actions.ts';
 import { expressionsOf } from '../../api/kinds/workflows/step-expressions.ts';
 import { isWorkflowFinished, jobSpecOf } from '../../api/kinds/workflows/workflow-state.ts';
@@ -30,6 +30,7 @@ import { type Context, evaluatorFor, stepContext } from './evaluate.ts';
 import type { Conclusion, Run, RunStep } from './run.ts';
 import { finishJob, prepareJob } from './step-data.ts';
 import { StepError } from './step-error.ts';
+import { writeStatus } from './write-status.ts';
 
 /** These limits keep a pass short, so that the status is written and a stop is noticed. */
 const maxStartsPerPass = 200;
@@ -86,7 +87,7 @@ export class Pass {
   async store(): Promise<void> {
     const { client, clock } = this.#context;
     const run = this.#run;
-    run.noteStored(await client.updateStatus(Workflow, { ...run.workflow, status: run.status(clock.now()) }));
+    run.noteStored(await writeStatus(client, run.workflow, run.status(clock.now())));
   }
 
   /** Stores the changes that could not be derived again after a crash. Call it before acting on them. */

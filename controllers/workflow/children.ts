@@ -14,6 +14,7 @@ import { stoppedAnnotation } from './decide.ts';
 import type { Context } from './evaluate.ts';
 import type { Run, RunStep } from './run.ts';
 import { StepError } from './step-error.ts';
+import { writeStatus } from './write-status.ts';
 
 export type Child = Job | Workflow;
 
@@ -118,10 +119,7 @@ export async function startSubWorkflow(
   } as Draft<Child>;
   const child = (await createChild(run, { step, draft }, context)) as Workflow;
   if (child.status.phase !== 'Failed' || !awaitsRetry(step, child)) return child;
-  return context.client.updateStatus(Workflow, {
-    ...child,
-    status: withRetry(child, undefined, context.clock.now()),
-  });
+  return writeStatus(context.client, child, withRetry(child, undefined, context.clock.now()));
 }
 
 /** Returns whether a retry of the parent has yet to be passed on to a step's child. */
@@ -138,9 +136,7 @@ export async function stopSubWorkflow(
 ): Promise<void> {
   const user = workflow.status.stop?.user ?? `workflow ${workflow.metadata.name}`;
   // After a conflict, the newer version of the child triggers another attempt.
-  await ignoringChanges(() =>
-    client.updateStatus(Workflow, { ...child, status: withStop(child, user, clock.now()) }),
-  );
+  await ignoringChanges(() => writeStatus(client, child, withStop(child, user, clock.now())));
 }
 
 /** Terminates a job's tasks. `failure` is stored on the job, so that it survives a crash of the controller. */

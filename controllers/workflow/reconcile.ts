@@ -19,6 +19,7 @@ import { ignoringChanges } from '../ignoring-changes.ts';
 import { Pass } from './advance.ts';
 import { listChildren, rootWorkflowLabel } from './children.ts';
 import { Run } from './run.ts';
+import { writeStatus } from './write-status.ts';
 
 /** Filters out the progress of batch jobs, unless the controller is waiting for their tasks to terminate. */
 const affectsStep: Predicate<Job> = (change) =>
@@ -84,7 +85,7 @@ async function stopIfLate(run: Run, { client, clock }: ReconcileContext): Promis
   const nowMs = clock.now();
   if (nowMs < run.deadlineMs) return false;
   const stop = { reason: 'DeadlineExceeded', time: timestamp(nowMs) } as const;
-  await client.updateStatus(Workflow, { ...run.workflow, status: { ...run.status(nowMs), stop } });
+  await writeStatus(client, run.workflow, { ...run.status(nowMs), stop });
   return true;
 }
 

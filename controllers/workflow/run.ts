@@ -56,7 +56,7 @@ export class Run {
   /** Steps that are to start. Only those in `limited` count against `parallelism`. */
   readonly startable = { limited: new Set<RunStep>(), unlimited: new Set<RunStep>() };
   readonly running = new Set<RunStep>();
-  readonly #serviceUsers: Map<string, string[]>;
+  readonly #serviceUsers: Map<string, Set<string>>;
   #conclusion: Conclusion | undefined;
   #open = { steps: 0, exitHandlers: 0 };
   #runningLimited = 0;
@@ -77,7 +77,9 @@ export class Run {
 
   #add(step: WorkflowStep, status: StepStatus, isExitHandler: boolean): void {
     const childName = childNameOf(this.workflow, step, status.attempt);
-    const predecessors = this.predecessorsOf(step);
+    // After a retry, a service restarts while the steps between it and a later user stay complete.
+    const services = [...this.#serviceUsers].flatMap(([name, users]) => (users.has(step.name) ? name : []));
+    const predecessors = this.predecessorsOf({ after: [...new Set([...(step.after ?? []), ...services])] });
     const added: RunStep = {
       step,
       status,
@@ -94,7 +96,7 @@ export class Run {
     this.#noteIfDue(added);
   }
 
-  predecessorsOf({ after = [] }: WorkflowStep): RunStep[] {
+  predecessorsOf({ after = [] }: Pick<WorkflowStep, 'after'>): RunStep[] {
     return after.flatMap((name) => this.steps.get(name) ?? []);
   }
 
@@ -103,7 +105,9 @@ export class Run {
   }
 
   isNeeded({ step }: RunStep): boolean {
-    return this.#serviceUsers.get(step.name)?.some((name) => !isOver(this.steps.get(name)!.status)) ?? false;
+    for (const name of this.#serviceUsers.get(step.name) ?? [])
+      if (!isOver(this.steps.get(name)!.status)) return true;
+    return false;
   }
 
   get hasRoom(): boolean {

@@ -112,7 +112,7 @@ function decideResets(
   decide(definition.onExit ?? [], resets.size > 0);
   // Later services come first, because a service may itself need an earlier one.
   for (const [service, users] of [...serviceUsers(definition)].reverse())
-    if (users.some((name) => resets.has(name))) resets.set(service, 'Restart');
+    if ([...users].some((name) => resets.has(name))) resets.set(service, 'Restart');
   return resets;
 }
 

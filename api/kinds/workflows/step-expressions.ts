@@ -90,16 +90,16 @@ export function stepsReferencedBy(sources: readonly string[]): Map<string, { rea
  * Returns, for each service step, the steps that need it: those that list it in `after` or refer to it in an
  * expression. Exit handlers run after the services in `steps` have stopped, so they need none of those.
  */
-export function serviceUsers(definition: WorkflowDefinition): Map<string, string[]> {
+export function serviceUsers(definition: WorkflowDefinition): Map<string, Set<string>> {
   const services = stepsOf(definition).filter((step) => isServiceStep(definition, step));
-  const users = new Map(services.map(({ name }) => [name, [] as string[]]));
+  const users = new Map(services.map(({ name }) => [name, new Set<string>()]));
   if (services.length === 0) return users;
   for (const section of [definition.steps, definition.onExit ?? []]) {
     const names = new Set(section.map(({ name }) => name));
     for (const step of section) {
       const referenced = stepsReferencedBy(expressionsOf(step).map(({ source }) => source));
       for (const name of new Set([...(step.after ?? []), ...referenced.keys()]))
-        if (names.has(name)) users.get(name)?.push(step.name);
+        if (names.has(name)) users.get(name)?.add(step.name);
     }
   }
   return users;

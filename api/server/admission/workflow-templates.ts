@@ -12,6 +12,7 @@ import type { WorkflowSpec } from '../../kinds/workflows/workflow.ts';
 import { definitionOf, stepsIn, stepsOf } from '../../kinds/workflows/workflow-state.ts';
 import { ApiError, type Cause, causeIf } from '../../meta/api-error.ts';
 import { type AnyObject, controllerOf } from '../../meta/object-meta.ts';
+import { maxValueBytes } from '../../store/store.ts';
 import { requireAuthorized } from '../access/authorize.ts';
 import type { Call } from '../call.ts';
 import { kindId } from '../objects/keys.ts';
@@ -19,7 +20,6 @@ import { completeCause, invalidError, maxCauses } from '../schema/field-errors.t
 import { componentNames } from '../user.ts';
 
 const maxTemplates = 100;
-const maxObjectBytes = 1.5 * 1024 ** 2;
 /** The room that the status needs later: for each step besides its name, and for messages and outputs. */
 const statusBytes = { perStep: 150, fixed: 128 * 1024 };
 
@@ -124,7 +124,7 @@ function sizeCauses(workflow: Workflow): Cause[] {
   const kib = (amount: number): number => Math.ceil(amount / 1024);
   return causeIf(
     'spec',
-    bytes > maxObjectBytes &&
-      `with the status of its ${steps.length} steps, the workflow would need ${kib(bytes)} KiB, but the limit is ${kib(maxObjectBytes)} KiB; share job specs through jobTemplates, or move steps into sub-workflows`,
+    bytes > maxValueBytes &&
+      `with the status of its ${steps.length} steps, the workflow would need ${kib(bytes)} KiB, but the limit is ${kib(maxValueBytes)} KiB; share job specs through jobTemplates, or move steps into sub-workflows`,
   );
 }

@@ -5,6 +5,7 @@
  * Objects that Gantry's own components create get no managedFields, so they avoid the cost of tracking
  * (docs/design/0004-server-side-apply.md).
  */
+import { apiVersionOf, names } from '../../kinds/names.ts';
 import type { AnyObject, ManagedFieldsEntry } from '../../meta/object-meta.ts';
 import { timestamp } from '../../meta/object-meta.ts';
 import type { Call } from '../call.ts';
@@ -133,9 +134,27 @@ function withChange(ownerships: readonly Ownership[], change: Ownership): Owners
 }
 
 export function setOwnerships(object: AnyObject, ownerships: readonly Ownership[]): void {
-  const entries = encodeOwnerships(ownerships);
+  const entries = encodeOwnerships(hasManySteps(object) ? ownerships.map(withoutSteps) : ownerships);
   if (entries) object.metadata.managedFields = entries;
   else delete object.metadata.managedFields;
+}
+
+/**
+ * The steps of a large Workflow have no field managers. The record would be as large as the steps themselves,
+ * and it would decide nothing, because they are immutable.
+ */
+function hasManySteps({ apiVersion, kind, spec }: AnyObject): boolean {
+  const isWorkflow = kind === names.Workflow.kind && apiVersion === apiVersionOf(names.Workflow);
+  return isWorkflow && ((spec?.['steps'] as unknown[] | undefined)?.length ?? 0) > maxTrackedSteps;
+}
+
+const maxTrackedSteps = 500;
+
+function withoutSteps(ownership: Ownership): Ownership {
+  const steps = ownership.fields['f:spec']?.['f:steps'];
+  return steps
+    ? { ...ownership, fields: difference(ownership.fields, { 'f:spec': { 'f:steps': steps } }) }
+    : ownership;
 }
 
 /**

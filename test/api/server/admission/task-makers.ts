@@ -40,6 +40,15 @@ export const gantryKinds: TaskMaker[] = [
     field: 'spec.steps[0].job.template.spec',
     spec: (spec) => ({ steps: [{ name: 'step', job: batch(spec) }] }),
   },
+  {
+    kind: 'WorkflowTemplate',
+    path: '/apis/gantry.dev/v1*/workflowtemplates',
+    field: 'spec.jobTemplates[0].job.template.spec',
+    spec: (spec) => ({
+      jobTemplates: [{ name: 'one', job: batch(spec) }],
+      steps: [{ name: 'step', jobTemplate: 'one' }],
+    }),
+  },
 ];
 
 export const kubernetesKinds: TaskMaker[] = [
