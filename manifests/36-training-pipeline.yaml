@@ -1,12 +1,12 @@
 # A training pipeline: it splits a data set, trains one model for each part in parallel, picks the best model, and
 # publishes it after approval. The models fit a line to points near y = 3x.
-#   gantry approve workflow/first-run
+#   run=/apis/gantry.dev/v1/namespaces/default/workflows/first-run
+#   echo '{"step": "publishable", "decision": "Approved"}' | kubectl create --raw $run/approval -f -
 #   gantry logs job/first-run-publish
-# To make a run fail midway, and to resume it without repeating finished work:
+# To make the run fail midway, create this ConfigMap first. A retry then resumes it without repeating finished work:
 #   kubectl create configmap training-faults --from-literal part=part-2
-#   gantry submit workflowtemplate/training --watch
 #   kubectl delete configmap training-faults
-#   gantry retry workflow/NAME
+#   echo '{}' | kubectl create --raw $run/retry -f -
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata: {name: training}

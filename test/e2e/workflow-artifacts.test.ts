@@ -8,6 +8,9 @@ import { join } from 'node:path';
 import { execa } from 'execa';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Workflow } from '../../api/kinds/resources.ts';
+import { actionPath } from '../../api/kinds/workflows/workflow-state.ts';
+import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
+import { connect } from '../../client/http-client.ts';
 import { eventually } from '../kit/eventually.ts';
 import { freePorts } from '../kit/free-port.ts';
 import { needs, onRequest, program } from '../kit/prerequisites.ts';
@@ -230,8 +233,14 @@ describe(
           });
           return status.steps?.[0]?.cached === true;
         };
+        const retryFrom = async (workflow: string, from: string) => {
+          const client = connect(await loadClusterConfig([cluster.environment['KUBECONFIG']!]));
+          await client
+            .raw(actionPath({ namespace, name: workflow }, 'retry'), { method: 'POST', body: { from } })
+            .finally(() => client.close());
+        };
         const retry = async (workflow: string) => {
-          await cluster.succeed('retry', `workflow/${workflow}`, '--from', 'read', ...inNamespace);
+          await retryFrom(workflow, 'read');
           return ended(workflow);
         };
         expect([await isCached(`${name}-a`), await isCached(`${name}-b`)]).toEqual([false, true]);
@@ -244,7 +253,7 @@ describe(
 
         await remove(`${name}-b`);
         await inStore(`rm -r ${namespace}/${name}-c-*/train/*/empty*`);
-        await cluster.succeed('retry', `workflow/${name}-c`, '--from', 'each', ...inNamespace);
+        await retryFrom(`${name}-c`, 'each');
         expect((await ended(`${name}-c`)).steps?.[2]?.message).toContain(
           'is no longer in the artifact store',
         );
