@@ -198,7 +198,7 @@ test('5,000 steps can be applied, changed and completed, and too large a workflo
     startTime,
     completionTime,
   } as const;
-  const controller = cluster.clientAs({ name: componentNames.controllers, groups: ['system:gantry'] });
+  const controller = cluster.clientAs({ name: componentNames.controllers, groups: ['system:authenticated'] });
   await writeStatus(controller, workflow, { steps: steps.map(({ name }) => ({ name, ...ended })) });
   expect(await refusal({ steps: steps.map(({ name }) => ({ name, job })) })).toContain(
     'share job specs through jobTemplates',
