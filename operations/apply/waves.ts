@@ -1,9 +1,9 @@
 /**
  * Splits a list of objects into consecutive batches, called waves. The objects in one wave can be written
  * concurrently. Some kinds are prerequisites for other objects: namespaces, CustomResourceDefinitions,
- * classes, roles, service accounts, LimitRanges and ResourceQuotas. An object of one of these kinds is written
- * before the objects of other kinds that follow it in the list. So are ConfigMaps and Secrets, because a task
- * that starts before they are written gets their old content, or has to start again.
+ * classes, roles, service accounts, LimitRanges, ResourceQuotas and WorkflowTemplates. An object of one of these
+ * kinds is written before the objects of other kinds that follow it in the list. So are ConfigMaps and Secrets,
+ * because a task that starts before they are written gets their old content, or has to start again.
  */
 
 import type { ObjectKey } from '../../client/client.ts';
@@ -52,6 +52,8 @@ function isConfig({ group, kind }: Placed['resource']): boolean {
   return group === '' && (kind === 'ConfigMap' || kind === 'Secret');
 }
 
+const namespacedFoundations = ['ServiceAccount', 'Role', 'LimitRange', 'ResourceQuota', 'WorkflowTemplate'];
+
 function isFoundation({ kind, namespaced }: Placed['resource']): boolean {
-  return !namespaced || ['ServiceAccount', 'Role', 'LimitRange', 'ResourceQuota'].includes(kind);
+  return !namespaced || namespacedFoundations.includes(kind);
 }

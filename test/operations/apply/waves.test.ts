@@ -28,6 +28,7 @@ test.each([
     'limits and quotas are applied before the pods that they cover',
     'LimitRange/a | Pod/a | ResourceQuota/a | Pod/b',
   ],
+  ['a template is applied before the workflows that copy it', 'WorkflowTemplate/a | Workflow/a'],
   ['the same object twice is written twice, in order', 'ConfigMap/a ConfigMap/b | ConfigMap/a'],
 ])('%s', (_fact, expected) => {
   expect(waves(expected.replaceAll(' | ', ' '))).toBe(expected);
