@@ -5,7 +5,7 @@
 #   gantry logs job/first-run-publish
 # To make the run fail midway, create this ConfigMap first. A retry then resumes it without repeating finished work:
 #   kubectl create configmap training-faults --from-literal part=part-2
-#   kubectl delete configmap training-faults
+#   kubectl delete configmap training-faults    # nodes notice within three seconds
 #   echo '{}' | kubectl create --raw $run/retry -f -
 apiVersion: v1
 kind: PersistentVolumeClaim

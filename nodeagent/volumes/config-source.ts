@@ -13,7 +13,7 @@ export type ConfigKind = 'configMap' | 'secret';
 /** The data of a ConfigMap or Secret, by key. */
 export type ConfigData = ReadonlyMap<string, Buffer>;
 
-const maxAgeMs = 3000;
+export const maxConfigAgeMs = 3000;
 
 /** Formats a reference for messages, such as `configmap "web"`. */
 export function formatConfigRef(kind: ConfigKind, name: string): string {
@@ -36,7 +36,7 @@ export class ConfigSource {
    */
   read(kind: ConfigKind, key: ObjectKey, asOf?: string): Promise<ConfigData | undefined> {
     const nowMs = this.#clock.monotonicMs();
-    for (const [known, { atMs }] of this.#cache) if (nowMs - atMs > maxAgeMs) this.#cache.delete(known);
+    for (const [known, { atMs }] of this.#cache) if (nowMs - atMs > maxConfigAgeMs) this.#cache.delete(known);
     const id = `${kind}/${key.namespace}/${key.name}@${asOf ?? 'now'}`;
     const answer = this.#cache.get(id) ?? {
       atMs: nowMs,

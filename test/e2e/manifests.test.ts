@@ -4,6 +4,8 @@ import type { Task, Workflow } from '../../api/kinds/resources.ts';
 import { actionPath, type WorkflowAction } from '../../api/kinds/workflows/workflow-state.ts';
 import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
 import { connect } from '../../client/http-client.ts';
+import { sleep, systemClock } from '../../lib/clock.ts';
+import { maxConfigAgeMs } from '../../nodeagent/volumes/config-source.ts';
 import { LocalCluster } from './local-cluster.ts';
 
 /** The state that each manifest must reach. Every file under manifests/ has an entry. */
@@ -114,6 +116,8 @@ describe('the manifests', () => {
     await cluster.succeed('apply', '-f', `manifests/${pipeline}`);
     await waitFor('condition=Failed');
     await cluster.succeed('delete', 'configmap', 'training-faults');
+    // Until then, the node may give a new task the deleted ConfigMap from its cache.
+    await sleep(systemClock, maxConfigAgeMs + 100);
     await act('retry', {});
     await waitFor('jsonpath={.status.steps[3].reason}=WaitingForApproval');
     await act('approval', { step: 'publishable', decision: 'Approved' });
@@ -138,7 +142,7 @@ describe('the manifests', () => {
       errors: number[];
     };
     expect(errors[best]).toBe(Math.min(...errors));
-    const models = (await cluster.succeed('logs', 'job/first-run-pick')).stdout;
+    const models = (await cluster.succeed('logs', 'first-run-pick-0-0')).stdout;
     expect(models).toMatch(/^(\/models\/\d\/slope:[23]\.\d+\n?){3}$/);
     const slope = (await cluster.succeed('logs', 'job/first-run-publish')).stdout.trim().split(' ').at(-1);
     expect(models).toContain(`/models/${best}/slope:${slope}`);
