@@ -1,5 +1,5 @@
 /** `gantry diff`: shows what applying manifests would change, or what has changed since a past time. */
-import { Namespace } from '../../api/kinds/resources.ts';
+import { Namespace, Workflow, WorkflowTemplate } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { type AnyObject, keyOf } from '../../api/meta/object-meta.ts';
 import { lineDiff } from '../../lib/terminal/line-diff.ts';
@@ -68,12 +68,17 @@ async function diffManifests(
   const wanted = await desiredObjects(await readManifests(context, options), session, options);
   const parameters = writeParameters({ dryRun: 'server' }, applyManager);
   const newNamespaces = new Set<string>();
+  const withNewTemplates = new Set<string>();
   let differs = false;
   for (const one of wanted) {
     const { resource, object } = one;
-    // The object's kind or namespace may not exist yet, because these same manifests would create it. The
-    // server cannot dry-run such an object.
-    const pretend = resource.verbs.length === 0 || newNamespaces.has(object.metadata.namespace ?? '');
+    const { namespace = '' } = object.metadata;
+    // The object's kind, namespace or template may not exist yet, because these same manifests would create
+    // it. The server cannot dry-run such an object.
+    const pretend =
+      resource.verbs.length === 0 ||
+      newNamespaces.has(namespace) ||
+      (resource.kind === Workflow.kind && withNewTemplates.has(namespace));
     const settings = { parameters, clientDryRun: pretend };
     const [applied] = await applyTogether(session.client, [one], settings).catch((error: unknown) => {
       throw withManifestPosition(error, one);
@@ -81,6 +86,7 @@ async function diffManifests(
     if (!applied) continue;
     const { before, object: after } = applied;
     if (!before && resource.kind === Namespace.kind) newNamespaces.add(after.metadata.name);
+    if (!before && resource.kind === WorkflowTemplate.kind) withNewTemplates.add(namespace);
     differs = printDifferences(context, session, { resource, before, after }) || differs;
   }
   return differs;
