@@ -3,6 +3,7 @@
  * It has the type PerNode, so that a drain leaves it running. A job is created once and never updated, so that
  * administrators can customize it. Pure functions.
  */
+
 import { apiAccessPath } from '../../api/kinds/names.ts';
 import type { Job, Node, PersistentVolume } from '../../api/kinds/resources.ts';
 import {
@@ -15,6 +16,7 @@ import {
 import { affinityTo } from '../../api/kinds/storage/volume-names.ts';
 import { wholeUnits } from '../../api/meta/quantity.ts';
 import type { Draft } from '../../client/client.ts';
+import { escapeVariables } from '../escape-variables.ts';
 import { monitorAddress } from './ceph-config.ts';
 import { dataScript, managerScript, metadataScript, monitorScript } from './daemon-scripts.ts';
 import { shortName } from './members.ts';
@@ -144,8 +146,7 @@ function daemon(
 ): ContainerDraft {
   return {
     ...container(name, settings),
-    // The agent would otherwise expand `$(NAME)`.
-    command: ['sh', '-euc', script.replaceAll('$', '$$$$')],
+    command: ['sh', '-euc', escapeVariables(script)],
     volumeMounts: [
       ...configMounts,
       { name: 'store', mountPath: '/store' },

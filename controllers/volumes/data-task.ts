@@ -4,11 +4,13 @@
  * tenant's volume therefore cannot lead to the node's data. The task runs in kube-system, so tenants cannot read
  * its Secrets, and it survives restarts of the agent and the controllers. Pure functions.
  */
+
 import { systemNamespace } from '../../api/kinds/names.ts';
 import type { Task } from '../../api/kinds/resources.ts';
 import { dataTaskLabel } from '../../api/kinds/storage/volume-names.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import type { Draft } from '../../client/client.ts';
+import { escapeVariables } from '../escape-variables.ts';
 
 type TaskSpecDraft = NonNullable<Draft<Task>['spec']>;
 type VolumeDraft = NonNullable<TaskSpecDraft['volumes']>[number];
@@ -50,8 +52,8 @@ export function dataTask({ name, purpose, node, script, env = {}, mounts, labels
       containers: [
         {
           name: 'main',
-          command: ['sh', '-euc', literal(script)],
-          env: Object.entries(env).map(([name, value]) => ({ name, value: literal(value) })),
+          command: ['sh', '-euc', escapeVariables(script)],
+          env: Object.entries(env).map(([name, value]) => ({ name, value: escapeVariables(value) })),
           volumeMounts: volumes.map(({ name, mountPath }) => ({ name, mountPath })),
           securityContext: {
             allowPrivilegeEscalation: false,
@@ -73,9 +75,4 @@ export const fillPurpose = 'populate';
  */
 export function needsItsVolumes({ metadata, status }: Task): boolean {
   return !isTerminal(status.phase) || metadata.labels?.[dataTaskLabel] === fillPurpose;
-}
-
-/** Escapes text, so that the agent does not replace `$(NAME)` in it with another variable, such as a password. */
-function literal(text: string): string {
-  return text.replaceAll('$', '$$$$');
 }

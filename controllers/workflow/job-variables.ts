@@ -1,6 +1,8 @@
 /** Passes values to the programs of a job as environment variables. Pure functions. */
+
 import type { StepJobSpec } from '../../api/kinds/workflows/definition.ts';
 import { type Values, valueText } from '../../api/kinds/workflows/values.ts';
+import { escapeVariables } from '../escape-variables.ts';
 import { StepError } from './step-error.ts';
 
 /** Linux limits each variable, with its name, to 128 KiB. */
@@ -11,10 +13,9 @@ const maxVariableBytes = 127 * 1024;
  * first, so that the container's other variables can refer to them. Throws StepError.
  */
 export function withVariables(job: StepJobSpec, values: Values): StepJobSpec {
-  // The node expands `$(NAME)` in values and turns `$$` into `$`, so doubling keeps the value as it is.
   const variables = Object.entries(values).map(([name, value]) => ({
     name,
-    value: variableText(name, value).replaceAll('$', () => '$$'),
+    value: escapeVariables(variableText(name, value)),
   }));
   if (variables.length === 0) return job;
   const copy = structuredClone(job);

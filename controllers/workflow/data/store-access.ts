@@ -4,11 +4,13 @@
  * Invariant: they run in the workflow's namespace with the identity of a step, so they can reach only what that step
  * can. The controller itself never reads the store or its Secret.
  */
+
 import type { Container } from '../../../api/kinds/tasks/task-spec.ts';
 import type { VolumeMount } from '../../../api/kinds/tasks/task-volume-mounts.ts';
 import type { Volume } from '../../../api/kinds/tasks/task-volumes.ts';
 import type { StepJobSpec } from '../../../api/kinds/workflows/definition.ts';
 import type { ArtifactStore } from '../../../api/kinds/workflows/step-data.ts';
+import { escapeVariables } from '../../escape-variables.ts';
 import { bucketScripts, paths, type Scripts, volumeScripts } from './artifact-scripts.ts';
 
 /** The claim, or the Secret of the bucket. */
@@ -52,13 +54,15 @@ export function scriptContainer(
 ): Container {
   const own = containers[0]?.securityContext;
   const { runAsNonRoot, runAsUser } = { ...securityContext, ...own };
-  const literal = (text: string): string => text.replaceAll('$', '$$$$');
   const variables = s3 ? { ...bucketVariables(s3), ...env } : {};
   return {
     name,
     ...(image === undefined ? {} : { image }),
-    command: ['sh', '-euc', literal((s3 ? bucketScripts : volumeScripts)[script]), 'sh', ...args],
-    env: Object.entries(variables).map(([variable, value]) => ({ name: variable, value: literal(value) })),
+    command: ['sh', '-euc', escapeVariables((s3 ? bucketScripts : volumeScripts)[script]), 'sh', ...args],
+    env: Object.entries(variables).map(([variable, value]) => ({
+      name: variable,
+      value: escapeVariables(value),
+    })),
     volumeMounts: [
       { name: storeVolume, mountPath: s3 ? paths.secret : paths.store, readOnly: script !== 'delete' },
       { name: inputsVolume, mountPath: paths.inputs, readOnly: false },
