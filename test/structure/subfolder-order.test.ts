@@ -36,10 +36,10 @@ const orders: Record<string, readonly string[]> = {
     'autoscaling services snapshots stored-only',
     'pods protobuf scheduling storage',
     'admission probes tasks',
-    'access alerts control-plane custom history nodes',
+    'access alerts bucket control-plane custom history nodes',
     'define-kind shapes',
     'names',
-    'bucket-url causes formats infrastructure-names selector-rules',
+    'causes formats infrastructure-names selector-rules',
   ],
 };
 

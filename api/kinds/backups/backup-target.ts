@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Static } from 'typebox';
 import { type Cause, causeIf } from '../../meta/api-error.ts';
 import { isPlainPath } from '../../meta/names.ts';
-import { bucketUrlProblem } from '../bucket-url.ts';
+import { bucketFields, bucketUrlProblem } from '../bucket.ts';
 import { forbidden } from '../causes.ts';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
@@ -18,18 +18,7 @@ const specShape = closedObject(
         { description: 'A directory that all nodes share at the same path, such as a mounted NFS export.' },
       ),
     ),
-    s3: optional(
-      closedObject(
-        {
-          url: text(
-            'The URL of the bucket, with an optional prefix, such as https://s3.example.com/bucket/prefix.',
-            { maxLength: 1024 },
-          ),
-          region: optional(text('The region of the bucket, if the service requires one.', { maxLength: 64 })),
-        },
-        { description: 'A bucket of an S3-compatible service.' },
-      ),
-    ),
+    s3: optional(closedObject(bucketFields, { description: 'A bucket of an S3-compatible service.' })),
     secretName: text(
       'The Secret in kube-system with the key `password`, which encrypts the backups. For S3, it also has the keys `accessKeyId`, `secretAccessKey` and, for a private CA, `ca.crt`.',
     ),

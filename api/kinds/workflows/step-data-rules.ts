@@ -4,7 +4,7 @@
  */
 import { type Cause, causeIf } from '../../meta/api-error.ts';
 import { isPlainPath } from '../../meta/names.ts';
-import { bucketUrlProblem } from '../bucket-url.ts';
+import { bucketUrlProblem } from '../bucket.ts';
 import { forbidden, objectNameCauses } from '../causes.ts';
 import type { StepJobSpec, WorkflowDefinition, WorkflowStep } from './definition.ts';
 import { stepDataFields } from './step-data.ts';

@@ -1,5 +1,6 @@
 /** Schemas for the data flow of a workflow: outputs, fan-out, artifacts and caching. step-data-rules.ts validates them. */
 import type { Static } from 'typebox';
+import { bucketFields } from '../bucket.ts';
 import { closedObject, count, flag, list, oneOf, optional, text } from '../shapes.ts';
 import { outputsShape } from '../tasks/task-outputs.ts';
 
@@ -73,11 +74,7 @@ export const artifactStoreShape = closedObject(
     s3: optional(
       closedObject(
         {
-          url: text(
-            'The URL of the bucket, with an optional prefix, such as https://s3.example.com/bucket/prefix.',
-            { maxLength: 1024 },
-          ),
-          region: optional(text('The region of the bucket, if the service requires one.', { maxLength: 64 })),
+          ...bucketFields,
           secretName: text(
             'A Secret with the keys `accessKeyId`, `secretAccessKey` and, for a private CA, `ca.crt`.',
           ),
