@@ -79,7 +79,7 @@ function tooLarge(): Error {
 async function openToAll(path: string): Promise<void> {
   const stats = await lstat(path);
   if (stats.isSymbolicLink()) return;
-  // A directory becomes writable only after its contents, which nobody can then swap for a link.
+  // A directory becomes writable last, so that no other user can replace an entry with a link before its chmod.
   if (stats.isDirectory()) await allDone((await readdir(path)).map((name) => openToAll(join(path, name))));
   await chmod(path, stats.isDirectory() || stats.mode & 0o100 ? 0o777 : 0o666);
 }
