@@ -15,7 +15,13 @@ import type { Logger } from '../lib/logger.ts';
 import { Loop } from '../lib/loop.ts';
 import { type Random, systemRandom } from '../lib/random.ts';
 import { alertDeliveryController, type DeliveryOptions } from './alerts/delivery/reconcile.ts';
-import { cronJobAlertController, jobAlertController, probeAlertController } from './alerts/reconcile.ts';
+import {
+  cronJobAlertController,
+  cronWorkflowAlertController,
+  jobAlertController,
+  probeAlertController,
+} from './alerts/reconcile.ts';
+import { backfillController } from './backfill/reconcile.ts';
 import type { OpenStream } from './backups/hooks.ts';
 import { backupController } from './backups/reconcile.ts';
 import { restoreController } from './backups/restore/reconcile.ts';
@@ -29,6 +35,7 @@ import type { SignerConfig } from './certificate-signer/signing.ts';
 import type { CertificateOptions } from './certificates/obtain.ts';
 import { certificatesController } from './certificates/reconcile.ts';
 import { batchCronJobController, cronJobController } from './cron-job/reconcile.ts';
+import { cronWorkflowController } from './cron-workflow/reconcile.ts';
 import { customResources, resourcesFingerprint } from './custom-resources.ts';
 import { daemonSetController } from './daemon-set/reconcile.ts';
 import { deploymentController } from './deployment/reconcile.ts';
@@ -119,6 +126,8 @@ const controllers = (
   workflowController(),
   stepCacheController,
   artifactCleanupController,
+  cronWorkflowController,
+  backfillController,
   queueController,
   reservationController,
   endpointsController,
@@ -165,6 +174,7 @@ const controllers = (
   nodeIpamController(clusterRanges),
   jobAlertController,
   cronJobAlertController,
+  cronWorkflowAlertController,
   probeAlertController,
   alertDeliveryController(alerts),
   networkPeersController,

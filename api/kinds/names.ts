@@ -73,6 +73,8 @@ export const names = {
     categories: [],
   },
   CronJob: { ...gantry, kind: 'CronJob', plural: 'cronjobs', singular: 'cronjob', shortNames: ['gcj'] },
+  CronWorkflow: deriveNames('CronWorkflow', { ...gantry, shortNames: ['cwf'] }),
+  Backfill: deriveNames('Backfill', gantryOnly),
   Queue: {
     ...gantry,
     kind: 'Queue',

@@ -75,6 +75,8 @@ import {
   volumeAttributesClassKind,
 } from './stored-only/storage.ts';
 import { taskKind } from './tasks/task.ts';
+import { backfillKind } from './workflows/backfill.ts';
+import { cronWorkflowKind } from './workflows/cron-workflow.ts';
 import { workflowKind } from './workflows/workflow.ts';
 import { workflowTemplateKind } from './workflows/workflow-template.ts';
 import { batchCronJobKind } from './workloads/batch-cron-job.ts';
@@ -97,6 +99,8 @@ export const builtinKinds: readonly AnyKind[] = [
   anyKind(cronJobKind),
   anyKind(workflowKind),
   anyKind(workflowTemplateKind),
+  anyKind(cronWorkflowKind),
+  anyKind(backfillKind),
   anyKind(queueKind),
   anyKind(nodePoolKind),
   anyKind(reservationKind),

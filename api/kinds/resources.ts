@@ -42,6 +42,10 @@ export const WorkflowTemplate = resource<import('./workflows/workflow-template.t
   names.WorkflowTemplate,
 );
 export type WorkflowTemplate = import('./workflows/workflow-template.ts').WorkflowTemplate;
+export const CronWorkflow = resource<import('./workflows/cron-workflow.ts').CronWorkflow>(names.CronWorkflow);
+export type CronWorkflow = import('./workflows/cron-workflow.ts').CronWorkflow;
+export const Backfill = resource<import('./workflows/backfill.ts').Backfill>(names.Backfill);
+export type Backfill = import('./workflows/backfill.ts').Backfill;
 export const Queue = resource<import('./scheduling/queue.ts').Queue>(names.Queue);
 export type Queue = import('./scheduling/queue.ts').Queue;
 export const NodePool = resource<import('./autoscaling/node-pool.ts').NodePool>(names.NodePool);
@@ -261,6 +265,8 @@ const foreignResources = [
  */
 export const builtinResources: readonly Resource<KubeObject>[] = [
   HorizontalPodAutoscaler,
+  Backfill,
+  CronWorkflow,
   Workflow,
   WorkflowTemplate,
   CronJob,

@@ -1,37 +1,42 @@
-/** Evaluates the health of a CronJob from its status and its remaining jobs. Pure functions. */
+/** Evaluates the health of a CronJob or CronWorkflow from its status and its remaining runs. Pure functions. */
 
-import { nextTime } from '../../api/kinds/jobs/cron-schedule.ts';
+import { nextTime, scheduleOf } from '../../api/kinds/jobs/cron-schedule.ts';
 import { scheduledAtAnnotation } from '../../api/kinds/jobs/job-labels.ts';
 import { isFinished } from '../../api/kinds/jobs/job-state.ts';
-import type { CronJob, Job } from '../../api/kinds/resources.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
-import { missReason, scheduleOf } from '../cron-job/decide.ts';
+import {
+  type AnyCronJob,
+  type CronJobFailure,
+  missReason,
+  runNoun,
+  type ScheduledJob,
+} from '../cron-job/decide.ts';
 import { type ActiveAlert, NextDeadline, type ObjectHealth } from './health.ts';
 
 export interface CronJobHealthInput {
-  jobs: readonly Job[];
+  jobs: readonly ScheduledJob[];
   lateAfterSeconds?: number | undefined;
   nowMs: number;
 }
 
 export function evaluateCronJobHealth(
-  cronJob: CronJob,
+  cronJob: AnyCronJob,
   { jobs, lateAfterSeconds, nowMs }: CronJobHealthInput,
 ): ObjectHealth {
   const next = new NextDeadline(nowMs);
   const { lastFailure, lastSuccessfulTime = '' } = cronJob.status;
   const hasFailed = lastFailure !== undefined && lastFailure.time > lastSuccessfulTime;
   const activeAlerts: ActiveAlert[] = [
-    ...(hasFailed ? [failure(lastFailure)] : []),
+    ...(hasFailed ? [failure(lastFailure, runNoun(cronJob))] : []),
     ...late(cronJob, jobs, { lateAfterSeconds, next }),
   ];
   const isHealthy = activeAlerts.length === 0 && lastSuccessfulTime !== '' && jobs.every(isFinished);
   return { activeAlerts, isHealthy, changesAtMs: next.ms };
 }
 
-function failure({ job, time, reason, message }: NonNullable<CronJob['status']['lastFailure']>): ActiveAlert {
+function failure({ job, time, reason, message }: CronJobFailure, noun: string): ActiveAlert {
   if (reason === missReason) return { on: 'Late', reason, message, since: time, job };
-  return { on: 'Failed', reason, message: `job ${job} failed: ${message}`, since: time, job };
+  return { on: 'Failed', reason, message: `${noun} ${job} failed: ${message}`, since: time, job };
 }
 
 /**
@@ -39,8 +44,8 @@ function failure({ job, time, reason, message }: NonNullable<CronJob['status']['
  * is the oldest unfinished one. If all jobs have finished, it is the most recently scheduled one.
  */
 function late(
-  cronJob: CronJob,
-  jobs: readonly Job[],
+  cronJob: AnyCronJob,
+  jobs: readonly ScheduledJob[],
   { lateAfterSeconds, next }: { lateAfterSeconds: number | undefined; next: NextDeadline },
 ): ActiveAlert[] {
   const dated = jobs.flatMap((job) => {
@@ -59,6 +64,6 @@ function late(
   const isLate = isFinished(job) ? Date.parse(completionTime ?? '') > untilMs : next.hasPassed(untilMs);
   if (!isLate) return [];
   const { name } = job.metadata;
-  const message = `job ${name}, scheduled for ${timestamp(dueMs)}, ${isFinished(job) ? `finished late, at ${completionTime}` : 'has not finished yet'}`;
+  const message = `${runNoun(cronJob)} ${name}, scheduled for ${timestamp(dueMs)}, ${isFinished(job) ? `finished late, at ${completionTime}` : 'has not finished yet'}`;
   return [{ on: 'Late', reason: 'NotEndedInTime', message, since: timestamp(untilMs), job: name }];
 }

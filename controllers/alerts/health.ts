@@ -1,4 +1,4 @@
-/** Types shared by all kinds that raise alerts: Job, CronJob, Probe and VolumeBackupSchedule. */
+/** Types shared by all kinds that raise alerts: Job, CronJob, CronWorkflow, Probe and VolumeBackupSchedule. */
 import type { AlertType } from '../../api/kinds/alerts/alert-types.ts';
 
 export interface ActiveAlert {

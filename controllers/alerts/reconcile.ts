@@ -1,17 +1,19 @@
 /**
- * The alert controllers detect alerts on Jobs, CronJobs and Probes, and record them as pending notifications
- * in the object's status. A separate controller, in delivery/, sends the notifications. They are stored
- * before they are sent, so a crash in between loses nothing.
+ * The alert controllers detect alerts on Jobs, CronJobs, CronWorkflows and Probes, and record them as pending
+ * notifications in the object's status. A separate controller, in delivery/, sends the notifications. They
+ * are stored before they are sent, so a crash in between loses nothing.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { NotifyRule } from '../../api/kinds/alerts/notify.ts';
 import {
   CronJob,
+  CronWorkflow,
   Job,
   PersistentVolumeClaim,
   Probe,
   type Resource,
   Task,
+  Workflow,
 } from '../../api/kinds/resources.ts';
 import { almostFullCondition } from '../../api/kinds/storage/volume-size.ts';
 import { claimKeysOf } from '../../api/kinds/tasks/task-references.ts';
@@ -25,6 +27,8 @@ import {
   type ReconcileContext,
   type Result,
 } from '../../client/controller.ts';
+import { whenRunFinishes } from '../cron-job/act.ts';
+import { asCronJob, isScheduledRun } from '../cron-workflow/decide.ts';
 import { isWritten } from '../ignoring-changes.ts';
 import { evaluateCronJobHealth } from './cron-job-health.ts';
 import { type AlertingObject, decideNotifications } from './decide.ts';
@@ -60,6 +64,18 @@ export const cronJobAlertController: ControllerDefinition = controller(CronJob)
     );
   });
 
+export const cronWorkflowAlertController: ControllerDefinition = controller(CronWorkflow)
+  .when(usesNotifications)
+  .watches(Workflow, (run, caches) => ownerWithNotifyRules(run, CronWorkflow, caches), whenRunFinishes)
+  .options({ name: 'cron-workflow-alert', gatherMs: 100 })
+  .reconcile((cron, context) => {
+    const { cache, clock } = context;
+    const jobs = cache(Workflow).ownedBy(cron).filter(isScheduledRun);
+    return recordNotifications(cron, { context, resource: CronWorkflow }, ({ lateAfterSeconds }) =>
+      evaluateCronJobHealth(asCronJob(cron), { jobs, lateAfterSeconds, nowMs: clock.now() }),
+    );
+  });
+
 export const probeAlertController: ControllerDefinition = controller(Probe)
   .when(usesNotifications)
   .options({ name: 'probe-alarm' })
@@ -92,7 +108,7 @@ function jobsThatMount(claim: PersistentVolumeClaim, caches: Caches): string[] {
 }
 
 function ownerWithNotifyRules<T extends AlertingObject>(
-  object: Task | Job,
+  object: Task | Job | Workflow,
   resource: Resource<T>,
   { cache }: Caches,
 ): string[] {

@@ -1,13 +1,14 @@
 /**
  * Decides which job a CronJob starts, which jobs it deletes, and what its status is at a given time. Pure
- * functions.
+ * functions. A CronWorkflow uses the same decisions, with workflows in the place of jobs.
  *
  * A CronJob can miss scheduled times while it is suspended, while the controller is down, or while its
  * previous job is still running. If it missed several, it starts a job only for the latest time. The status
  * records that time, so the job is not started again even after it has been deleted.
  */
-import { lastTime, nextTime, type Schedule } from '../../api/kinds/jobs/cron-schedule.ts';
+import { lastTime, nextTime, runNameAt, scheduleOf } from '../../api/kinds/jobs/cron-schedule.ts';
 import { isFinished } from '../../api/kinds/jobs/job-state.ts';
+import { names } from '../../api/kinds/names.ts';
 import type { BatchCronJob } from '../../api/kinds/resources.ts';
 import { type Condition, conditionOf, isConditionTrue } from '../../api/meta/conditions.ts';
 import { type KubeObject, timestamp } from '../../api/meta/object-meta.ts';
@@ -55,7 +56,7 @@ export interface CronDecision<J extends ScheduledJob> {
    * The CronJob's last schedule time and last success time, before the controller starts or deletes any jobs
    * in this reconcile.
    */
-  times: AnyCronJob['status'];
+  times: Pick<AnyCronJob['status'], 'lastScheduleTime' | 'lastSuccessfulTime'>;
   /** The most recent job that failed or missed its starting deadline, if any. */
   failure?: CronJobFailure;
   /** The time when the next job is due, in milliseconds since the epoch. */
@@ -87,17 +88,9 @@ export function decideCron<J extends ScheduledJob>(
   };
 }
 
-/**
- * Returns the job name for a scheduled time. The name is deterministic, so a second attempt to start the same
- * run finds that the job already exists.
- */
-export function jobNameAt({ metadata }: KubeObject, scheduledMs: number): string {
-  return `${metadata.name}-${Math.floor(scheduledMs / 60_000)}`;
-}
-
-export function scheduleOf({ metadata, spec: { schedule, timeZone } }: AnyCronJob): Schedule {
-  const sinceMs = Date.parse(metadata.creationTimestamp ?? '') || 0;
-  return { schedule, ...(timeZone === undefined ? {} : { timeZone }), sinceMs };
+/** Returns the word that messages use for one run. */
+export function runNoun({ kind }: KubeObject): 'job' | 'workflow' {
+  return kind === names.CronWorkflow.kind ? 'workflow' : 'job';
 }
 
 function whatIsDue<J extends ScheduledJob>(
@@ -111,22 +104,24 @@ function whatIsDue<J extends ScheduledJob>(
   if (dueMs === undefined) return { replaced: [] };
   // If a job for this scheduled time already exists, do not start another. The cached CronJob status may not
   // show that job yet.
-  if (jobs.some((job) => job.metadata.name === jobNameAt(cronJob, dueMs))) return { replaced: [] };
+  if (jobs.some((job) => job.metadata.name === runNameAt(cronJob, dueMs))) return { replaced: [] };
   const active = jobs.filter((job) => !isFinished(job));
   const { startingDeadlineSeconds = Number.POSITIVE_INFINITY, concurrencyPolicy } = spec;
   const when = timestamp(dueMs);
+  const noun = runNoun(cronJob);
   if (nowMs - dueMs > startingDeadlineSeconds * 1000) {
-    const message = `skipped the job scheduled for ${when}: it was not started within ${startingDeadlineSeconds} s (startingDeadlineSeconds)`;
+    const message = `skipped the ${noun} scheduled for ${when}: it was not started within ${startingDeadlineSeconds} s (startingDeadlineSeconds)`;
     return { replaced: [], skipped: { reason: missReason, message, dueMs } };
   }
   if (concurrencyPolicy === 'Forbid' && active.length > 0) {
-    const message = `the job scheduled for ${when} is waiting for job ${active[0]?.metadata.name} to finish (concurrencyPolicy is Forbid)`;
+    const message = `the ${noun} scheduled for ${when} is waiting for ${noun} ${active[0]?.metadata.name} to finish (concurrencyPolicy is Forbid)`;
     return { replaced: [], skipped: { reason: 'JobAlreadyActive', message, dueMs } };
   }
   return { startMs: dueMs, replaced: concurrencyPolicy === 'Replace' ? active : [] };
 }
 
-function outdatedOf<J extends ScheduledJob>({ spec }: AnyCronJob, jobs: readonly J[]): J[] {
+/** Returns the finished jobs that exceed the history limits. */
+export function outdatedOf<J extends ScheduledJob>({ spec }: AnyCronJob, jobs: readonly J[]): J[] {
   const beyond = (type: 'Complete' | 'Failed', limit: number): J[] =>
     jobs
       .filter(({ status }) => isConditionTrue(status.conditions, type))
@@ -168,7 +163,7 @@ function lastFailure(
   });
   const missed: CronJobFailure[] =
     skipped?.reason === missReason
-      ? [{ ...skipped, job: jobNameAt(cronJob, skipped.dueMs), time: timestamp(skipped.dueMs) }]
+      ? [{ ...skipped, job: runNameAt(cronJob, skipped.dueMs), time: timestamp(skipped.dueMs) }]
       : [];
   const known = cronJob.status.lastFailure;
   return [...(known ? [known] : []), ...failed, ...missed]

@@ -11,7 +11,7 @@
  */
 
 import { cronJobDraft } from '../../api/kinds/jobs/cron-job-draft.ts';
-import { nextTime } from '../../api/kinds/jobs/cron-schedule.ts';
+import { nextTime, runNameAt } from '../../api/kinds/jobs/cron-schedule.ts';
 import { names } from '../../api/kinds/names.ts';
 import { podView } from '../../api/kinds/pods/pod-view.ts';
 import {
@@ -40,7 +40,6 @@ import { childNameOf, definitionOf, jobSpecOf } from '../../api/kinds/workflows/
 import { hasReason } from '../../api/meta/api-error.ts';
 import { type KubeObject, keyOf } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
-import { jobNameAt } from '../../controllers/cron-job/decide.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { ProfileFlags } from '../../scheduler/profile-choice.ts';
 import { type PlannedTask, planTasks } from '../../scheduler/what-if/plan-tasks.ts';
@@ -238,7 +237,7 @@ async function jobsToCome(
     return {
       metadata: {
         ...metadata,
-        name: jobNameAt(cronJob, nextTime({ ...cronJob.spec, sinceMs: now }, now) ?? now),
+        name: runNameAt(cronJob, nextTime({ ...cronJob.spec, sinceMs: now }, now) ?? now),
       },
       spec,
     };

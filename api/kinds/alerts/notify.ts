@@ -102,7 +102,9 @@ const notificationShape = closedObject({
   reason: text('A machine-readable CamelCase reason for the alert.'),
   message: text('A human-readable description of the alert.'),
   job: optional(
-    text('If the alert is about a job that a CronJob created or was due to create, the name of that job.'),
+    text(
+      'If the alert is about a job that a CronJob created or was due to create, the name of that job. For a CronWorkflow, the name of the workflow.',
+    ),
   ),
   since: time('The start time of the problem or recovery that this notification reports.'),
   time: time('The time at which the problem or recovery was detected.'),

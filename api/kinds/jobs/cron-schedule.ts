@@ -1,5 +1,5 @@
 /**
- * Computes when a CronJob is due, in any time zone. A schedule is a five-field cron expression with
+ * Computes when a CronJob or CronWorkflow is due, in any time zone. A schedule is a five-field cron expression with
  * Kubernetes semantics, a macro such as `@daily`, or an interval such as `@every 90m`.
  *
  * A daylight saving change can skip or repeat the scheduled time of day. If the time is skipped, the job runs
@@ -9,6 +9,7 @@
 import { Cron } from 'croner';
 import { sumDurationMs } from '../../../lib/duration.ts';
 import { Memo } from '../../../lib/memo.ts';
+import type { KubeObject } from '../../meta/object-meta.ts';
 
 export interface Schedule {
   schedule: string;
@@ -21,8 +22,13 @@ export interface Schedule {
   sinceMs?: number;
 }
 
+interface ScheduledObject extends KubeObject {
+  spec: Omit<Schedule, 'sinceMs'>;
+}
+
 const fields = 'minute, hour, day of the month, month and day of the week';
 const parsed = new Memo<string, Cron>(1000);
+const dateFormats = new Memo<string, Intl.DateTimeFormat>(100);
 
 /**
  * Returns the first scheduled time after `afterMs`, in milliseconds since the epoch, or undefined if there is
@@ -49,6 +55,30 @@ export function lastTime(
   }
   const [last] = cronOf(schedule).previousRuns(1, new Date(untilMs + 1));
   return last && last.getTime() > afterMs ? last.getTime() : undefined;
+}
+
+/** Returns the schedule of a CronJob or CronWorkflow. */
+export function scheduleOf({ metadata, spec: { schedule, timeZone } }: ScheduledObject): Schedule {
+  const sinceMs = Date.parse(metadata.creationTimestamp ?? '') || 0;
+  return { schedule, ...(timeZone === undefined ? {} : { timeZone }), sinceMs };
+}
+
+/**
+ * Returns the name of the job or workflow for a scheduled time. The name is deterministic, so a second attempt
+ * to start the same run finds that it already exists.
+ */
+export function runNameAt({ metadata }: KubeObject, scheduledMs: number): string {
+  return `${metadata.name}-${Math.floor(scheduledMs / 60_000)}`;
+}
+
+/** Returns the date, such as `2026-12-01`, that the schedule's time zone has at the time `ms`. */
+export function dateAt({ timeZone = 'UTC' }: Pick<Schedule, 'timeZone'>, ms: number): string {
+  const format = dateFormats.get(
+    timeZone,
+    () => new Intl.DateTimeFormat('en', { timeZone, year: 'numeric', month: '2-digit', day: '2-digit' }),
+  );
+  const parts = new Map(format.formatToParts(ms).map(({ type, value }) => [type, value]));
+  return `${parts.get('year')}-${parts.get('month')}-${parts.get('day')}`;
 }
 
 export function scheduleProblem(schedule: string): string | undefined {

@@ -39,7 +39,7 @@ export const followedAnnotation = 'gantry.dev/followed-settings';
  */
 export const orphanedAnnotation = 'gantry.dev/orphaned';
 
-/** Annotation on the jobs of a CronJob and on their tasks: the scheduled time of the run. */
+/** Annotation on the jobs of a CronJob, their tasks, and the runs of a CronWorkflow: the scheduled time. */
 export const scheduledAtAnnotation = 'gantry.dev/scheduled-at';
 
 /**
@@ -68,6 +68,12 @@ export const finalContainerAnnotation = 'gantry.dev/final-container';
 
 /** Label on the ConfigMaps that hold the outputs of a job: the name of the job. */
 export const outputsOfLabel = 'gantry.dev/outputs-of';
+
+/** Label on the Workflows that a CronWorkflow starts: the name of the CronWorkflow. */
+export const cronWorkflowLabel = 'gantry.dev/cron-workflow';
+
+/** Label on the Workflows that a Backfill starts: the name of the Backfill. */
+export const backfillLabel = 'gantry.dev/backfill';
 
 /** Label on the tasks of a Mesos framework: the name of the Framework. */
 export const frameworkLabel = 'gantry.dev/framework';

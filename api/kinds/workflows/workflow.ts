@@ -66,6 +66,7 @@ export const workflowKind = defineKind<Workflow>({
   description,
   schema: workflowShape,
   statusSubresource: true,
+  selectableFields: { 'spec.template': ({ spec }) => spec.template },
   columns: [
     nameColumn,
     {

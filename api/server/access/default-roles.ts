@@ -79,6 +79,10 @@ const viewRules: readonly PolicyRule[] = [
     resources: [
       'cronjobs',
       'cronjobs/status',
+      'cronworkflows',
+      'cronworkflows/status',
+      'backfills',
+      'backfills/status',
       'jobs',
       'jobs/scale',
       'jobs/status',
@@ -171,7 +175,9 @@ const editRules: readonly PolicyRule[] = [
     verbs: write,
     apiGroups: ['gantry.dev'],
     resources: [
+      'backfills',
       'cronjobs',
+      'cronworkflows',
       'frameworks',
       'jobs',
       'jobs/demand',

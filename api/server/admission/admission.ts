@@ -48,6 +48,7 @@ import { populateServiceAccountSecret } from './service-account-secrets.ts';
 import { admitService } from './service-address.ts';
 import { admitRequestChange, admitSigningRequest } from './signing-requests.ts';
 import { assignPriority } from './task-priority.ts';
+import { admitWorkflowSchedule } from './workflow-schedules.ts';
 import { admitWorkflow } from './workflow-templates.ts';
 
 /** The kinds that LimitRanges apply to. */
@@ -71,6 +72,7 @@ export function admit(call: Call, object: AnyObject, old?: AnyObject): void {
   if (path.subresource === undefined) {
     admitOwners(call, object, old);
     admitWorkflow(call, object, old);
+    admitWorkflowSchedule(call, object, old);
     admitQueue(call, object, old);
     admitPinnedRevisions(call, object, old);
     admitImages(call, object, old);

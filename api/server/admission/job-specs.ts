@@ -3,7 +3,7 @@
  * applies the same checks to all of them.
  */
 import { names } from '../../kinds/names.ts';
-import type { BatchCronJob, CronJob, Job, Workflow } from '../../kinds/resources.ts';
+import type { BatchCronJob, CronJob, CronWorkflow, Job, Workflow } from '../../kinds/resources.ts';
 import type { TaskSpec } from '../../kinds/tasks/task.ts';
 import { jobSpecsIn } from '../../kinds/workflows/workflow-state.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
@@ -35,6 +35,8 @@ export function jobSpecsOf(kind: string, { spec = {}, status = {} }: AnyObject):
         ...templates.flatMap((one) => jobSpecsIn(one.spec, templatePath(one.name))),
       ];
     }
+    case kindId(names.CronWorkflow):
+      return jobSpecsIn((spec as CronWorkflow['spec']).workflowSpec, 'spec.workflowSpec');
     default:
       return [];
   }

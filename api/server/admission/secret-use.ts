@@ -77,6 +77,8 @@ const ofSpec: Finder = (object) => receivers((object as Probe).spec.notify, 'spe
 const ofJobs: Finder = (object, { kind }) =>
   jobSpecsOf(kind, object).flatMap(({ spec, path }) => receivers(spec.notify, path));
 
+const ofSchedule: Finder = (object, context) => [...ofSpec(object, context), ...ofJobs(object, context)];
+
 const ofIngress: Finder = (object, { cache }) => {
   if (!isOwnIngress(cache, object)) return [];
   const ingress = object as Ingress;
@@ -125,7 +127,8 @@ const finders = new Map<string, Finder>([
   [kindId(names.VolumeBackupSchedule), ofSpec],
   [kindId(names.BackupTarget), ofBackupTarget],
   [kindId(names.Job), ofJobs],
-  [kindId(names.CronJob), (object, context) => [...ofSpec(object, context), ...ofJobs(object, context)]],
+  [kindId(names.CronJob), ofSchedule],
+  [kindId(names.CronWorkflow), ofSchedule],
   [kindId(names.Workflow), ofJobs],
   [kindId(names.WorkflowTemplate), ofJobs],
   [kindId(names.Ingress), ofIngress],

@@ -7,6 +7,7 @@ import type { Notification } from '../../../api/kinds/alerts/notify.ts';
 import { hasUnsent, type Receiver, receiverLabel, receiversOf } from '../../../api/kinds/alerts/receiver.ts';
 import {
   CronJob,
+  CronWorkflow,
   Job,
   Node,
   Probe,
@@ -33,7 +34,13 @@ import { buildAlertMessage, type ObjectNotification } from './message.ts';
 import { decideResend, isFiringInAlertmanager, resendMs } from './resend.ts';
 import { type Send, type SendContext, send as sendToReceiver } from './send.ts';
 
-const kinds = [Job, CronJob, Probe, VolumeBackupSchedule] as readonly Resource<AlertingObject>[];
+const kinds = [
+  Job,
+  CronJob,
+  CronWorkflow,
+  Probe,
+  VolumeBackupSchedule,
+] as readonly Resource<AlertingObject>[];
 
 export interface DeliveryOptions {
   /**

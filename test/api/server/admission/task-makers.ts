@@ -35,6 +35,12 @@ export const gantryKinds: TaskMaker[] = [
   },
   { kind: 'CronJob', path: '/apis/gantry.dev/v1*/cronjobs', field: inJobTemplate, spec: scheduled },
   {
+    kind: 'CronWorkflow',
+    path: '/apis/gantry.dev/v1*/cronworkflows',
+    field: 'spec.workflowSpec.steps[0].job.template.spec',
+    spec: (spec) => ({ schedule: '@daily', workflowSpec: { steps: [{ name: 'step', job: batch(spec) }] } }),
+  },
+  {
     kind: 'Workflow',
     path: '/apis/gantry.dev/v1*/workflows',
     field: 'spec.steps[0].job.template.spec',

@@ -66,6 +66,10 @@ const autoscaler = {
 const required: Readonly<Record<string, object>> = {
   'gantry.dev/v1 Job': jobDraft(objectName),
   'gantry.dev/v1 Task': taskDraft(objectName),
+  'gantry.dev/v1 CronWorkflow': { spec: { schedule: '@yearly', workflowSpec: { template: objectName } } },
+  'gantry.dev/v1 Backfill': {
+    spec: { cronWorkflowName: objectName, from: '2029-01-01T00:00:00Z', to: '2029-01-02T00:00:00Z' },
+  },
   'gantry.dev/v1 VolumeBackup': { spec: { claimName: 'a' } },
   'gantry.dev/v1 VolumeBackupSchedule': { spec: { schedule: '@daily' } },
   'gantry.dev/v1 VolumeRestore': { spec: { claimName: 'a', backupName: 'a' } },

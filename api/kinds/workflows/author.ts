@@ -1,0 +1,28 @@
+/** The user on whose behalf a controller starts the workflows of a CronWorkflow or a Backfill. */
+import { isDeepStrictEqual } from 'node:util';
+import type { Static } from 'typebox';
+import type { Cause } from '../../meta/api-error.ts';
+import { forbidden } from '../causes.ts';
+import { closedObject, list, text } from '../shapes.ts';
+
+export const authorShape = closedObject(
+  {
+    name: text('The name of the user.'),
+    groups: list(text('The name of a group.'), 'The groups that the user had at the time.'),
+  },
+  {
+    description:
+      'The user who last changed the spec, other than to suspend it. Each run may use only the queues, priority classes and notification Secrets that this user may use. Set by the API server.',
+  },
+);
+
+interface Authored {
+  status: { author?: Static<typeof authorShape> };
+}
+
+/** Refuses a status update that changes the author. */
+export function authorCauses({ status }: Authored, old: Authored): Cause[] {
+  return isDeepStrictEqual(status.author, old.status.author)
+    ? []
+    : [forbidden('status.author', 'is set by the API server')];
+}
