@@ -75,7 +75,7 @@ const readable = [
   ...inNamespaces.flatMap((kind) => [`${own}/${kind}`, `${own}/namespaces/:namespace/${kind}`]),
   `${own}/queues`,
   `${own}/queues/:name`,
-  ...['jobs', 'frameworks', 'tasks'].map((kind) => `${own}/namespaces/:namespace/${kind}/:name`),
+  ...['jobs', 'frameworks', 'tasks', 'workflows'].map((kind) => `${own}/namespaces/:namespace/${kind}/:name`),
 ];
 /**
  * Query parameters that ask for the past state of objects. Users must not share cached responses to such

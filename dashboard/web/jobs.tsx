@@ -2,6 +2,7 @@
 import { useState } from 'preact/hooks';
 import { readiness } from '../../api/kinds/jobs/job-state.ts';
 import type { CronJob, Framework, Job, Workflow } from '../../api/kinds/resources.ts';
+import { phaseCounts } from '../../api/kinds/workflows/step-summaries.ts';
 import type { ObjectList } from '../../api/meta/object-meta.ts';
 import { JobBar } from './bars.tsx';
 import { Listed, Table } from './components.tsx';
@@ -44,7 +45,7 @@ const jobs = {
     'unknown',
   ],
 };
-const workflows = { everyMs: seldomMs, properties: ['spec', 'steps', 'after', 'status', 'phase'] };
+const workflows = { everyMs: seldomMs, properties: ['status', 'steps', 'phase'] };
 const cronJobs = {
   everyMs: seldomMs,
   properties: ['spec', 'schedule', 'timeZone', 'suspend', 'status', 'nextScheduleTime', 'active'],
@@ -127,23 +128,14 @@ function Workflows({ of, isWanted }: Selected<Workflow>) {
         {(items) => (
           <Table
             head={['Name', 'Steps', 'Status']}
-            rows={items.filter(isWanted).map(({ metadata: { uid, name, namespace = '' }, spec, status }) => (
+            rows={items.filter(isWanted).map(({ metadata: { uid, name, namespace = '' }, status }) => (
               <tr key={uid}>
                 <td>
-                  {namespace}/{name}
+                  <a href={addressOf('workflows', namespace, name)}>
+                    {namespace}/{name}
+                  </a>
                 </td>
-                <td>
-                  {(spec.steps ?? []).map((step) => {
-                    const phase = status.steps?.find((one) => one.name === step.name)?.phase ?? 'Waiting';
-                    const after = step.after ? `, after ${step.after.join(', ')}` : '';
-                    const href = addressOf('jobs', namespace, `${name}-${step.name}`);
-                    return (
-                      <a key={step.name} class={`step ${phase}`} href={href} title={`${phase}${after}`}>
-                        {step.name}
-                      </a>
-                    );
-                  })}
-                </td>
+                <td>{phaseCounts(status.steps ?? [])}</td>
                 <td>{status.phase ?? 'Pending'}</td>
               </tr>
             ))}

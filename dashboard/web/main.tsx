@@ -13,6 +13,7 @@ import { QueuePage } from './queue-page.tsx';
 import { Queues } from './queues.tsx';
 import { addressOf, useAddress } from './routing.ts';
 import { TaskPage } from './task-page.tsx';
+import { WorkflowPage } from './workflow-page.tsx';
 
 function Dashboard() {
   const address = useAddress();
@@ -45,6 +46,8 @@ function Page({ address: [page, first, second] }: { address: string[] }) {
   if (page === 'nodes') return first ? <NodePage key={first} name={first} /> : <Nodes />;
   if (page === 'jobs' && first && second)
     return <JobPage key={`${first}/${second}`} namespace={first} name={second} />;
+  if (page === 'workflows' && first && second)
+    return <WorkflowPage key={`${first}/${second}`} namespace={first} name={second} />;
   if (page === 'frameworks' && first && second)
     return <FrameworkPage key={`${first}/${second}`} namespace={first} name={second} />;
   if (page === 'tasks' && first && second)
