@@ -29,6 +29,7 @@ import { volumeBackupRows } from './volumes/backup-rows.ts';
 import { moveRows } from './volumes/move-rows.ts';
 import { snapshotRows } from './volumes/snapshot-rows.ts';
 import { storageRows } from './volumes/storage-rows.ts';
+import { workflowRows } from './workflows/workflow-rows.ts';
 
 const readRows: readonly CommandRow[] = [
   {
@@ -421,6 +422,7 @@ const sections: Record<string, readonly CommandRow[]> = {
   'Inspect objects': readRows,
   'Change objects': writeRows,
   'Work with running tasks': taskRows,
+  Workflows: workflowRows,
   'Nodes and images': [...nodeRows, ...tokenRows, ...imageRows],
   Volumes: [...snapshotRows, ...volumeBackupRows, ...moveRows, ...storageRows],
   Scheduling: schedulingRows,

@@ -13,7 +13,7 @@ export const schedulingRows: readonly CommandRow[] = [
     flags: [{ flags: '-o, --output <format>', description: 'output format: json' }, profile],
     examples: `  gantry why task/huge-0-0
   gantry why job/huge                      explain the job's first pending task
-  gantry why workflow/etl                  show which steps run, wait or have failed
+  gantry why workflow/etl                  show what it waits for, and when it should finish
   gantry why ingress/shop                  show its addresses, ready backends and problems
   gantry why hpa/shop                      explain the replica count; for an autoscaled job, use job/web
   gantry why reservation/night             show whether its capacity is reserved; use nodepool/big to explain a pool's size

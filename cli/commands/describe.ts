@@ -2,6 +2,7 @@
 import { frameworkLabel, jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import {
   type CronJob,
+  type CronWorkflow,
   EndpointSlice,
   Event,
   type Framework,
@@ -13,6 +14,8 @@ import {
   type Probe,
   type Service,
   Task,
+  type Workflow,
+  type WorkflowTemplate,
 } from '../../api/kinds/resources.ts';
 import { serviceNameLabel } from '../../api/kinds/services/service-labels.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
@@ -33,6 +36,7 @@ import { type Entry, formatOutline } from '../describe/outline.ts';
 import { describeProbe } from '../describe/probe.ts';
 import { describeService } from '../describe/service.ts';
 import { describeTask } from '../describe/task.ts';
+import { describeCronWorkflow, describeWorkflow, describeWorkflowTemplate } from '../describe/workflow.ts';
 import { exitCodes, reportFailure } from '../output/failure.ts';
 import type { Session } from '../session.ts';
 
@@ -108,6 +112,12 @@ async function bodyOf({ client }: Session, object: AnyObject, nowMs: number): Pr
     }
     case 'gantry.dev/v1/CronJob':
       return describeCronJob(object as CronJob, nowMs);
+    case 'gantry.dev/v1/Workflow':
+      return describeWorkflow(object as Workflow, nowMs);
+    case 'gantry.dev/v1/WorkflowTemplate':
+      return describeWorkflowTemplate(object as WorkflowTemplate);
+    case 'gantry.dev/v1/CronWorkflow':
+      return describeCronWorkflow(object as CronWorkflow, nowMs);
     case 'gantry.dev/v1/Probe':
       return describeProbe(object as Probe, nowMs);
     case 'gantry.dev/v1/NodePool':

@@ -52,8 +52,8 @@ export const jobRows: readonly CommandRow[] = [
   {
     name: 'trigger',
     arguments: '[type-or-name...]',
-    summary: 'create a job from a cron job immediately',
-    examples: '  gantry trigger cronjob/report',
+    summary: 'start a run of a cron job or cron workflow immediately',
+    examples: '  gantry trigger cronjob/report\n  gantry trigger cronworkflow/daily',
     load: async () => (await import('./trigger.ts')).trigger,
   },
   {

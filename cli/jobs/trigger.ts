@@ -1,7 +1,5 @@
-/** `gantry trigger`: creates a Job from a CronJob immediately, regardless of its schedule. */
-import { cronJobDraft } from '../../api/kinds/jobs/cron-job-draft.ts';
-import { CronJob, Job } from '../../api/kinds/resources.ts';
-import { UsageError } from '../../lib/usage-error.ts';
+/** `gantry trigger`: starts a run of a CronJob or CronWorkflow immediately. */
+import { triggerRun } from '../../operations/jobs/trigger.ts';
 import { namedObjects } from '../../operations/objects/object-source.ts';
 import type { CommandFunction } from '../command.ts';
 import { eachReported } from '../output/failure.ts';
@@ -11,11 +9,7 @@ export const trigger: CommandFunction = async (context, args) => {
   const connected = await session();
   const { client } = connected;
   return eachReported(context, await namedObjects(args, connected), async ({ resource, key }) => {
-    if (resource.kind !== CronJob.kind)
-      throw new UsageError(`only cron jobs can be triggered, not ${resource.plural}`);
-    const { metadata, spec } = cronJobDraft(await client.get(CronJob, key), clock.now());
-    const draft = { metadata: { ...metadata, generateName: `${key.name}-` }, spec };
-    const job = await client.create(Job, draft, { fieldManager: 'gantry' });
-    io.out(`job/${job.metadata.name} created\n`);
+    const { kind, metadata } = await triggerRun(client, { resource, key, nowMs: clock.now() });
+    io.out(`${kind.toLowerCase()}/${metadata.name} created\n`);
   });
 };

@@ -1,11 +1,11 @@
 /**
- * `gantry logs`: prints the container logs of a task, or of all tasks of a job, including finished attempts.
- * With -f it follows the logs, including those of tasks that the job creates later.
+ * `gantry logs`: prints the container logs of a task, or of all tasks of a job or workflow, including finished
+ * attempts. With -f it follows the logs, including those of tasks that are created later.
  */
 
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
-import { Job, Task } from '../../api/kinds/resources.ts';
-import { ApiError, hasReason } from '../../api/meta/api-error.ts';
+import { Job, Task, Workflow } from '../../api/kinds/resources.ts';
+import { ApiError, hasReason, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import { parseDuration } from '../../lib/terminal/age.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import { checkName } from '../../operations/objects/target.ts';
@@ -29,6 +29,7 @@ export interface LogsOptions {
   container?: string;
   allContainers?: boolean;
   selector?: string;
+  step?: string;
   /**
    * Whether to prefix each log line with the task or container that wrote it. If unset, lines are prefixed
    * only when more than one log is shown.
@@ -45,7 +46,7 @@ interface TaskSet {
   job?: string;
 }
 
-type LogScope = { task: string } | TaskSet;
+type LogScope = { task: string } | { workflow: string } | TaskSet;
 
 interface LogCall {
   context: CommandContext;
@@ -58,8 +59,32 @@ export const logs: CommandFunction<LogsOptions> = async (context, args, options)
   const session = await context.session();
   const call: LogCall = { context, session, query: logQuery(options), options };
   const scope = await scopeOf(args, session, options);
+  if ('workflow' in scope) return showWorkflow(call, scope.workflow);
+  if (options.step !== undefined) throw new UsageError('--step applies only to workflow/NAME');
   return 'task' in scope ? showNamed(call, scope.task) : showTasks(call, scope);
 };
+
+/** Prints the logs of a workflow's steps in order. A step whose job has no tasks is left out. */
+async function showWorkflow(call: LogCall, name: string): Promise<number> {
+  const { visitStepJobs } = await import('../../operations/workflows/step-jobs.ts');
+  const { context, session, query, options } = call;
+  const { client, namespace } = session;
+  const codes: number[] = [];
+  await visitStepJobs({ ...context, client }, await client.get(Workflow, { namespace, name }), {
+    step: options.step,
+    follow: options.follow === true,
+    async visit(job, { follow, signal }) {
+      const ofJob = { ...call, context: { ...context, signal }, query: { ...query, follow } };
+      const code = await showTasks(ofJob, { labelSelector: `${jobNameLabel}=${job}`, job }).catch(
+        undefinedIfNotFound,
+      );
+      if (code !== undefined) codes.push(code);
+    },
+  });
+  if (codes.length === 0 && !context.signal.aborted)
+    throw new ApiError('NotFound', `no tasks found to show logs for; see gantry why workflow/${name}`);
+  return Math.max(exitCodes.ok, ...codes);
+}
 
 async function showNamed(call: LogCall, name: string): Promise<number> {
   const { context, session, options } = call;
@@ -115,6 +140,7 @@ async function scopeOf(args: readonly string[], session: Session, options: LogsO
   const { kind } = await session.discovery.one(first);
   if (isTaskKind(kind)) return { task: second };
   if (kind === Job.kind) return jobScope(second, session, isPast);
+  if (kind === Workflow.kind) return { workflow: second };
   const labelSelector = await tasksSelector(kind, second, session);
   if (labelSelector === undefined)
     throw new UsageError(`${kind} has no logs; specify a task, a job or a service`);

@@ -6,7 +6,7 @@ export const taskRows: readonly CommandRow[] = [
   {
     name: 'logs',
     arguments: '[task-or-job...]',
-    summary: 'print the logs of a task, or of all tasks of a job or a service',
+    summary: 'print the logs of a task, or of all tasks of a job, a workflow or a service',
     flags: [
       { flags: '-f, --follow', description: 'stream the logs, continuing across container restarts' },
       { flags: '--tail <lines>', description: 'number of most recent lines to print' },
@@ -25,13 +25,15 @@ export const taskRows: readonly CommandRow[] = [
         description: "print the log of the container's previous run, before its last restart",
       },
       selector,
+      { flags: '--step <name>', description: 'for a workflow, print only the logs of this step' },
       {
         flags: '--prefix',
         description: 'prefix each line with the task name, even if there is only one task',
       },
       { flags: '--no-prefix', description: 'do not prefix lines with the task name' },
     ],
-    examples: '  gantry logs web-0-0 -f\n  gantry logs job/web --tail 20',
+    examples:
+      '  gantry logs web-0-0 -f\n  gantry logs job/web --tail 20\n  gantry logs workflow/train-x7 --step fit',
     load: async () => (await import('./logs.ts')).logs,
   },
   {

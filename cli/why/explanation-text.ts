@@ -6,9 +6,9 @@ import type { IngressExplanation } from '../../operations/why/ingress-why.ts';
 import type { PoolExplanation } from '../../operations/why/pool-why.ts';
 import type { QueueExplanation } from '../../operations/why/queue-why.ts';
 import type { ReservationExplanation } from '../../operations/why/reservation-why.ts';
-import type { WorkflowExplanation } from '../../operations/why/workflow-why.ts';
 import { machineRows } from '../describe/node-pool.ts';
 import { boundTaskText, pendingTaskText } from './task-text.ts';
+import { workflowSourceText, workflowText } from './workflow-text.ts';
 
 export function explanationText(explanation: Explanation | Note, nowMs: number): string {
   switch (explanation.type) {
@@ -29,7 +29,9 @@ export function explanationText(explanation: Explanation | Note, nowMs: number):
     case 'Reservation':
       return reservationText(explanation);
     case 'Workflow':
-      return workflowText(explanation);
+      return workflowText(explanation, nowMs);
+    case 'WorkflowSource':
+      return workflowSourceText(explanation, nowMs);
     case 'QueuedJob':
       return queuedJobText(explanation);
     case 'TaskStatus':
@@ -80,15 +82,6 @@ function reservationText(explanation: ReservationExplanation): string {
       ? ''
       : `  the earliest time at which all placeholder tasks could be placed is ${earliest}\n`,
   ].join('');
-}
-
-function workflowText({ workflow, phase, steps }: WorkflowExplanation): string {
-  const rows = steps.map((step) => {
-    const details =
-      step.job === undefined || step.phase === 'Complete' ? '' : `see gantry why job/${step.job}`;
-    return [`  ${step.name}`, step.phase, [step.message, details].filter((part) => part !== '').join('; ')];
-  });
-  return `workflow ${workflow} is ${phase}\n${formatTable(rows)}`;
 }
 
 function queuedJobText({ job, message, ideas }: QueueExplanation): string {

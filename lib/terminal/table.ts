@@ -48,6 +48,17 @@ export function header(names: readonly string[]): string[] {
   return names.map((name) => name.toUpperCase());
 }
 
+/** Cuts text without color codes to at most `columns` terminal columns. */
+export function fitted(text: string, columns: number): string {
+  if (displayWidth(text) <= columns) return text;
+  let kept = '';
+  for (const character of text) {
+    if (displayWidth(kept + character) >= columns) break;
+    kept += character;
+  }
+  return `${kept}…`;
+}
+
 function padded(cell: string, width: number): string {
   return cell + ' '.repeat(Math.max(0, width - displayWidth(cell)));
 }

@@ -4,7 +4,9 @@
 
 import { isFinished } from '../../api/kinds/jobs/job-state.ts';
 import {
+  Backfill,
   BatchJob,
+  CronWorkflow,
   DaemonSet,
   Deployment,
   HorizontalPodAutoscaler,
@@ -17,6 +19,7 @@ import {
   type Resource,
   StatefulSet,
   Workflow,
+  WorkflowTemplate,
 } from '../../api/kinds/resources.ts';
 import { type Condition, conditionOf } from '../../api/meta/conditions.ts';
 import { type KubeObject, keyOf } from '../../api/meta/object-meta.ts';
@@ -30,6 +33,12 @@ import { explainPool, type PoolExplanation } from './pool-why.ts';
 import { explainQueuedJob, type QueueExplanation } from './queue-why.ts';
 import { explainReservation, type ReservationExplanation } from './reservation-why.ts';
 import { type ExplainOptions, explainTask, type TaskExplanation } from './task-why.ts';
+import {
+  explainBackfill,
+  explainCronWorkflow,
+  explainTemplate,
+  type WorkflowSourceExplanation,
+} from './workflow-source-why.ts';
 import { explainWorkflow, type WorkflowExplanation } from './workflow-why.ts';
 
 interface AutoscalerExplanation {
@@ -90,6 +99,7 @@ export type Explanation = (
   | QueueExplanation
   | TaskExplanation
   | WorkflowExplanation
+  | WorkflowSourceExplanation
 ) & {
   /** The message of the job's ReplicaFailure condition. */
   replicaFailure?: string | undefined;
@@ -121,7 +131,13 @@ export async function explain(object: ObjectReference, request: ExplainRequest):
   if (kind === Reservation.kind)
     return explainReservation(await client.get(Reservation, { namespace, name }));
   if (kind === Workflow.kind && group === Workflow.group)
-    return explainWorkflow(await client.get(Workflow, { namespace, name }));
+    return explainWorkflow(await client.get(Workflow, { namespace, name }), request);
+  if (kind === WorkflowTemplate.kind && group === Workflow.group)
+    return explainTemplate(await client.get(WorkflowTemplate, { namespace, name }), request);
+  if (kind === CronWorkflow.kind && group === Workflow.group)
+    return explainCronWorkflow(await client.get(CronWorkflow, { namespace, name }), request);
+  if (kind === Backfill.kind && group === Workflow.group)
+    return explainBackfill(await client.get(Backfill, { namespace, name }));
   if (kind === Ingress.kind && group === Ingress.group)
     return explainIngress(await client.get(Ingress, { namespace, name }));
   if (kind === HorizontalPodAutoscaler.kind)

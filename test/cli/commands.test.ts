@@ -333,7 +333,7 @@ describe('trigger', () => {
       },
     ]);
     expect((await line.gantry('trigger job/report')).err).toContain(
-      'only cron jobs can be triggered, not jobs',
+      'only cron jobs and cron workflows can be triggered, not jobs',
     );
   });
 });

@@ -69,6 +69,7 @@ test('for a workflow, why shows what each step does or waits for', async () => {
       { name: 'report', phase: 'Skipped' },
     ],
   };
+  await cluster.client.create(Job, { metadata: { namespace, name: 'etl-fetch' }, spec: job } as never);
   const key = { namespace, name: 'etl' };
   await cluster.client.patch(Workflow, key, { type: 'merge', body: { status } }, { subresource: 'status' });
   const { clock } = cluster;
@@ -79,10 +80,12 @@ test('for a workflow, why shows what each step does or waits for', async () => {
   );
   expect(text.replaceAll(/ +/g, ' ').split('\n')).toEqual([
     'workflow default/etl is Running',
-    ' fetch Running see gantry why job/etl-fetch',
-    ' check Failed too many failures; see gantry why job/etl-check',
+    ' fetch Running run: gantry why job/etl-fetch',
+    ' check Failed too many failures',
     ' train Waiting waits for fetch',
     ' report Skipped depends on check, which did not complete',
+    'critical path: fetch -> train',
+    'expected finish: unknown; the workflow has no template, so there are no earlier runs',
     '',
   ]);
 });

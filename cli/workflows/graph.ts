@@ -1,0 +1,88 @@
+/**
+ * Draws a workflow for a terminal, with one row for each step. As in `git log --graph`, a vertical line leads
+ * from a step to the steps that depend on it. Pure functions.
+ *
+ *   ✓     split
+ *   ├─●   train-a
+ *   ● │   train-b
+ *   ○─┘   pick
+ */
+import type { Workflow } from '../../api/kinds/resources.ts';
+import {
+  notableSteps,
+  phaseCounts,
+  type StepSummary,
+  stepSummaries,
+} from '../../api/kinds/workflows/step-summaries.ts';
+import { type Colour, coloured, printable } from '../../lib/terminal/output.ts';
+import { fitted, formatTable } from '../../lib/terminal/table.ts';
+import type { TerminalSize } from '../../lib/terminal/terminal.ts';
+import { stepMessages } from '../../operations/workflows/step-messages.ts';
+import { durationText, oneLine } from './step-text.ts';
+
+const marks: Record<StepSummary['phase'], [mark: string, colour: Colour]> = {
+  Waiting: ['○', 'grey'],
+  Running: ['●', 'cyan'],
+  Complete: ['✓', 'green'],
+  Failed: ['✗', 'red'],
+  Skipped: ['-', 'grey'],
+};
+const maxLanes = 10;
+
+/** Returns lines that cut the terminal, and are safe to write to it. A large workflow is drawn without edges. */
+export function graphLines(
+  workflow: Workflow,
+  { columns, rows, colours, nowMs }: TerminalSize & { colours: boolean; nowMs: number },
+): string[] {
+  const steps = stepSummaries(workflow);
+  const shown = notableSteps(steps, Math.max(1, rows - 3));
+  const edges = shown.length === steps.length ? edgeRows(steps) : undefined;
+  const messageOf = stepMessages(workflow, steps);
+  const table = formatTable(
+    shown.map((step, at) => [
+      `${edges?.[at] ?? marks[step.phase][0]} ${step.name}`,
+      step.phase,
+      durationText(step, nowMs),
+      printable(oneLine(messageOf(step)), { isTerminal: true }),
+    ]),
+  );
+  const cut = (line: string): string => fitted(line, columns - 1);
+  const paint = (line: string, { phase }: StepSummary): string =>
+    line.replace(marks[phase][0], coloured(...marks[phase], { colours }));
+  const lines = table.split('\n');
+  return [
+    cut(`workflow ${workflow.metadata.name} is ${workflow.status.phase ?? 'Pending'}: ${phaseCounts(steps)}`),
+    ...shown.map((step, at) => paint(cut(lines[at] ?? ''), step)),
+    ...(shown.length < steps.length ? [cut(`and ${steps.length - shown.length} more steps`)] : []),
+  ];
+}
+
+/** Returns the graph's part of each row, or undefined if it is too wide. */
+function edgeRows(steps: readonly StepSummary[]): string[] | undefined {
+  const lastDependent = new Map(
+    steps.flatMap(({ name, after }) => after.map((other) => [other, name] as const)),
+  );
+  /** The step whose line each lane carries. */
+  let lanes: (string | undefined)[] = [];
+  const rows: string[] = [];
+  for (const { name, after, phase } of steps) {
+    const above = lanes;
+    const joined = above.flatMap((other, lane) =>
+      other !== undefined && after.includes(other) ? [lane] : [],
+    );
+    lanes = above.map((other) =>
+      other !== undefined && lastDependent.get(other) === name ? undefined : other,
+    );
+    const own = joined.find((lane) => lanes[lane] === undefined) ?? [...lanes, undefined].indexOf(undefined);
+    if (own >= maxLanes) return undefined;
+    lanes[own] = lastDependent.has(name) ? name : undefined;
+    const [left, right] = [Math.min(own, ...joined), Math.max(own, ...joined)];
+    const cells = lanes.map((below, lane) => {
+      if (lane === own) return marks[phase][0];
+      if (joined.includes(lane)) return (below ? '├┼┤' : '└┴┘')[lane === left ? 0 : lane === right ? 2 : 1];
+      return below ? '│' : lane > left && lane < right ? '─' : ' ';
+    });
+    rows.push(cells.map((cell, lane) => `${cell}${lane >= left && lane < right ? '─' : ' '}`).join(''));
+  }
+  return rows.map((row) => row.padEnd(lanes.length * 2));
+}

@@ -1,0 +1,106 @@
+/** `--watch`: shows a workflow until it finishes, as a live graph on a terminal and as plain lines elsewhere. */
+import type { Workflow } from '../../api/kinds/resources.ts';
+import { awaitsApproval, stepSummaries } from '../../api/kinds/workflows/step-summaries.ts';
+import { isOver, isWorkflowFinished } from '../../api/kinds/workflows/workflow-state.ts';
+import { conditionOf } from '../../api/meta/conditions.ts';
+import type { Client } from '../../client/client.ts';
+import { sleep } from '../../lib/clock.ts';
+import { styled } from '../../lib/terminal/output.ts';
+import { stepMessages } from '../../operations/workflows/step-messages.ts';
+import type { CommandContext } from '../command.ts';
+import { exitCodes } from '../output/failure.ts';
+import { graphLines } from './graph.ts';
+import { durationText, oneLine } from './step-text.ts';
+
+interface View {
+  show(workflow: Workflow): void;
+  close(): Promise<void>;
+}
+
+const redrawMs = 250;
+
+/** Returns the exit code: 0 if the workflow completed, 1 if it failed, and 130 after Ctrl-C. */
+export async function watchWorkflow(
+  context: CommandContext,
+  client: Client,
+  workflow: Workflow,
+): Promise<number> {
+  const { workflowStates } = await import('../../operations/watch/workflow-states.ts');
+  const { io, env } = context;
+  const view = io.isTerminal && env['TERM'] !== 'dumb' ? liveGraph(context, workflow) : plainLines(context);
+  let last = workflow;
+  try {
+    await workflowStates({ ...context, client }, workflow).forEach((state) => {
+      last = state;
+      view.show(state);
+    });
+  } finally {
+    await view.close();
+  }
+  const reference = `workflow/${workflow.metadata.name}`;
+  if (!isWorkflowFinished(last)) {
+    io.err(`${reference} continues; stop it with: gantry stop ${reference}\n`);
+    return exitCodes.interrupted;
+  }
+  if (last.status.phase === 'Complete') {
+    io.out(`${reference} completed\n`);
+    return exitCodes.ok;
+  }
+  const message = oneLine(conditionOf(last.status.conditions, 'Failed')?.message ?? '');
+  io.err(
+    `${reference} failed: ${message}\nSee gantry logs ${reference}, or resume it with: gantry retry ${reference}\n`,
+  );
+  return exitCodes.failed;
+}
+
+/** Prints a line when a step starts, ends, or cannot start. */
+function plainLines({ io, clock }: CommandContext): View {
+  const printed = new Map<string, string>();
+  const show = (workflow: Workflow): void => {
+    const steps = stepSummaries(workflow);
+    const messageOf = stepMessages(workflow, steps);
+    for (const step of steps) {
+      if (step.phase === 'Waiting' && !step.message) continue;
+      const duration = isOver(step) ? durationText(step, clock.now()) : '';
+      const next =
+        awaitsApproval(step) && `run: gantry approve workflow/${workflow.metadata.name} --step ${step.name}`;
+      const details = [oneLine(messageOf(step)), next].filter(Boolean).join('; ');
+      const line = `step ${step.name}: ${step.phase}${duration && ` after ${duration}`}${details && `: ${details}`}\n`;
+      if (printed.get(step.name) !== line) io.out(line);
+      printed.set(step.name, line);
+    }
+  };
+  return { show, close: async () => {} };
+}
+
+/** Redraws on a timer, so that durations advance and a burst of changes costs one frame. */
+function liveGraph({ io, clock, terminal }: CommandContext, first: Workflow): View {
+  const closed = new AbortController();
+  let workflow = first;
+  let drawn: string[] = [];
+  const draw = (): void => {
+    const { columns, rows } = terminal.size();
+    // A pseudo-terminal whose size was never set reports zero.
+    const size = { columns: columns || 80, rows: rows || 24 };
+    const lines = graphLines(workflow, { ...size, colours: io.colours, nowMs: clock.now() });
+    if (lines.join('\n') === drawn.join('\n')) return;
+    const up = drawn.length === 0 ? '' : `\r\u001b[${drawn.length}A`;
+    styled<'out'>(io).out(`${up}${lines.map((line) => `${line}\u001b[K\n`).join('')}\u001b[J`);
+    drawn = lines;
+  };
+  const drawing = (async (): Promise<void> => {
+    while (!closed.signal.aborted) {
+      await sleep(clock, redrawMs, closed.signal);
+      draw();
+    }
+  })();
+  return {
+    show(state) {
+      workflow = state;
+    },
+    close() {
+      closed.abort();
+      return drawing;
+    },
+  };
+}

@@ -1,0 +1,38 @@
+/** Tests the graph that `--watch` draws on a terminal. */
+import { expect, test } from 'vitest';
+import type { Workflow } from '../../../api/kinds/resources.ts';
+import { graphLines } from '../../../cli/workflows/graph.ts';
+
+const screen = { columns: 60, rows: 24, colours: false, nowMs: 0 };
+
+function workflow(steps: { name: string; after?: string[]; phase?: string; message?: string }[]): Workflow {
+  const status = { phase: 'Running', steps: steps.filter(({ phase }) => phase !== undefined) };
+  return { metadata: { name: 'train' }, spec: { steps }, status } as Workflow;
+}
+
+test('lines lead from each step to the steps that depend on it', () => {
+  const diamond = workflow([
+    { name: 'split', phase: 'Complete' },
+    { name: 'a', after: ['split'], phase: 'Running' },
+    { name: 'b', after: ['split'], phase: 'Failed' },
+    { name: 'pick', after: ['a', 'b'] },
+  ]);
+  expect(graphLines(diamond, screen)).toEqual([
+    'workflow train is Running: 1 failed, 1 running, 1 waiting,…',
+    '✓    split   Complete',
+    '├─●  a       Running',
+    '✗ │  b       Failed',
+    '○─┘  pick    Waiting       waits for a',
+  ]);
+});
+
+test('a large workflow fits the screen, keeps its failed step, and has no control characters', () => {
+  const steps = Array.from({ length: 5000 }, (_, at) => ({ name: `s${at}`, phase: 'Complete' }));
+  const message = `\u001b[2J\n${'幅'.repeat(100)}`;
+  const lines = graphLines(workflow([...steps, { name: 'last', phase: 'Failed', message }]), screen);
+  expect(lines).toHaveLength(23);
+  expect(lines.slice(-2)).toEqual([
+    expect.stringMatching(/^✗ last +Failed +\\u001b\[2J 幅{1,15}…$/),
+    'and 4980 more steps',
+  ]);
+});
