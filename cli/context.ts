@@ -36,7 +36,14 @@ export function commandContext(world: CliEnvironment, options: GlobalOptions): C
   const context: CommandContext = {
     ...world,
     kubeconfigFiles,
-    session: () => (session ??= world.connect(context, options)),
+    session: () =>
+      (session ??= world
+        .connect(context, options)
+        .then((connected) =>
+          options.namespace === undefined
+            ? connected
+            : { ...connected, namespaceFlag: ` -n ${options.namespace}` },
+        )),
   };
   return context;
 }

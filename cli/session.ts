@@ -16,6 +16,8 @@ export type ClusterAddress = Pick<
 /** A connection to the cluster of the selected kubeconfig context. */
 export interface Session extends ClusterAccess {
   server: string;
+  /** ` -n NAME` if the user gave that flag, for the commands that the output suggests. */
+  namespaceFlag?: string;
   /** The server's address and TLS settings, without any user credentials. */
   cluster: ClusterAddress;
   /** PEM of the certificate that the client authenticates with, if it has one. */

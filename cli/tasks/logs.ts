@@ -82,7 +82,10 @@ async function showWorkflow(call: LogCall, name: string): Promise<number> {
     },
   });
   if (codes.length === 0 && !context.signal.aborted)
-    throw new ApiError('NotFound', `no tasks found to show logs for; see gantry why workflow/${name}`);
+    throw new ApiError(
+      'NotFound',
+      `no tasks found to show logs for; see gantry why workflow/${name}${session.namespaceFlag ?? ''}`,
+    );
   return Math.max(exitCodes.ok, ...codes);
 }
 

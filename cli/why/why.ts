@@ -28,12 +28,13 @@ export const why: CommandFunction<WhyOptions> = async (context, args, { output, 
     io.out(await whyConnection(parties, { session, json }));
     return 0;
   }
-  const { client, namespace, discovery } = session;
+  const { client, namespace, namespaceFlag, discovery } = session;
   // Join the arguments with a slash, so that `task NAME` is parsed like `task/NAME`.
   const explanation = await explain(await parseReference(args.join('/'), discovery), {
     client,
     clock,
     namespace,
+    namespaceFlag,
     profile,
     onWarning: printWarnings(io),
     onNote: json ? undefined : (note) => io.out(noteText(note, clock.now())),

@@ -8,7 +8,7 @@ import { maxDetailedSteps, type WorkflowExplanation } from '../../operations/why
 import { oneLine } from '../workflows/step-text.ts';
 
 export function workflowText(explanation: WorkflowExplanation, nowMs: number): string {
-  const { workflow, phase, message, steps, criticalPath, expectedFinish } = explanation;
+  const { workflow, phase, message, steps, criticalPath, expectedFinish, retryCommand } = explanation;
   const shown = notableSteps(steps, maxDetailedSteps);
   const rows = shown.map((step) => [
     `  ${step.name}`,
@@ -24,7 +24,7 @@ export function workflowText(explanation: WorkflowExplanation, nowMs: number): s
     rest.length > 0 ? `  and ${rest.length} more steps (${phaseCounts(rest)}); -o json lists all\n` : '',
     criticalPath.length > 1 ? `critical path: ${pathText(criticalPath)}\n` : '',
     expectedFinish ? `expected finish: ${finishText(expectedFinish, nowMs)}\n` : '',
-    phase === 'Failed' ? `resume it with: gantry retry workflow/${workflow.split('/').at(-1)}\n` : '',
+    retryCommand ? `resume it with: ${retryCommand}\n` : '',
   ].join('');
 }
 

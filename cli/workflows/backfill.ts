@@ -25,7 +25,7 @@ export const backfill: CommandFunction<BackfillOptions> = async ({ io, clock, se
   const connected = await session();
   const { client } = connected;
   const cron = await client.get(CronWorkflow, await oneObject(args, CronWorkflow, connected));
-  const plan = planBackfill(cron, { from, to }, clock.now());
+  const plan = planBackfill(cron, { from, to, rerun }, clock.now());
   const warn = printWarnings(io);
   if (plan.isShortened) warn(`--to is in the future; the backfill ends now, at ${plan.to}`);
   if (dryRun) io.out(timesTable(plan, rerun));
@@ -42,7 +42,7 @@ export const backfill: CommandFunction<BackfillOptions> = async ({ io, clock, se
   const policy = cron.spec.concurrencyPolicy;
   if (policy !== 'Allow') warn(`concurrencyPolicy ${policy} does not apply to the workflows of a backfill`);
   io.out(`backfill/${name} created\n`);
-  io.err(`${summary}\n`);
+  io.err(`${summary}\nFollow it with: gantry why backfill/${name}${connected.namespaceFlag ?? ''}\n`);
   return exitCodes.ok;
 };
 

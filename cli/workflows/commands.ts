@@ -22,7 +22,7 @@ export const submit: CommandFunction<{ parameter?: string[]; watch?: boolean }> 
   const template = await client.get(WorkflowTemplate, await oneObject(args, WorkflowTemplate, session));
   const workflow = await submitWorkflow(client, template, options.parameter ?? []);
   context.io.out(`workflow/${workflow.metadata.name} created\n`);
-  return options.watch ? watchWorkflow(context, client, workflow) : exitCodes.ok;
+  return options.watch ? watchWorkflow(context, workflow) : exitCodes.ok;
 };
 
 export const retry: CommandFunction<{ from?: string; watch?: boolean }> = async (context, args, options) => {
@@ -30,7 +30,7 @@ export const retry: CommandFunction<{ from?: string; watch?: boolean }> = async 
   const { client } = session;
   const workflow = await retryWorkflow(client, await oneObject(args, Workflow, session), options.from);
   context.io.out(`workflow/${workflow.metadata.name} retried\n`);
-  return options.watch ? watchWorkflow(context, client, workflow) : exitCodes.ok;
+  return options.watch ? watchWorkflow(context, workflow) : exitCodes.ok;
 };
 
 export const stop: CommandFunction = async (context, args) => {
@@ -49,7 +49,7 @@ function decisionCommand(
   return async (context, args, { step, comment }) => {
     const session = await context.session();
     const key = await oneObject(args, Workflow, session);
-    const name = await decideApproval(session.client, key, { decision, step, comment });
+    const name = await decideApproval(session, key, { decision, step, comment });
     context.io.out(`workflow/${key.name} step ${name} ${decision.toLowerCase()}\n`);
     return exitCodes.ok;
   };

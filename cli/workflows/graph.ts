@@ -9,6 +9,7 @@
  */
 import type { Workflow } from '../../api/kinds/resources.ts';
 import {
+  awaitsApproval,
   notableSteps,
   phaseCounts,
   type StepSummary,
@@ -29,13 +30,22 @@ const marks: Record<StepSummary['phase'], [mark: string, colour: Colour]> = {
 };
 const maxLanes = 10;
 
-/** Returns lines that cut the terminal, and are safe to write to it. A large workflow is drawn without edges. */
+interface GraphOptions extends TerminalSize {
+  colours: boolean;
+  nowMs: number;
+  /** The arguments that name the workflow in a suggested command. */
+  target: string;
+}
+
+/** Returns lines that fit the terminal, and are safe to write to it. A large workflow is drawn without edges. */
 export function graphLines(
   workflow: Workflow,
-  { columns, rows, colours, nowMs }: TerminalSize & { colours: boolean; nowMs: number },
+  { columns, rows, colours, nowMs, target }: GraphOptions,
 ): string[] {
   const steps = stepSummaries(workflow);
-  const shown = notableSteps(steps, Math.max(1, rows - 3));
+  const shown = notableSteps(steps, Math.max(1, rows - 4));
+  const [approval, ...otherApprovals] = steps.filter(awaitsApproval);
+  const stepFlag = otherApprovals.length > 0 ? ` --step ${approval?.name}` : '';
   const edges = shown.length === steps.length ? edgeRows(steps) : undefined;
   const messageOf = stepMessages(workflow, steps);
   const table = formatTable(
@@ -54,6 +64,7 @@ export function graphLines(
     cut(`workflow ${workflow.metadata.name} is ${workflow.status.phase ?? 'Pending'}: ${phaseCounts(steps)}`),
     ...shown.map((step, at) => paint(cut(lines[at] ?? ''), step)),
     ...(shown.length < steps.length ? [cut(`and ${steps.length - shown.length} more steps`)] : []),
+    ...(approval ? [cut(`approve with: gantry approve ${target}${stepFlag}`)] : []),
   ];
 }
 

@@ -3,7 +3,6 @@ import type { Workflow } from '../../api/kinds/resources.ts';
 import { awaitsApproval, stepSummaries } from '../../api/kinds/workflows/step-summaries.ts';
 import { isOver, isWorkflowFinished } from '../../api/kinds/workflows/workflow-state.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
-import type { Client } from '../../client/client.ts';
 import { sleep } from '../../lib/clock.ts';
 import { styled } from '../../lib/terminal/output.ts';
 import { stepMessages } from '../../operations/workflows/step-messages.ts';
@@ -20,14 +19,16 @@ interface View {
 const redrawMs = 250;
 
 /** Returns the exit code: 0 if the workflow completed, 1 if it failed, and 130 after Ctrl-C. */
-export async function watchWorkflow(
-  context: CommandContext,
-  client: Client,
-  workflow: Workflow,
-): Promise<number> {
+export async function watchWorkflow(context: CommandContext, workflow: Workflow): Promise<number> {
   const { workflowStates } = await import('../../operations/watch/workflow-states.ts');
   const { io, env } = context;
-  const view = io.isTerminal && env['TERM'] !== 'dumb' ? liveGraph(context, workflow) : plainLines(context);
+  const { client, namespaceFlag = '' } = await context.session();
+  const reference = `workflow/${workflow.metadata.name}`;
+  const target = `${reference}${namespaceFlag}`;
+  const view =
+    io.isTerminal && env['TERM'] !== 'dumb'
+      ? liveGraph(context, workflow, target)
+      : plainLines(context, target);
   let last = workflow;
   try {
     await workflowStates({ ...context, client }, workflow).forEach((state) => {
@@ -37,9 +38,8 @@ export async function watchWorkflow(
   } finally {
     await view.close();
   }
-  const reference = `workflow/${workflow.metadata.name}`;
   if (!isWorkflowFinished(last)) {
-    io.err(`${reference} continues; stop it with: gantry stop ${reference}\n`);
+    io.err(`${reference} continues; stop it with: gantry stop ${target}\n`);
     return exitCodes.interrupted;
   }
   if (last.status.phase === 'Complete') {
@@ -48,13 +48,13 @@ export async function watchWorkflow(
   }
   const message = oneLine(conditionOf(last.status.conditions, 'Failed')?.message ?? '');
   io.err(
-    `${reference} failed: ${message}\nSee gantry logs ${reference}, or resume it with: gantry retry ${reference}\n`,
+    `${reference} failed: ${message}\nSee gantry logs ${target}, or resume it with: gantry retry ${target}\n`,
   );
   return exitCodes.failed;
 }
 
 /** Prints a line when a step starts, ends, or cannot start. */
-function plainLines({ io, clock }: CommandContext): View {
+function plainLines({ io, clock }: CommandContext, target: string): View {
   const printed = new Map<string, string>();
   const show = (workflow: Workflow): void => {
     const steps = stepSummaries(workflow);
@@ -62,8 +62,7 @@ function plainLines({ io, clock }: CommandContext): View {
     for (const step of steps) {
       if (step.phase === 'Waiting' && !step.message) continue;
       const duration = isOver(step) ? durationText(step, clock.now()) : '';
-      const next =
-        awaitsApproval(step) && `run: gantry approve workflow/${workflow.metadata.name} --step ${step.name}`;
+      const next = awaitsApproval(step) && `run: gantry approve ${target} --step ${step.name}`;
       const details = [oneLine(messageOf(step)), next].filter(Boolean).join('; ');
       const line = `step ${step.name}: ${step.phase}${duration && ` after ${duration}`}${details && `: ${details}`}\n`;
       if (printed.get(step.name) !== line) io.out(line);
@@ -74,7 +73,7 @@ function plainLines({ io, clock }: CommandContext): View {
 }
 
 /** Redraws on a timer, so that durations advance and a burst of changes costs one frame. */
-function liveGraph({ io, clock, terminal }: CommandContext, first: Workflow): View {
+function liveGraph({ io, clock, terminal }: CommandContext, first: Workflow, target: string): View {
   const closed = new AbortController();
   let workflow = first;
   let drawn: string[] = [];
@@ -82,7 +81,7 @@ function liveGraph({ io, clock, terminal }: CommandContext, first: Workflow): Vi
     const { columns, rows } = terminal.size();
     // A pseudo-terminal whose size was never set reports zero.
     const size = { columns: columns || 80, rows: rows || 24 };
-    const lines = graphLines(workflow, { ...size, colours: io.colours, nowMs: clock.now() });
+    const lines = graphLines(workflow, { ...size, colours: io.colours, nowMs: clock.now(), target });
     if (lines.join('\n') === drawn.join('\n')) return;
     const up = drawn.length === 0 ? '' : `\r\u001b[${drawn.length}A`;
     styled<'out'>(io).out(`${up}${lines.map((line) => `${line}\u001b[K\n`).join('')}\u001b[J`);

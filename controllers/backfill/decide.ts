@@ -9,12 +9,20 @@ import { nextTime, runNameAt, scheduleOf } from '../../api/kinds/jobs/cron-sched
 import { scheduledAtAnnotation } from '../../api/kinds/jobs/job-labels.ts';
 import { isFinished } from '../../api/kinds/jobs/job-state.ts';
 import type { Backfill, CronWorkflow, Workflow } from '../../api/kinds/resources.ts';
-import { hasStarted, type StartedRange, withStarted } from '../../api/kinds/workflows/started-ranges.ts';
+import {
+  hasStarted,
+  isPruned,
+  prunedMessage,
+  type StartedRecord,
+  withStarted,
+} from '../../api/kinds/workflows/started-ranges.ts';
 import { type Condition, isConditionTrue, withCondition } from '../../api/meta/conditions.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
 
 type Status = Backfill['status'];
 export type BackfillRun = NonNullable<Status['active']>[number];
+
+export type Obstacle = Required<Pick<Condition, 'reason' | 'message'>>;
 
 export interface BackfillState {
   cron: CronWorkflow;
@@ -28,7 +36,9 @@ export interface BackfillDecision {
   /** The backfill's status once the workflows in `start` exist. */
   status: Status;
   /** The CronWorkflow's record of started times, including those in `start`. */
-  startedRanges: StartedRange[];
+  record: StartedRecord;
+  /** Why the backfill cannot continue, if it cannot. */
+  obstacle?: Obstacle;
   /** The next scheduled time, if the backfill waits for it to become due. */
   dueMs?: number;
 }
@@ -51,17 +61,18 @@ export function decideBackfill(backfill: Backfill, state: BackfillState): Backfi
   );
   const start: BackfillRun[] = [];
   const free = Math.min(maxStarts, spec.parallelism - (status.active?.length ?? 0));
-  let { startedRanges = [] } = cron.status;
+  let record: StartedRecord = cron.status;
   let skips = 0;
   let dueMs = firstTimeLeft(backfill, cron, status);
   while (dueMs !== undefined && dueMs <= nowMs && skips < maxSkips) {
     const scheduledTime = timestamp(dueMs);
     const name = spec.rerun ? rerunName(backfill, scheduledTime) : runNameAt(cron, dueMs);
-    if (!spec.rerun && (hasStarted(startedRanges, dueMs) || existing.has(name))) skips++;
-    else if (start.length >= free || (spec.rerun && running.has(scheduledTime))) break;
+    if (!spec.rerun && (hasStarted(record, dueMs, schedule) || existing.has(name))) skips++;
+    else if (start.length >= free || (spec.rerun ? running.has(scheduledTime) : isPruned(record, dueMs)))
+      break;
     else {
       start.push({ name, scheduledTime });
-      startedRanges = withStarted(startedRanges, dueMs, schedule);
+      record = withStarted(record, dueMs, schedule);
     }
     status.lastScheduleTime = scheduledTime;
     dueMs = firstTimeLeft(backfill, cron, status);
@@ -69,18 +80,30 @@ export function decideBackfill(backfill: Backfill, state: BackfillState): Backfi
   if (skips > 0) status.skipped = (status.skipped ?? 0) + skips;
   if (start.length > 0) status.active = [...(status.active ?? []), ...start];
   const isOver = dueMs === undefined && status.active === undefined;
+  const isUnknown = !spec.rerun && dueMs !== undefined && isPruned(record, dueMs);
   return {
     start,
-    startedRanges,
+    record,
+    ...(isUnknown ? { obstacle: { reason: 'RecordPruned', message: prunedMessage(record) } } : {}),
     status: isOver ? finished(status, nowMs) : { ...status, phase: 'Running' },
     ...(dueMs !== undefined && dueMs > nowMs ? { dueMs } : {}),
   };
 }
 
 /** Returns the status with a condition that says why the backfill cannot start workflows. */
-export function blocked(status: Status, why: Pick<Condition, 'reason' | 'message'>, nowMs: number): Status {
+export function blocked(status: Status, why: Obstacle, nowMs: number): Status {
   const condition = { type: 'Blocked', status: 'True', ...why } as const;
   return { ...status, conditions: withCondition(status.conditions ?? [], condition, nowMs) };
+}
+
+export function backfillCounts({ succeeded = 0, failed = 0, deleted, skipped }: Status): string {
+  return [
+    `${succeeded} succeeded, ${failed} failed`,
+    deleted && `${deleted} deleted with an unknown result`,
+    skipped && `${skipped} skipped because they already had a run`,
+  ]
+    .filter(Boolean)
+    .join(', ');
 }
 
 function firstTimeLeft(
@@ -108,7 +131,8 @@ function withResults({ active = [], conditions: _, ...before }: Status, runs: re
     else if (isConditionTrue(run?.status.conditions, 'Complete'))
       status.succeeded = (status.succeeded ?? 0) + 1;
     else {
-      status.failed = (status.failed ?? 0) + 1;
+      const counter = run ? 'failed' : 'deleted';
+      status[counter] = (status[counter] ?? 0) + 1;
       status.failedTimes = [...(status.failedTimes ?? []), entry.scheduledTime].slice(0, maxFailedTimes);
     }
   }
@@ -116,12 +140,8 @@ function withResults({ active = [], conditions: _, ...before }: Status, runs: re
 }
 
 function finished(status: Status, nowMs: number): Status {
-  const { succeeded = 0, failed = 0, skipped = 0 } = status;
-  const phase = failed > 0 ? 'Failed' : 'Complete';
-  const message =
-    succeeded + failed + skipped === 0
-      ? 'the schedule has no time in this range'
-      : `${succeeded} succeeded, ${failed} failed, ${skipped} skipped because they already had a run`;
+  const phase = status.failedTimes ? 'Failed' : 'Complete';
+  const message = status.lastScheduleTime ? backfillCounts(status) : 'the schedule has no time in this range';
   const condition = { type: phase, status: 'True', reason: 'RunsEnded', message } as const;
   return {
     ...status,

@@ -9,7 +9,6 @@ import { isFinished } from '../../api/kinds/jobs/job-state.ts';
 import { Backfill, CronWorkflow, type Resource, Workflow } from '../../api/kinds/resources.ts';
 import { cronWorkflowDraft } from '../../api/kinds/workflows/cron-workflow-draft.ts';
 import { hasReason, undefinedIfNotFound } from '../../api/meta/api-error.ts';
-import type { Condition } from '../../api/meta/conditions.ts';
 import { type KubeObject, keyOf } from '../../api/meta/object-meta.ts';
 import type { Draft, Write } from '../../client/client.ts';
 import {
@@ -22,7 +21,7 @@ import {
 import { messageOf } from '../../lib/errors.ts';
 import { longestWaitMs, whenRunFinishes } from '../cron-job/act.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
-import { type BackfillDecision, type BackfillRun, blocked, decideBackfill } from './decide.ts';
+import { type BackfillDecision, type BackfillRun, blocked, decideBackfill, type Obstacle } from './decide.ts';
 
 export const backfillController: ControllerDefinition = controller(Backfill)
   .watches(CronWorkflow, ({ metadata }, caches) => backfillsOf(metadata.namespace, metadata.name, caches))
@@ -59,8 +58,9 @@ async function reconcileBackfill(backfill: Backfill, context: Context): Promise<
   const runs = await runsOf(backfill, cron, context);
   const nowMs = clock.now();
   const decision = decideBackfill(backfill, { cron, runs, nowMs });
-  const { start, status, dueMs } = decision;
+  const { start, status, obstacle, dueMs } = decision;
   if (start.length > 0) await startRuns(backfill, { cron, decision }, context);
+  else if (obstacle) await reportBlocked(backfill, { ...obstacle, status }, context);
   else if (!isDeepStrictEqual(status, backfill.status))
     await ignoringChanges(() => client.updateStatus(Backfill, { ...backfill, status }));
   return dueMs === undefined ? undefined : { requeueAfterMs: Math.min(dueMs - nowMs, longestWaitMs) };
@@ -86,13 +86,13 @@ async function runsOf(
 
 async function startRuns(
   backfill: Backfill,
-  { cron, decision: { start, status, startedRanges } }: { cron: CronWorkflow; decision: BackfillDecision },
+  { cron, decision: { start, status, record } }: { cron: CronWorkflow; decision: BackfillDecision },
   context: Context,
 ): Promise<void> {
   const { client, events } = context;
   try {
     await client.transact([
-      statusWrite(CronWorkflow, { ...cron, status: { ...cron.status, startedRanges } }),
+      statusWrite(CronWorkflow, { ...cron, status: { ...cron.status, ...record } }),
       statusWrite(Backfill, { ...backfill, status }),
       ...start.map((run) => runWrite(backfill, cron, run)),
     ]);
@@ -120,10 +120,10 @@ function runWrite(backfill: Backfill, cron: CronWorkflow, { name, scheduledTime 
 
 async function reportBlocked(
   backfill: Backfill,
-  why: Required<Pick<Condition, 'reason' | 'message'>>,
+  { status: progress = backfill.status, ...why }: Obstacle & { status?: Backfill['status'] },
   { client, clock, events }: Context,
 ): Promise<undefined> {
-  const status = blocked(backfill.status, why, clock.now());
+  const status = blocked({ ...progress, conditions: backfill.status.conditions ?? [] }, why, clock.now());
   if (isDeepStrictEqual(status, backfill.status)) return;
   events.record(backfill, { type: 'Warning', ...why });
   await ignoringChanges(() => client.updateStatus(Backfill, { ...backfill, status }));

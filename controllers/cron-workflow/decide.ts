@@ -2,7 +2,7 @@
  * Decides which workflow a CronWorkflow starts and which it deletes. The schedule logic is the CronJob's; this
  * module adds what backfills need. Pure functions.
  */
-import { scheduleOf } from '../../api/kinds/jobs/cron-schedule.ts';
+import { lastTime, nextTime, scheduleOf } from '../../api/kinds/jobs/cron-schedule.ts';
 import { backfillLabel, scheduledAtAnnotation } from '../../api/kinds/jobs/job-labels.ts';
 import { isFinished } from '../../api/kinds/jobs/job-state.ts';
 import type { Backfill, CronWorkflow, Workflow } from '../../api/kinds/resources.ts';
@@ -28,6 +28,17 @@ export function decideCronWorkflow(
     decision: { ...decision, outdated: outdatedOf(cronJob, history) },
     status: statusOf(cron, decision),
   };
+}
+
+/** Returns the first and last time that the schedule passes over if it starts the run for `startMs`. */
+export function missedBefore(cron: CronWorkflow, startMs: number): { from: string; to: string } | undefined {
+  const schedule = scheduleOf(cron);
+  const afterMs = Date.parse(
+    asCronJob(cron).status.lastScheduleTime ?? cron.metadata.creationTimestamp ?? '',
+  );
+  const toMs = lastTime(schedule, { afterMs, untilMs: startMs - 1000 });
+  if (toMs === undefined) return undefined;
+  return { from: timestamp(nextTime(schedule, afterMs) ?? toMs), to: timestamp(toMs) };
 }
 
 /** Returns whether the schedule or a manual trigger started the workflow, and not a backfill. */
@@ -65,8 +76,9 @@ function statusOf(
   cron: CronWorkflow,
   { active, times, failure, nextMs, startMs }: CronDecision<Workflow>,
 ): CronWorkflow['status'] {
-  const { author, notifications, startedRanges: before } = cron.status;
-  const startedRanges = startMs === undefined ? before : withStarted(before, startMs, scheduleOf(cron));
+  const { author, notifications } = cron.status;
+  const { startedRanges, prunedUntil } =
+    startMs === undefined ? cron.status : withStarted(cron.status, startMs, scheduleOf(cron));
   const lastFailure = failure && {
     workflow: failure.job,
     time: failure.time,
@@ -81,6 +93,7 @@ function statusOf(
     ...(nextMs === undefined ? {} : { nextScheduleTime: timestamp(nextMs) }),
     ...(lastFailure ? { lastFailure } : {}),
     ...(startedRanges ? { startedRanges } : {}),
+    ...(prunedUntil ? { prunedUntil } : {}),
     ...(author ? { author } : {}),
     ...(notifications ? { notifications } : {}),
   };

@@ -4,7 +4,7 @@ import { Backfill, CronWorkflow, Workflow } from '../../api/kinds/resources.ts';
 import { cronWorkflowDraft } from '../../api/kinds/workflows/cron-workflow-draft.ts';
 import { type ControllerDefinition, controller } from '../../client/controller.ts';
 import { actOnSchedule, type CronKind, whenRunFinishes } from '../cron-job/act.ts';
-import { decideCronWorkflow } from './decide.ts';
+import { decideCronWorkflow, missedBefore } from './decide.ts';
 
 const kind: CronKind<CronWorkflow, Workflow> = {
   schedules: CronWorkflow,
@@ -17,10 +17,19 @@ export const cronWorkflowController: ControllerDefinition = controller(CronWorkf
   .watches(Backfill, ({ metadata, spec }) => [`${metadata.namespace}/${spec.cronWorkflowName}`])
   .options({ name: 'cron-workflow' })
   .reconcile(async (cron, context) => {
-    const { cache, clock } = context;
+    const { cache, clock, events } = context;
     if (cron.metadata.deletionTimestamp !== undefined) return undefined;
     const runs = cache(Workflow).ownedBy(cron);
     const backfills = cache(Backfill).list(cron.metadata.namespace);
     const decided = decideCronWorkflow(cron, { runs, backfills, nowMs: clock.now() });
-    return actOnSchedule(cron, { kind, ...decided }, context);
+    const result = await actOnSchedule(cron, { kind, ...decided }, context);
+    const { startMs } = decided.decision;
+    const missed = startMs === undefined ? undefined : missedBefore(cron, startMs);
+    if (missed) {
+      const { name, namespace } = cron.metadata;
+      const command = `gantry backfill cronworkflow/${name} -n ${namespace} --from ${missed.from} --to ${missed.to}`;
+      const message = `several times were due, and only the latest was started; to run the others: ${command}`;
+      events.record(cron, { type: 'Warning', reason: 'SkippedTimes', message });
+    }
+    return result;
   });

@@ -25,6 +25,8 @@ import { checkName } from './target.ts';
 export interface NamespaceScope {
   client: Client;
   namespace: string;
+  /** What a suggested command needs to reach the namespace: ` -n NAME`, or nothing if it is the user's default. */
+  namespaceFlag?: string | undefined;
 }
 
 export interface ObjectReference {

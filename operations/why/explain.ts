@@ -26,7 +26,7 @@ import { type KubeObject, keyOf } from '../../api/meta/object-meta.ts';
 import { autoscalerLines, autoscalersOf } from '../jobs/autoscalers.ts';
 import { replicaFailureOf } from '../jobs/replica-failure.ts';
 import { scaleLines } from '../jobs/scale-reason.ts';
-import { findTask, isTaskKind, type ObjectReference } from '../objects/task-name.ts';
+import { findTask, isTaskKind, type NamespaceScope, type ObjectReference } from '../objects/task-name.ts';
 import { restartLines } from './distributed-why.ts';
 import { explainIngress, type IngressExplanation } from './ingress-why.ts';
 import { explainPool, type PoolExplanation } from './pool-why.ts';
@@ -105,8 +105,7 @@ export type Explanation = (
   replicaFailure?: string | undefined;
 };
 
-export interface ExplainRequest extends ExplainOptions {
-  namespace: string;
+export interface ExplainRequest extends ExplainOptions, NamespaceScope {
   /**
    * A callback for partial findings, such as the autoscaler's decision. It is called as soon as each finding
    * is available, so the caller gets them even if `explain` later throws because the workload has no task.
@@ -137,7 +136,7 @@ export async function explain(object: ObjectReference, request: ExplainRequest):
   if (kind === CronWorkflow.kind && group === Workflow.group)
     return explainCronWorkflow(await client.get(CronWorkflow, { namespace, name }), request);
   if (kind === Backfill.kind && group === Workflow.group)
-    return explainBackfill(await client.get(Backfill, { namespace, name }));
+    return explainBackfill(await client.get(Backfill, { namespace, name }), request);
   if (kind === Ingress.kind && group === Ingress.group)
     return explainIngress(await client.get(Ingress, { namespace, name }));
   if (kind === HorizontalPodAutoscaler.kind)

@@ -10,6 +10,7 @@ import {
 import { someNames } from '../../api/kinds/workflows/step-summaries.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import { type KubeObject, keyOf } from '../../api/meta/object-meta.ts';
+import { backfillCounts } from '../../controllers/backfill/decide.ts';
 import { decideCronWorkflow } from '../../controllers/cron-workflow/decide.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { humanDuration } from '../../lib/duration.ts';
@@ -45,7 +46,7 @@ export async function explainTemplate(
     runs.length === 0 ? 'has no runs' : `has ${running} running and ${runs.length - running} finished runs`;
   return explanation(template, {
     state,
-    details: [`start one with: gantry submit workflowtemplate/${name}${flags}`],
+    details: [`start one with: gantry submit workflowtemplate/${name}${scope.namespaceFlag ?? ''}${flags}`],
     runs,
   });
 }
@@ -79,7 +80,10 @@ export async function explainCronWorkflow(
   return explanation(cron, { state, details, runs });
 }
 
-export function explainBackfill(backfill: Backfill): WorkflowSourceExplanation {
+export function explainBackfill(
+  backfill: Backfill,
+  { namespaceFlag = '' }: Scope,
+): WorkflowSourceExplanation {
   const { spec, status } = backfill;
   const { active = [], failedTimes = [], conditions = [] } = status;
   const details = [
@@ -87,17 +91,17 @@ export function explainBackfill(backfill: Backfill): WorkflowSourceExplanation {
       .filter(({ type }) => type === 'Blocked')
       .map(({ message }) => `cannot start workflows: ${message}`),
     active.length > 0 && `waits for ${someNames(active.map(({ name }) => `workflow/${name}`))}`,
-    failedTimes.length > 0 && `failed: ${someNames(failedTimes, 10)}`,
+    failedTimes.length > 0 && `did not complete: ${someNames(failedTimes, 10)}`,
     failedTimes.length > 0 &&
-      `run a time again with: gantry backfill cronworkflow/${spec.cronWorkflowName} --rerun --from ${failedTimes[0]} --to ${failedTimes[0]}`,
+      `run a time again with: gantry backfill cronworkflow/${spec.cronWorkflowName}${namespaceFlag} --rerun --from ${failedTimes[0]} --to ${failedTimes[0]}`,
   ];
   const state = `is ${status.phase ?? 'Pending'}: ${backfillProgress(backfill)}`;
   return explanation(backfill, { state, details, runs: [] });
 }
 
 function backfillProgress(backfill: Backfill): string {
-  const { active = [], succeeded = 0, failed = 0, skipped = 0, lastScheduleTime } = backfill.status;
-  const counts = `${succeeded} succeeded, ${failed} failed, ${skipped} skipped`;
+  const { active = [], lastScheduleTime } = backfill.status;
+  const counts = backfillCounts(backfill.status);
   if (isFinished(backfill) || lastScheduleTime === undefined) return counts;
   return `${active.length} running, ${counts}; at ${lastScheduleTime}, ends at ${backfill.spec.to}`;
 }

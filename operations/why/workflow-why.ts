@@ -31,6 +31,8 @@ export interface WorkflowExplanation {
   criticalPath: string[];
   /** Unset once the workflow has finished. */
   expectedFinish: ExpectedFinish | undefined;
+  /** The command that resumes the workflow, if it failed. */
+  retryCommand: string | undefined;
 }
 
 export interface StepExplanation {
@@ -59,6 +61,7 @@ export const maxDetailedSteps = 30;
 const maxEarlierRuns = 10;
 
 export async function explainWorkflow(workflow: Workflow, scope: Scope): Promise<WorkflowExplanation> {
+  const { namespaceFlag = '' } = scope;
   const nowMs = scope.clock.now();
   const steps = stepSummaries(workflow);
   const isFinished = isWorkflowFinished(workflow);
@@ -87,13 +90,17 @@ export async function explainWorkflow(workflow: Workflow, scope: Scope): Promise
           .join('; '),
         ...(child === undefined || type === 'Workflow' ? {} : { job: child }),
         ...(ms === undefined ? {} : { seconds: Math.floor(ms / 1000) }),
-        ...(command === undefined ? {} : { command }),
+        ...(command === undefined ? {} : { command: `${command}${namespaceFlag}` }),
       };
     }),
     criticalPath: outlook.criticalPath,
     expectedFinish: isFinished
       ? undefined
       : expectedFinish(workflow, { steps, outlook, runs: earlier.length }),
+    retryCommand:
+      workflow.status.phase === 'Failed'
+        ? `gantry retry workflow/${workflow.metadata.name}${namespaceFlag}`
+        : undefined,
   };
 }
 

@@ -5,6 +5,7 @@ import { actionPath } from '../../api/kinds/workflows/workflow-state.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import type { Client } from '../../client/client.ts';
 import { UsageError } from '../../lib/usage-error.ts';
+import type { NamespaceScope } from '../objects/task-name.ts';
 
 export interface WorkflowKey {
   namespace: string;
@@ -30,16 +31,16 @@ export interface ApprovalRequest {
 
 /** Records the decision, and returns the name of the step. */
 export async function decideApproval(
-  client: Client,
+  { client, namespaceFlag = '' }: NamespaceScope,
   key: WorkflowKey,
   request: ApprovalRequest,
 ): Promise<string> {
-  const step = request.step ?? onlyWaitingStep(await client.get(Workflow, key));
+  const step = request.step ?? onlyWaitingStep(await client.get(Workflow, key), namespaceFlag);
   await client.raw(actionPath(key, 'approval'), { method: 'POST', body: { ...request, step } });
   return step;
 }
 
-function onlyWaitingStep(workflow: Workflow): string {
+function onlyWaitingStep(workflow: Workflow, namespaceFlag: string): string {
   const { name } = workflow.metadata;
   const waiting = stepSummaries(workflow)
     .filter(awaitsApproval)
@@ -48,7 +49,7 @@ function onlyWaitingStep(workflow: Workflow): string {
   if (only === undefined)
     throw new ApiError(
       'Conflict',
-      `no step of workflow ${name} waits for approval; see gantry why workflow/${name}`,
+      `no step of workflow ${name} waits for approval; see gantry why workflow/${name}${namespaceFlag}`,
     );
   if (waiting.length > 1)
     throw new UsageError(`steps ${someNames(waiting)} wait for approval; choose one with --step`);

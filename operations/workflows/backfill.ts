@@ -1,7 +1,7 @@
 /** Plans and creates a Backfill. The controller does the work, so the caller need not stay connected. */
 import { dateAt, nextTime, type Schedule, scheduleOf } from '../../api/kinds/jobs/cron-schedule.ts';
 import { Backfill, type CronWorkflow } from '../../api/kinds/resources.ts';
-import { hasStarted } from '../../api/kinds/workflows/started-ranges.ts';
+import { hasStarted, isPruned, prunedMessage } from '../../api/kinds/workflows/started-ranges.ts';
 import { ownerReference, timestamp } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import { UsageError } from '../../lib/usage-error.ts';
@@ -24,7 +24,11 @@ const maxTimes = 10_000;
 const dayMs = 86_400_000;
 
 /** Lists the scheduled times in a range, up to `nowMs`. Throws UsageError if it is invalid or has none. */
-export function planBackfill(cron: CronWorkflow, range: BackfillRange, nowMs: number): BackfillPlan {
+export function planBackfill(
+  cron: CronWorkflow,
+  range: BackfillRange & { rerun: boolean },
+  nowMs: number,
+): BackfillPlan {
   const schedule = scheduleOf(cron);
   const fromMs = spanOf(range.from, schedule).startMs;
   const { endMs } = spanOf(range.to, schedule);
@@ -38,7 +42,9 @@ export function planBackfill(cron: CronWorkflow, range: BackfillRange, nowMs: nu
       throw new UsageError(
         `the range has more than ${maxTimes} scheduled times; end it before ${timestamp(ms)}, and create another backfill for the rest`,
       );
-    const hasRun = hasStarted(cron.status.startedRanges, ms);
+    const hasRun = hasStarted(cron.status, ms, schedule);
+    if (!hasRun && !range.rerun && isPruned(cron.status, ms))
+      throw new UsageError(prunedMessage(cron.status));
     times.push({ time: timestamp(ms), date: dateAt(schedule, ms), hasRun });
   }
   const [from, to] = [timestamp(fromMs), timestamp(toMs)];

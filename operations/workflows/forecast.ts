@@ -20,10 +20,11 @@ export interface Forecast {
   overdue: string[];
 }
 
-/** Returns each step's median duration. A step that a condition skipped took no time. */
+/** Returns each step's median duration. A step that a condition skipped took no time. Cache hits are ignored. */
 export function usualDurations(runs: readonly Workflow[]): Durations {
   const samples = new Map<string, number[]>();
   for (const step of runs.flatMap(({ status }) => status.steps ?? [])) {
+    if (step.cached) continue;
     const ms =
       step.phase === 'Complete' ? elapsedMs(step, 0) : step.reason === 'ConditionNotMet' ? 0 : undefined;
     if (ms !== undefined && ms >= 0) samples.set(step.name, [...(samples.get(step.name) ?? []), ms]);

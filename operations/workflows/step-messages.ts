@@ -47,6 +47,7 @@ function startedMessage(step: StepSummary): string {
   }
   if (approval)
     return `${approval.decision.toLowerCase()} by ${approval.user}${approval.comment ? `: ${approval.comment}` : ''}`;
+  if (step.cached && phase === 'Complete') return 'result taken from the cache';
   if (type === 'Service' && phase === 'Running') return ready ? 'ready' : 'not ready yet';
   return message ?? (phase === 'Failed' ? reason : undefined) ?? '';
 }

@@ -12,7 +12,7 @@ export const authorShape = closedObject(
   },
   {
     description:
-      'The user who last changed the spec, other than to suspend it. Each run may use only the queues, priority classes and notification Secrets that this user may use. Set by the API server.',
+      'The user who last changed the spec, other than to suspend or resume it. Each run may use only the queues, priority classes and notification Secrets that this user may use. Set by the API server.',
   },
 );
 

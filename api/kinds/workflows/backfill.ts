@@ -58,12 +58,18 @@ const backfillStatusShape = closedObject(
       ),
     ),
     succeeded: optional(count('The number of workflows that completed.')),
-    failed: optional(count('The number of workflows that failed, or were deleted before they finished.')),
+    failed: optional(count('The number of workflows that failed.')),
+    deleted: optional(
+      count('The number of workflows that were deleted before the backfill saw their result.'),
+    ),
     skipped: optional(
       count('The number of scheduled times that were skipped because they already had a run.'),
     ),
     failedTimes: optional(
-      list(time('A scheduled time.'), 'The scheduled times of the first 100 workflows that failed.'),
+      list(
+        time('A scheduled time.'),
+        'The scheduled times of the first 100 workflows that failed or were deleted.',
+      ),
     ),
     completionTime: optional(time('The time at which the backfill finished.')),
     author: optional(authorShape),

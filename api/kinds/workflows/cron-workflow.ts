@@ -6,6 +6,7 @@ import Type, { type Static, type TSchema } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
 import { notificationsShape, notifyShape } from '../alerts/notify.ts';
 import { notifyCauses } from '../alerts/notify-rules.ts';
+import { forbidden } from '../causes.ts';
 import { defineKind } from '../define-kind.ts';
 import {
   cronColumns,
@@ -80,9 +81,16 @@ const cronWorkflowStatusShape = closedObject(
         closedObject({
           from: time('The first scheduled time of the range.'),
           to: time('The last scheduled time of the range.'),
+          schedule: text('The value of spec.schedule when the workflows started.'),
+          timeZone: optional(text('The value of spec.timeZone when the workflows started.')),
         }),
         'The scheduled times for which the schedule or a backfill has started a workflow. Backfills skip these times.',
         { maxItems: maxStartedRanges },
+      ),
+    ),
+    prunedUntil: optional(
+      time(
+        'Set once startedRanges has overflowed: the end of the latest range that was removed. A backfill must set rerun to run this time or an earlier one.',
       ),
     ),
     author: optional(authorShape),
@@ -127,6 +135,11 @@ export const cronWorkflowKind = defineKind<CronWorkflow>({
   },
 });
 
+const ttlCause = forbidden(
+  `${workflowSpecPath}.ttlSecondsAfterFinished`,
+  'may not be set, because a run could be deleted before its result is recorded; use spec.successfulJobsHistoryLimit and spec.failedJobsHistoryLimit instead',
+);
+
 function cronWorkflowCauses(cron: CronWorkflow): Cause[] {
   const { spec } = cron;
   const timing = timingCauses(spec);
@@ -136,6 +149,7 @@ function cronWorkflowCauses(cron: CronWorkflow): Cause[] {
   );
   return [
     ...notifyCauses(spec.notify, 'spec.notify'),
+    ...(spec.workflowSpec.ttlSecondsAfterFinished === undefined ? [] : [ttlCause]),
     ...repeated.map((name) => ({
       field: `spec.scheduleArguments.${name}`,
       message: `is also set in ${workflowSpecPath}.arguments; remove one of them`,

@@ -1,48 +1,70 @@
 /**
  * The record of the scheduled times for which a CronWorkflow has started a workflow. Consecutive times are
  * stored as one range, so the record stays small and outlives the workflows. Pure functions.
+ *
+ * Invariant: for every time after `prunedUntil`, the record says exactly whether it has had a run.
  */
 import { timestamp } from '../../meta/object-meta.ts';
 import { nextTime, type Schedule } from '../jobs/cron-schedule.ts';
 
-/** Both ends are inclusive. A list of ranges is sorted, and its ranges do not overlap. */
+/** The times of a schedule between two ends, both inclusive. Ranges of different schedules can overlap. */
 export interface StartedRange {
   from: string;
   to: string;
+  schedule: string;
+  timeZone?: string;
 }
 
-export const maxStartedRanges = 200;
-
-export function hasStarted(ranges: readonly StartedRange[] | undefined, scheduledMs: number): boolean {
-  const time = timestamp(scheduledMs);
-  return (ranges ?? []).some(({ from, to }) => from <= time && time <= to);
+/** The part of a CronWorkflow's status that holds the record. The ranges are sorted by their ends. */
+export interface StartedRecord {
+  startedRanges?: StartedRange[];
+  prunedUntil?: string;
 }
 
-/** Adds a scheduled time, and joins it to the ranges next to it. */
-export function withStarted(
-  ranges: readonly StartedRange[] | undefined = [],
-  scheduledMs: number,
-  schedule: Schedule,
-): StartedRange[] {
-  if (hasStarted(ranges, scheduledMs)) return [...ranges];
+export const maxStartedRanges = 500;
+
+/** Returns whether the record holds the time. Check `isPruned` before you conclude that it had no run. */
+export function hasStarted(record: StartedRecord, scheduledMs: number, { sinceMs = 0 }: Schedule): boolean {
   const time = timestamp(scheduledMs);
-  const earlier = ranges.filter(({ to }) => to < time);
-  const later = ranges.filter(({ from }) => from > time);
-  const touch = (left: string | undefined, right: string | undefined): boolean =>
-    left !== undefined && right !== undefined && nextTime(schedule, Date.parse(left)) === Date.parse(right);
+  return (record.startedRanges ?? []).some(
+    (range) =>
+      range.from <= time &&
+      time <= range.to &&
+      nextTime({ ...range, sinceMs }, scheduledMs - 1) === scheduledMs,
+  );
+}
+
+/** Returns whether the time is so old that the record may have lost it. */
+export function isPruned({ prunedUntil = '' }: StartedRecord, scheduledMs: number): boolean {
+  return timestamp(scheduledMs) <= prunedUntil;
+}
+
+export function prunedMessage({ prunedUntil }: StartedRecord): string {
+  return `the cron workflow no longer records which times up to ${prunedUntil} had a run; start the backfill after that time, or use --rerun to run every time in its range`;
+}
+
+/** Adds a time of `current`, and joins it to the ranges next to it. A full record loses its oldest range. */
+export function withStarted(record: StartedRecord, scheduledMs: number, current: Schedule): StartedRecord {
+  const { startedRanges: ranges = [], prunedUntil } = record;
+  const pruned = prunedUntil === undefined ? {} : { prunedUntil };
+  if (isPruned(record, scheduledMs) || hasStarted(record, scheduledMs, current))
+    return { startedRanges: ranges, ...pruned };
+  const time = timestamp(scheduledMs);
+  const { schedule, timeZone } = current;
+  const own = ranges.filter((range) => range.schedule === schedule && range.timeZone === timeZone);
+  const earlier = own.findLast(({ to }) => to < time);
+  const before = earlier && nextTime(current, Date.parse(earlier.to)) === scheduledMs ? earlier : undefined;
+  const nextMs = nextTime(current, scheduledMs);
+  const after = own.find(({ from }) => Date.parse(from) === nextMs);
   const added = {
-    from: (touch(earlier.at(-1)?.to, time) && earlier.pop()?.from) || time,
-    to: (touch(time, later[0]?.from) && later.shift()?.to) || time,
+    from: before?.from ?? time,
+    to: after?.to ?? time,
+    schedule,
+    ...(timeZone === undefined ? {} : { timeZone }),
   };
-  const others = [...earlier, ...later];
-  // A schedule that often misses times has many short ranges. Forgetting one of those loses the least.
-  const forgotten =
-    others.length < maxStartedRanges
-      ? undefined
-      : others.reduce((shortest, range) => (lengthMs(range) < lengthMs(shortest) ? range : shortest));
-  return [...earlier, added, ...later].filter((range) => range !== forgotten);
-}
-
-function lengthMs({ from, to }: StartedRange): number {
-  return Date.parse(to) - Date.parse(from);
+  const startedRanges = [...ranges.filter((range) => range !== before && range !== after), added].sort(
+    (left, right) => Date.parse(left.to) - Date.parse(right.to),
+  );
+  const oldest = startedRanges.length > maxStartedRanges ? startedRanges.shift() : undefined;
+  return { startedRanges, ...(oldest ? { prunedUntil: oldest.to } : pruned) };
 }

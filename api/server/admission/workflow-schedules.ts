@@ -26,9 +26,8 @@ export function admitWorkflowSchedule(call: Call, object: AnyObject, old?: AnyOb
   if (kind === kindId(names.Workflow) && !old) admitRun(call, object);
   const isCron = kind === kindId(names.CronWorkflow);
   if (!isCron && kind !== kindId(names.Backfill)) return;
-  // Whoever may update a schedule may pause it.
-  if (old && [old.spec, { ...old.spec, suspend: true }].some((spec) => isDeepStrictEqual(spec, object.spec)))
-    return;
+  // Whoever may update a schedule may suspend and resume it, as with a CronJob. The author stays the same.
+  if (old && isDeepStrictEqual({ ...old.spec, suspend: true }, { ...object.spec, suspend: true })) return;
   const { user, backend } = call;
   const namespace = object.metadata.namespace ?? '';
   const { group, plural: resource } = names.Workflow;

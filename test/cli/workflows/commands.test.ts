@@ -59,12 +59,13 @@ test('submit refuses wrong arguments, and creates nothing', async () => {
 
 test('--watch prints each step and exits with the result, and retry keeps the successful steps', async () => {
   await line.createTemplate('train', { steps: chain });
-  const first = line.gantry('submit train --watch');
+  const first = line.gantry('submit train --watch -n default');
   await line.finish(/split/);
   await line.finish(/fit/, 'Failed');
   const { code, out, err } = await first;
   expect(code).toBe(1);
   expect(out).toMatch(/step split: Complete after \w+\n.*step fit: Failed after \w+: exit code 3\n$/s);
+  expect(err).toMatch(/gantry retry workflow\/\S+ -n default\n/);
   const second = line.gantry(`${/with: gantry (.*)/.exec(err)?.[1]} --watch`);
   await line.finish(/fit/);
   expect(await second).toMatchObject({ code: 0, out: expect.stringMatching(/ completed\n$/) });

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import type { Workflow } from '../../../api/kinds/resources.ts';
 import { graphLines } from '../../../cli/workflows/graph.ts';
 
-const screen = { columns: 60, rows: 24, colours: false, nowMs: 0 };
+const screen = { columns: 60, rows: 24, colours: false, nowMs: 0, target: 'workflow/train' };
 
 function workflow(steps: { name: string; after?: string[]; phase?: string; message?: string }[]): Workflow {
   const status = { phase: 'Running', steps: steps.filter(({ phase }) => phase !== undefined) };
@@ -30,9 +30,9 @@ test('a large workflow fits the screen, keeps its failed step, and has no contro
   const steps = Array.from({ length: 5000 }, (_, at) => ({ name: `s${at}`, phase: 'Complete' }));
   const message = `\u001b[2J\n${'幅'.repeat(100)}`;
   const lines = graphLines(workflow([...steps, { name: 'last', phase: 'Failed', message }]), screen);
-  expect(lines).toHaveLength(23);
+  expect(lines).toHaveLength(22);
   expect(lines.slice(-2)).toEqual([
     expect.stringMatching(/^✗ last +Failed +\\u001b\[2J 幅{1,15}…$/),
-    'and 4980 more steps',
+    'and 4981 more steps',
   ]);
 });

@@ -65,7 +65,9 @@ test('overlapping backfills run each time once, although the history limit delet
     (await backfills()).reduce((sum, { status }) => sum + (status[field] ?? 0), 0);
   expect([await total('succeeded'), await total('skipped')]).toEqual([9, 4]);
   const { status } = await line.cluster.client.get(CronWorkflow, { namespace, name: 'daily' });
-  expect(status.startedRanges).toEqual([{ from: '2029-11-01T00:00:00Z', to: '2029-11-09T00:00:00Z' }]);
+  expect(status.startedRanges).toEqual([
+    { from: '2029-11-01T00:00:00Z', to: '2029-11-09T00:00:00Z', schedule: '@daily' },
+  ]);
   expect(await backfill('--from 2029-11-02 --to 2029-11-03')).toMatchObject({
     out: '',
     err: '0 of 2 scheduled times to run; 2 already had a run (--rerun runs them again)\n',
@@ -139,10 +141,37 @@ test('a failed time is reported, and --rerun runs it again beside the failed run
   await line.finish(/load/, 'Failed');
   await runAll();
   const { out } = await line.gantry(`why ${reference}`);
-  expect(out).toContain('is Failed: 1 succeeded, 1 failed, 0 skipped\n  failed: 2029-11-01T00:00:00Z\n');
+  expect(out).toContain('is Failed: 1 succeeded, 1 failed\n  did not complete: 2029-11-01T00:00:00Z\n');
   expect((await line.gantry(/with: gantry (.*)/.exec(out)?.[1] ?? '')).code).toBe(0);
   await runAll();
   expect(started).toEqual(november(1, 2, 1));
+});
+
+test('a run that is deleted is counted apart from those that failed', async () => {
+  await line.createDaily();
+  await line.startControllers();
+  const [reference] = (await backfill('--from 2029-11-01 --to 2029-11-01 -n default')).out.split(' ');
+  await line.cluster.until(() => started.length > 0);
+  await line.gantry('delete workflows --all --wait=false');
+  await line.cluster.until(async () => (await backfills()).every(isFinished));
+  expect((await line.gantry(`why ${reference} -n default`)).out).toMatch(
+    /0 failed, 1 deleted with an unknown result.*cronworkflow\/daily -n default --rerun/s,
+  );
+});
+
+test('times that the record has lost are neither run nor skipped without --rerun', async () => {
+  const cron = await line.createDaily();
+  const status = { ...cron.status, prunedUntil: '2029-11-01T00:00:00Z' };
+  await line.cluster.client.updateStatus(CronWorkflow, { ...cron, status });
+  await line.startControllers();
+  const refusal = 'no longer records which times up to 2029-11-01T00:00:00Z had a run';
+  expect((await backfill('--from 2029-11-01 --to 2029-11-02')).err).toContain(refusal);
+  await line.cluster.client.create(Backfill, { metadata: { namespace, name: 'old' }, spec: range });
+  await line.cluster.until(async () => (await line.gantry('why backfill/old')).out.includes(refusal));
+  await line.gantry('delete backfill/old');
+  await backfill('--from 2029-11-01 --to 2029-11-02 --rerun');
+  await runAll();
+  expect(started).toEqual(november(1, 2));
 });
 
 test('--dry-run lists whole days of the time zone, with one run on the days that the clocks change', async () => {

@@ -34,7 +34,12 @@ test('each run gets its date in the time zone, and the record of times outlives 
   await line.cluster.clock.advance(1000);
   expect(await days()).toEqual(['2030-01-04']);
   expect((await status()).startedRanges).toEqual([
-    { from: '2030-01-01T15:30:00Z', to: '2030-01-03T15:30:00Z' },
+    {
+      from: '2030-01-01T15:30:00Z',
+      to: '2030-01-03T15:30:00Z',
+      schedule: '30 0 * * *',
+      timeZone: 'Asia/Tokyo',
+    },
   ]);
 });
 
@@ -74,6 +79,23 @@ test('a suspended cron workflow starts nothing, but can be triggered', async () 
   expect((await line.gantry('trigger cronworkflow/daily')).out).toMatch(/^workflow\/daily-\w{5} created\n$/);
   expect(await days()).toEqual(['2030-01-01']);
   expect((await line.gantry('describe cwf daily')).out).toMatch(/Next Run: +suspended/);
+});
+
+test('an event names the command that runs the times which the schedule passed over', async () => {
+  await line.createDaily();
+  await line.wait(73 * hour);
+  await line.startControllers();
+  await line.cluster.clock.advance(5000);
+  expect(await days()).toEqual(['2030-01-04']);
+  expect((await line.gantry('describe cwf daily')).out).toContain(
+    'gantry backfill cronworkflow/daily -n default --from 2030-01-02T00:00:00Z --to 2030-01-03T00:00:00Z',
+  );
+});
+
+test('a time to live is refused, because it could delete a run before its result is recorded', async () => {
+  await expect(
+    line.createDaily({ workflowSpec: { template: 'etl', ttlSecondsAfterFinished: 0 } }),
+  ).rejects.toThrow(/spec\.workflowSpec\.ttlSecondsAfterFinished: .*use spec\.successfulJobsHistoryLimit/);
 });
 
 test('a controller that is killed after it started a run does not start it again', async () => {
@@ -129,7 +151,7 @@ async function editor(): Promise<Client> {
   return line.cluster.clientAs(user);
 }
 
-test('a user may pause, but not create, change or backfill, a schedule whose runs the user may not submit', async () => {
+test('a user may suspend and resume, but not create, change or backfill, a schedule whose runs the user may not submit', async () => {
   const dev = await editor();
   const refusal = 'may not use queue "reserved"';
   await line.createTemplate('etl', reserved);
@@ -137,8 +159,7 @@ test('a user may pause, but not create, change or backfill, a schedule whose run
   await line.createDaily({ scheduleArguments: {}, workflowSpec: reserved });
   const patch = (spec: object) => dev.patch(CronWorkflow, key, { type: 'merge', body: { spec } });
   await expect(patch({ schedule: '@hourly' })).rejects.toThrow(refusal);
-  expect((await patch({ suspend: true })).status.author?.name).not.toBe('dev');
-  await expect(patch({ suspend: false })).rejects.toThrow(refusal);
+  for (const suspend of [true, false]) expect((await patch({ suspend })).status.author?.name).not.toBe('dev');
   for (const command of ['trigger cwf/daily', 'backfill daily --from 2029-01-01 --to 2029-01-02'])
     expect((await line.gantry(command, { user })).err).toContain(refusal);
 });
