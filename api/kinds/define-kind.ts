@@ -82,6 +82,11 @@ export interface Strategy<T> {
   /** Top-level fields, besides metadata and status, whose changes do not increment `generation`. */
   fieldsOutsideGeneration?: readonly string[];
   /**
+   * Returns the fields of `spec` that are too large to be recorded in managedFields. Server-side apply replaces
+   * such a field as a whole, and never reports a conflict for it.
+   */
+  untrackedSpecFields?: (object: T) => string[];
+  /**
    * Returns the grace period for deleting the object, in seconds. During this period, the node agent stops
    * the workload. The agent then deletes the object again with gracePeriodSeconds 0, which completes the
    * deletion. If the grace period is 0 or undefined, the object is removed immediately.

@@ -60,6 +60,8 @@ export type Workflow = Static<typeof workflowShape>;
 export type WorkflowSpec = Workflow['spec'];
 
 const maxListedSteps = 10;
+/** A record of the owners of more steps would take the room that their status needs. */
+const maxTrackedSteps = 500;
 
 export const workflowKind = defineKind<Workflow>({
   ...names.Workflow,
@@ -105,6 +107,7 @@ export const workflowKind = defineKind<Workflow>({
         .filter((field) => !isDeepStrictEqual(status[field], old.status[field]))
         .map((field) => forbidden(`status.${field}`, 'field is immutable')),
     warnings: ({ spec }) => definitionWarnings(spec, 'spec'),
+    untrackedSpecFields: ({ spec }) => ((spec.steps?.length ?? 0) > maxTrackedSteps ? ['steps'] : []),
   },
 });
 

@@ -5,7 +5,7 @@
  * Objects that Gantry's own components create get no managedFields, so they avoid the cost of tracking
  * (docs/design/0004-server-side-apply.md).
  */
-import { apiVersionOf, names } from '../../kinds/names.ts';
+import type { AnyKind } from '../../kinds/define-kind.ts';
 import type { AnyObject, ManagedFieldsEntry } from '../../meta/object-meta.ts';
 import { timestamp } from '../../meta/object-meta.ts';
 import type { Call } from '../call.ts';
@@ -46,7 +46,7 @@ export function trackCreate(call: Call, object: AnyObject): void {
   const manager = updateManager(call);
   const fields = fieldsOfNew(schema.json, trackedView(kind, object, undefined));
   const time = object.metadata.creationTimestamp!;
-  setOwnerships(object, [{ ...manager, time, fields }]);
+  setOwnerships(kind, object, [{ ...manager, time, fields }]);
 }
 
 export interface TrackedUpdate {
@@ -62,7 +62,7 @@ export interface TrackedUpdate {
  * malformed managedFields.
  */
 export function trackUpdate(call: Call, update: TrackedUpdate): void {
-  setOwnerships(update.next, ownershipsAfter(call, update));
+  setOwnerships(call.served.kind, update.next, ownershipsAfter(call, update));
 }
 
 function ownershipsAfter(call: Call, { old, next, given }: TrackedUpdate): readonly Ownership[] {
@@ -133,28 +133,20 @@ function withChange(ownerships: readonly Ownership[], change: Ownership): Owners
   return [...ownerships.filter((ownership) => ownership !== before), { ...change, fields }];
 }
 
-export function setOwnerships(object: AnyObject, ownerships: readonly Ownership[]): void {
-  const entries = encodeOwnerships(hasManySteps(object) ? ownerships.map(withoutSteps) : ownerships);
+export function setOwnerships(kind: AnyKind, object: AnyObject, ownerships: readonly Ownership[]): void {
+  const untracked = kind.strategy.untrackedSpecFields?.(object) ?? [];
+  const entries = encodeOwnerships(untracked.reduce(withoutSpecField, ownerships));
   if (entries) object.metadata.managedFields = entries;
   else delete object.metadata.managedFields;
 }
 
-/**
- * The steps of a large Workflow have no field managers. The record would be as large as the steps themselves,
- * and it would decide nothing, because they are immutable.
- */
-function hasManySteps({ apiVersion, kind, spec }: AnyObject): boolean {
-  const isWorkflow = kind === names.Workflow.kind && apiVersion === apiVersionOf(names.Workflow);
-  return isWorkflow && ((spec?.['steps'] as unknown[] | undefined)?.length ?? 0) > maxTrackedSteps;
-}
-
-const maxTrackedSteps = 500;
-
-function withoutSteps(ownership: Ownership): Ownership {
-  const steps = ownership.fields['f:spec']?.['f:steps'];
-  return steps
-    ? { ...ownership, fields: difference(ownership.fields, { 'f:spec': { 'f:steps': steps } }) }
-    : ownership;
+function withoutSpecField(ownerships: readonly Ownership[], name: string): Ownership[] {
+  return ownerships.map((ownership) => {
+    const owned = ownership.fields['f:spec']?.[`f:${name}`];
+    return owned
+      ? { ...ownership, fields: difference(ownership.fields, { 'f:spec': { [`f:${name}`]: owned } }) }
+      : ownership;
+  });
 }
 
 /**

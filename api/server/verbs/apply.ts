@@ -81,7 +81,12 @@ function applyTo(call: Call, configuration: AnyObject): Promise<Changed> {
   return changeApplied(call, (live) => {
     checkPreconditions(kind, live, configuration.metadata);
     const view = appliedView(kind, copyOf(configuration) as AnyObject, call.path.subresource);
-    return { merged: mergeInto(schema.json, live, view), fields: fieldsOf(schema.json, view) };
+    const merged = mergeInto(schema.json, live, view);
+    // Nothing records what the manager applied to these fields before, so a merge would keep what it removed.
+    const applied = view['spec'] as AnyObject['spec'];
+    for (const name of kind.strategy.untrackedSpecFields?.(live) ?? [])
+      if (applied?.[name] !== undefined) merged.spec![name] = applied[name];
+    return { merged, fields: fieldsOf(schema.json, view) };
   });
 }
 
@@ -100,7 +105,8 @@ function changeApplied(call: Call, mergeWith: Merge): Promise<Changed> {
       owners = applied.owners;
       return applied.object;
     },
-    (_call, { old, next }) => setOwnerships(next, finalizeOwners(json, { owners, old, next }, time)),
+    (_call, { old, next }) =>
+      setOwnerships(call.served.kind, next, finalizeOwners(json, { owners, old, next }, time)),
   );
 }
 
@@ -126,7 +132,9 @@ function createApplied(call: Call, configuration: AnyObject): Promise<ApiRespons
   const time = timestamp(backend.clock.now());
   const manager = applyManager(call);
   return createDraft({ ...call, verb: 'create' }, structuredClone(configuration), (_call, object) =>
-    setOwnerships(object, [{ ...manager, time, fields: fieldsWithin(json, fields, wholeView(object)) }]),
+    setOwnerships(served.kind, object, [
+      { ...manager, time, fields: fieldsWithin(json, fields, wholeView(object)) },
+    ]),
   );
 }
 

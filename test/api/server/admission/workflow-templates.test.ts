@@ -174,6 +174,25 @@ test('a template gives its user neither its priority class nor access to another
   expect(await refusal({ template: 'elsewhere' }, editor)).toContain('not found in this namespace');
 });
 
+test.each([3, 501])('a server-side apply that removes a part of %i steps is refused', async (count) => {
+  const steps = Array.from({ length: count }, (_, index) => ({
+    name: `step-${index}`,
+    ...(index === 1 ? { after: ['step-0'] } : {}),
+    jobTemplate: 'one',
+  }));
+  const metadata = { namespace, name: `applied-${count}` };
+  const apply = (applied: object[]) => {
+    const spec = { jobTemplates: [{ name: 'one', job }], steps: applied };
+    const body = { apiVersion: 'gantry.dev/v1', kind: 'Workflow', metadata, spec };
+    return cluster.client.patch(Workflow, metadata, { type: 'apply', body, fieldManager: 'test' });
+  };
+  const { spec } = await apply(steps);
+  const withoutAfter = steps.map(({ name, jobTemplate }) => ({ name, jobTemplate }));
+  for (const fewer of [steps.slice(0, -1), withoutAfter])
+    await expect(apply(fewer)).rejects.toThrow('spec.steps: Forbidden: field is immutable');
+  expect((await apply(steps)).spec).toEqual(spec);
+});
+
 test('5,000 steps can be applied, changed and completed, and too large a workflow is refused with advice', async () => {
   const steps = Array.from({ length: 5000 }, (_, index) => ({
     name: `step-${index}`,
