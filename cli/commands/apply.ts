@@ -7,6 +7,7 @@ import { UsageError } from '../../lib/usage-error.ts';
 import { applyManifestObjects } from '../../operations/apply/apply-group.ts';
 import { type Applied, type ApplySettings, applyManager } from '../../operations/apply/apply-objects.ts';
 import { type DesiredObject, desiredObjects } from '../../operations/apply/manifest-objects.ts';
+import { ServerDryRun } from '../../operations/apply/server-dry-run.ts';
 import { serverSideManager } from '../../operations/apply/server-side-apply.ts';
 import type { Fetched } from '../../operations/objects/object-source.ts';
 import { shownName } from '../../operations/objects/resource-names.ts';
@@ -36,12 +37,14 @@ export const apply: CommandFunction<ApplyOptions> = async (context, _args, optio
   const format = parseOutputFormat(options.output);
   const timeoutMs = parseTimeout(options.timeout);
   const applied: Fetched[] = [];
+  const { client } = session;
+  const settings = settingsOf(options);
+  // The objects of a transaction cannot depend on each other, so its dry run needs no special handling.
+  const serverDryRun = dryRun === 'server' && !options.atomic && new ServerDryRun(client, settings);
   const applyGroup = async (group: readonly DesiredObject[]): Promise<PrintResult> => {
-    const results = await applyManifestObjects(
-      { client: session.client, clock: context.clock },
-      group,
-      settingsOf(options),
-    );
+    const results = serverDryRun
+      ? [await serverDryRun.apply(group[0]!)]
+      : await applyManifestObjects({ client, clock: context.clock }, group, settings);
     return () => {
       for (const [index, result] of results.entries()) {
         const { resource } = group[index]!;
@@ -59,7 +62,7 @@ export const apply: CommandFunction<ApplyOptions> = async (context, _args, optio
   if (format.type !== 'table' && applied.length > 0)
     await printObjects(context.io, applied, { format, single: applied.length === 1 });
   if (!options.wait || dryRun !== 'none') return code;
-  return Math.max(code, await followJobs(context, session.client, { applied, timeoutMs }));
+  return Math.max(code, await followJobs(context, client, { applied, timeoutMs }));
 };
 
 function settingsOf(options: ApplyOptions): ApplySettings {

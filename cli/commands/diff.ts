@@ -1,12 +1,12 @@
 /** `gantry diff`: shows what applying manifests would change, or what has changed since a past time. */
-import { Namespace, Workflow, WorkflowTemplate } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { type AnyObject, keyOf } from '../../api/meta/object-meta.ts';
 import { lineDiff } from '../../lib/terminal/line-diff.ts';
 import { printable } from '../../lib/terminal/output.ts';
 import { UsageError } from '../../lib/usage-error.ts';
-import { applyManager, applyTogether } from '../../operations/apply/apply-objects.ts';
-import { desiredObjects, withManifestPosition } from '../../operations/apply/manifest-objects.ts';
+import { applyManager } from '../../operations/apply/apply-objects.ts';
+import { desiredObjects } from '../../operations/apply/manifest-objects.ts';
+import { ServerDryRun } from '../../operations/apply/server-dry-run.ts';
 import { journalOf } from '../../operations/history/journal.ts';
 import type { ApiResource } from '../../operations/objects/discovery.ts';
 import { type Change, changeLine, changesBetween } from '../../operations/objects/object-changes.ts';
@@ -67,26 +67,11 @@ async function diffManifests(
 ): Promise<boolean> {
   const wanted = await desiredObjects(await readManifests(context, options), session, options);
   const parameters = writeParameters({ dryRun: 'server' }, applyManager);
-  const newNamespaces = new Set<string>();
-  const withNewTemplates = new Set<string>();
+  const dryRun = new ServerDryRun(session.client, { parameters, clientDryRun: false });
   let differs = false;
   for (const one of wanted) {
-    const { resource, object } = one;
-    const { namespace = '' } = object.metadata;
-    // The object's kind, namespace or template may not exist yet, because these same manifests would create
-    // it. The server cannot dry-run such an object.
-    const pretend =
-      resource.verbs.length === 0 ||
-      newNamespaces.has(namespace) ||
-      (resource.kind === Workflow.kind && withNewTemplates.has(namespace));
-    const settings = { parameters, clientDryRun: pretend };
-    const [applied] = await applyTogether(session.client, [one], settings).catch((error: unknown) => {
-      throw withManifestPosition(error, one);
-    });
-    if (!applied) continue;
-    const { before, object: after } = applied;
-    if (!before && resource.kind === Namespace.kind) newNamespaces.add(after.metadata.name);
-    if (!before && resource.kind === WorkflowTemplate.kind) withNewTemplates.add(namespace);
+    const { resource } = one;
+    const { before, object: after } = await dryRun.apply(one);
     differs = printDifferences(context, session, { resource, before, after }) || differs;
   }
   return differs;

@@ -3,8 +3,9 @@
  * uses a three-way merge patch. Server-side apply is used instead if the user requests it or the object
  * requires it.
  */
+import { type Resource, Workflow, WorkflowTemplate } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
-import type { AnyObject, KubeObject } from '../../api/meta/object-meta.ts';
+import { type AnyObject, type KubeObject, keyOf } from '../../api/meta/object-meta.ts';
 import type { Client, Write, WriteParameters } from '../../client/client.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import { isUnchanged } from '../objects/unchanged.ts';
@@ -18,6 +19,7 @@ import {
   serverSideFallback,
   takeOver,
 } from './server-side-apply.ts';
+import { templatesNamedIn } from './template-names.ts';
 import {
   lastAppliedAnnotation,
   lastAppliedOf,
@@ -71,10 +73,27 @@ export async function applyTogether(
     try {
       const steps: Step[] = [];
       for (const wanted of group) steps.push(await decideStep(client, wanted, settings.serverSide));
+      requireStoredTemplates(steps);
       return settings.clientDryRun ? steps : await executeSteps(client, steps, settings.parameters);
     } catch (error) {
       if (attempt === maxTries || !hasReason(error, 'Conflict', 'AlreadyExists')) throw error;
     }
+  }
+}
+
+/** The API server checks the objects of a transaction separately, so a Workflow would run the old template. */
+function requireStoredTemplates(steps: readonly Step[]): void {
+  const isWritten = ({ write }: Step, { kind, group }: Resource<KubeObject>): boolean =>
+    write?.resource.kind === kind && write.resource.group === group;
+  const templates = steps.filter((step) => isWritten(step, WorkflowTemplate));
+  const keys = new Set(templates.map(({ object }) => keyOf(object)));
+  for (const { object } of steps.filter((step) => isWritten(step, Workflow) && !step.before)) {
+    const { namespace, name } = object.metadata;
+    const used = templatesNamedIn(object.spec ?? {}).find((one) => keys.has(`${namespace}/${one}`));
+    if (used !== undefined)
+      throw new UsageError(
+        `Workflow "${name}" cannot be created in the same transaction that writes its WorkflowTemplate "${used}"; apply the template first, or omit --atomic`,
+      );
   }
 }
 

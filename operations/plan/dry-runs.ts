@@ -9,6 +9,7 @@ import type { AnyObject, KubeObject } from '../../api/meta/object-meta.ts';
 import type { Client, Draft } from '../../client/client.ts';
 import { type Applied, applyTogether } from '../apply/apply-objects.ts';
 import { type DesiredObject, withManifestPosition } from '../apply/manifest-objects.ts';
+import { PendingTemplates } from '../apply/pending-templates.ts';
 import type { ClusterSnapshot } from '../cluster-snapshot.ts';
 
 type Json = Record<string, unknown>;
@@ -18,6 +19,7 @@ const parameters = { dryRun: true, fieldValidation: 'Strict' } as const;
 
 export class DryRuns {
   readonly #client: Client;
+  readonly #templates: PendingTemplates;
   readonly #namespaces: ReadonlySet<string>;
   /** The PriorityClasses that the manifest would create, as a map from class name to priority value. */
   readonly #classes: ReadonlyMap<string, unknown>;
@@ -31,6 +33,7 @@ export class DryRuns {
             kind === resource.kind && !known.some((one) => one.metadata.name === metadata.name),
         );
     this.#client = client;
+    this.#templates = new PendingTemplates(client);
     this.#namespaces = new Set(broughtAlong(Namespace, live.namespaces).map(({ metadata }) => metadata.name));
     this.#classes = new Map(
       broughtAlong(PriorityClass, live.priorityClasses).map(({ metadata, value }) => [metadata.name, value]),
@@ -39,21 +42,25 @@ export class DryRuns {
 
   /** Returns the result that `gantry apply` would have for the object. */
   async apply(wanted: DesiredObject): Promise<Applied> {
-    const { resource, object } = wanted;
     try {
-      if (this.#namespaces.has(object.metadata.namespace ?? ''))
-        return { verb: 'created', object: (await this.create(resource, object)) as AnyObject };
-      const settings = { parameters, clientDryRun: false };
-      const [applied] = await applyTogether(
-        this.#client,
-        [{ ...wanted, object: this.#without(object) }],
-        settings,
-      );
-      this.#restorePriorityClasses(applied!.object, object);
-      return applied!;
+      return await this.#templates.dryRun(wanted, (one) => this.#send(one));
     } catch (error) {
       throw withManifestPosition(error, wanted);
     }
+  }
+
+  async #send(wanted: DesiredObject): Promise<Applied> {
+    const { resource, object } = wanted;
+    if (this.#namespaces.has(object.metadata.namespace ?? ''))
+      return { verb: 'created', object: (await this.create(resource, object)) as AnyObject };
+    const settings = { parameters, clientDryRun: false };
+    const [applied] = await applyTogether(
+      this.#client,
+      [{ ...wanted, object: this.#without(object) }],
+      settings,
+    );
+    this.#restorePriorityClasses(applied!.object, object);
+    return applied!;
   }
 
   async create<T extends KubeObject>(resource: Resource<T>, draft: Draft<T>): Promise<T> {

@@ -34,6 +34,7 @@ import {
   StorageClass,
   Task,
   Workflow,
+  WorkflowTemplate,
 } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { childNameOf, definitionOf, jobSpecOf } from '../../api/kinds/workflows/workflow-state.ts';
@@ -114,6 +115,7 @@ const plannedKinds: readonly Resource<KubeObject>[] = [
   Pod,
   Job,
   CronJob,
+  WorkflowTemplate,
   Workflow,
 ];
 

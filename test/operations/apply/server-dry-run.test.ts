@@ -1,0 +1,71 @@
+/** Tests dry runs of manifests in which one object needs an earlier one. */
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { type CommandLine, commandLine } from '../../cli/command-line.ts';
+
+let line: CommandLine;
+beforeAll(async () => {
+  line = await commandLine();
+});
+afterAll(() => line.stop());
+
+const job = { template: { spec: { containers: [{ name: 'main', command: ['true'] }] } } };
+const object = (kind: string, name: string, spec: object) => ({
+  apiVersion: 'gantry.dev/v1',
+  kind,
+  metadata: { name },
+  spec,
+});
+const template = (name: string, parameter: string) =>
+  object('WorkflowTemplate', name, { parameters: [{ name: parameter }], steps: [{ name: 'fit', job }] });
+const workflow = (spec: object) => object('Workflow', 'run', spec);
+
+const gantry = (command: string, ...objects: object[]) =>
+  line.gantry(`${command} -f -`, { stdin: objects.map((one) => JSON.stringify(one)).join('\n---\n') });
+
+test('apply, diff and plan check a workflow against a new template of the same manifest', async () => {
+  const good = [template('new', 'day'), workflow({ template: 'new', arguments: { day: 'mon' } })];
+  expect(await gantry('apply --dry-run=server', ...good)).toEqual({
+    code: 0,
+    out: 'workflowtemplate/new created (server dry run)\nworkflow/run created (server dry run)\n',
+    err: '',
+  });
+  const shown = JSON.parse((await gantry('apply --dry-run=server -o json', ...good)).out);
+  expect(shown.items[1].spec).toEqual({ template: 'new', arguments: { day: 'mon' } });
+  expect((await gantry('diff', ...good)).out).toBe('workflowtemplate/new created\nworkflow/run created\n');
+  expect((await gantry('plan', ...good)).out).toContain('run-fit');
+  for (const command of ['apply --dry-run=server', 'diff', 'plan']) {
+    const misspelt = workflow({ template: 'new', arguments: { dya: 'mon' } });
+    expect((await gantry(command, good[0]!, misspelt)).err).toContain('spec.arguments.dya');
+    expect((await gantry(command, good[0]!, workflow({ template: 'old' }))).err).toContain('"old" not found');
+  }
+  expect((await line.gantry('get workflowtemplates,workflows -o name')).out).toBe('');
+});
+
+test('a changed template counts in a dry run, and may not share a transaction with its workflow', async () => {
+  await gantry('apply', template('edited', 'day'));
+  const edited = template('edited', 'week');
+  const run = (values: object) => workflow({ template: 'edited', arguments: values });
+  expect((await gantry('apply --dry-run=server', edited, run({ week: '1' }))).code).toBe(0);
+  expect((await gantry('apply --dry-run=server', edited, run({ day: 'mon' }))).code).toBe(1);
+  expect((await gantry('apply --atomic', edited, run({ day: 'mon' }))).err).toContain(
+    'apply the template first',
+  );
+});
+
+test('a dry run warns of the objects that the server could not validate', async () => {
+  const caller = workflow({
+    steps: [{ name: 'a', workflow: { template: 'new', arguments: { day: '"mon"' } } }],
+  });
+  const namespace = { apiVersion: 'v1', kind: 'Namespace', metadata: { name: 'team' } };
+  const inside = { apiVersion: 'v1', kind: 'ConfigMap', metadata: { namespace: 'team', name: 'settings' } };
+  const { code, err } = await gantry(
+    'apply --dry-run=server',
+    template('new', 'day'),
+    caller,
+    namespace,
+    inside,
+  );
+  expect(code).toBe(0);
+  expect(err).toContain('workflow/run: was not validated, because it calls WorkflowTemplate "new"');
+  expect(err).toContain('configmap/settings: was not validated, because its namespace does not exist yet');
+});
