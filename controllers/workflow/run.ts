@@ -56,7 +56,10 @@ export class Run {
   /** Steps that are to start. Only those in `limited` count against `parallelism`. */
   readonly startable = { limited: new Set<RunStep>(), unlimited: new Set<RunStep>() };
   readonly running = new Set<RunStep>();
+  /** For each service, the steps that need it and are not over. */
   readonly #serviceUsers: Map<string, Set<string>>;
+  /** For each step, the services that it needs. */
+  readonly #services = new Map<string, string[]>();
   #conclusion: Conclusion | undefined;
   #open = { steps: 0, exitHandlers: 0 };
   #runningLimited = 0;
@@ -68,6 +71,8 @@ export class Run {
     this.workflow = workflow;
     this.definition = definitionOf(workflow);
     this.#serviceUsers = serviceUsers(this.definition);
+    for (const [service, users] of this.#serviceUsers)
+      for (const user of users) this.#services.set(user, [...(this.#services.get(user) ?? []), service]);
     const stored = new Map(workflow.status.steps?.map((status) => [status.name, status]));
     for (const [index, step] of stepsOf(this.definition).entries()) {
       const status = stored.get(step.name) ?? { name: step.name, phase: 'Waiting' };
@@ -78,7 +83,7 @@ export class Run {
   #add(step: WorkflowStep, status: StepStatus, isExitHandler: boolean): void {
     const childName = childNameOf(this.workflow, step, status.attempt);
     // After a retry, a service restarts while the steps between it and a later user stay complete.
-    const services = [...this.#serviceUsers].flatMap(([name, users]) => (users.has(step.name) ? name : []));
+    const services = this.#services.get(step.name) ?? [];
     const predecessors = this.predecessorsOf({ after: [...new Set([...(step.after ?? []), ...services])] });
     const added: RunStep = {
       step,
@@ -105,9 +110,7 @@ export class Run {
   }
 
   isNeeded({ step }: RunStep): boolean {
-    for (const name of this.#serviceUsers.get(step.name) ?? [])
-      if (!isOver(this.steps.get(name)!.status)) return true;
-    return false;
+    return (this.#serviceUsers.get(step.name)?.size ?? 0) > 0;
   }
 
   get hasRoom(): boolean {
@@ -177,7 +180,9 @@ export class Run {
 
   #count(step: RunStep, amount: 1 | -1): void {
     const { status, isExitHandler } = step;
+    const { name } = step.step;
     if (!isOver(status)) this.#open[isExitHandler ? 'exitHandlers' : 'steps'] += amount;
+    else for (const service of this.#services.get(name) ?? []) this.#serviceUsers.get(service)?.delete(name);
     if (status.phase !== 'Running') return;
     if (amount === 1) this.running.add(step);
     if (isLimited(step)) this.#runningLimited += amount;

@@ -1,6 +1,9 @@
 /** Tests what workflows do, against the real API server and with the controllers' own permissions. */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { Job, RoleBinding, Workflow, WorkflowTemplate } from '../../../api/kinds/resources.ts';
+import { timestamp } from '../../../api/meta/object-meta.ts';
 import { variablesOf, withVariables } from '../../../nodeagent/hooks/variable-references.ts';
 import { ended, isActive, job, namespace, service, WorkflowCluster } from './workflow-cluster.ts';
 
@@ -19,6 +22,24 @@ const patch = async (spec: object): Promise<void> => {
 };
 
 describe('dependencies', () => {
+  test('two successors start together, and a finished workflow records its time and stays unchanged', async () => {
+    await wf.create({ steps: [step('a'), step('b', ['a']), step('tidy', ['a'], { when: 'Ended' })] });
+    await wf.complete('a');
+    expect(await wf.summary()).toBe('Running: a Complete, b Running, tidy Running');
+    await wf.advance(90_000);
+    await wf.complete('b', 'tidy');
+    const finished = await wf.client.get(Workflow, key);
+    expect(finished.status).toMatchObject({
+      phase: 'Complete',
+      completionTime: timestamp(wf.cluster.clock.now()),
+    });
+    for (const { metadata } of await wf.jobs()) await wf.client.delete(Job, metadata);
+    await wf.restartController();
+    await wf.advance(6000);
+    expect(await wf.client.get(Workflow, key)).toEqual(finished);
+    expect(await wf.jobs()).toEqual([]);
+  });
+
   test('a cleanup step waits for all earlier steps, even if one of them has failed', async () => {
     await wf.create({
       steps: [step('a'), step('b'), step('load', ['a', 'b']), step('tidy', ['load'], { when: 'Ended' })],
@@ -323,24 +344,37 @@ describe('stops, exit handlers and retries', () => {
     await wf.settle();
     expect(await wf.summary()).toBe('Running: a Running');
   });
+});
 
-  test('a workflow that an earlier version stored continues', async () => {
-    await wf.create({ steps, suspend: true });
-    const stored = [
-      { name: 'a', phase: 'Failed', message: 'old' },
-      { name: 'b', phase: 'Skipped' },
-      { name: 'c', phase: 'Waiting' },
-    ];
-    await wf.client.patch(
-      Workflow,
-      key,
-      { type: 'merge', body: { status: { steps: stored } } },
-      { subresource: 'status' },
-    );
-    await patch({ suspend: false });
-    await wf.complete('c');
-    expect(await wf.summary()).toBe('Failed: a Failed, b Skipped, c Complete');
+/** The fixture holds a Workflow and its Jobs as commit f77b33ae stored them on a real cluster, midway. */
+test('a workflow of an earlier release finishes without repeating or skipping a step', async () => {
+  const lines = readFileSync(join(import.meta.dirname, 'released-workflow.jsonl'), 'utf8')
+    .trim()
+    .split('\n');
+  const operations = lines.map((line) => {
+    const { kind, metadata } = JSON.parse(line);
+    const stored = `/registry/gantry.dev/${kind.toLowerCase()}s/${namespace}/${metadata.name}`;
+    return { type: 'put', key: stored, value: Buffer.from(line) } as const;
   });
+  await wf.cluster.store.transact({ compares: [], operations });
+  await wf.advance(6000);
+  expect(await wf.summary()).toBe(
+    'Running: fetch Complete, train Running, lint Failed, publish Skipped, report Waiting, tidy Waiting',
+  );
+  const created = () =>
+    wf.faulty.calls.filter(({ verb, resource }) => verb === 'create' && resource?.kind === 'Job');
+  expect(created()).toEqual([]);
+  // That release did not label a Job with its step.
+  await wf.setStatus(await wf.client.get(Job, { namespace, name: 'wf-train' }), ended('Complete'));
+  await wf.settle();
+  await wf.complete('report', 'tidy');
+  expect(await wf.summary()).toBe(
+    'Failed: fetch Complete, train Complete, lint Failed, publish Skipped, report Complete, tidy Complete',
+  );
+  expect(created()).toHaveLength(2);
+  await wf.act('retry');
+  await wf.complete('lint', 'publish');
+  expect([(await wf.status()).phase, created().length]).toEqual(['Complete', 4]);
 });
 
 test('a large workflow writes its status in batches, and a restart in between repeats no step', async () => {
