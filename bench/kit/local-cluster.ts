@@ -7,6 +7,7 @@ import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
 import { connect, type HttpClient } from '../../client/http-client.ts';
 import { type ClusterHome, clusterHome } from '../../cluster/local/cluster-home.ts';
 import type { ComponentsRecord } from '../../cluster/supervisor.ts';
+import { cpuSeconds } from './process-usage.ts';
 
 export const gantry = resolve(import.meta.dirname, '../../gantry');
 
@@ -44,4 +45,9 @@ export async function onLocalCluster<T>(
 /** Returns the record of the cluster's running component processes. */
 export function partsOf({ partsFile }: ClusterHome): ComponentsRecord {
   return JSON.parse(readFileSync(partsFile, 'utf8'));
+}
+
+/** Returns the CPU time that the cluster's components have used so far. */
+export function clusterCpuSeconds(home: ClusterHome): number {
+  return Object.values(partsOf(home).parts).reduce((sum, { pid }) => sum + cpuSeconds(pid), 0);
 }

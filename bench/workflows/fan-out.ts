@@ -1,9 +1,8 @@
 /** Compares a workflow's fan-out with a plain indexed Job of the same size, on simulated nodes. */
 import { ConfigMap, Job, type Resource, Task, Workflow } from '../../api/kinds/resources.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
-import type { Client } from '../../client/client.ts';
 import { sleep, systemClock } from '../../lib/clock.ts';
-import { onLocalCluster } from '../kit/local-cluster.ts';
+import { clusterCpuSeconds, type LocalCluster, onLocalCluster } from '../kit/local-cluster.ts';
 import type { Table } from '../kit/table.ts';
 
 const namespace = 'default';
@@ -14,19 +13,20 @@ export async function run([items = '10000']: string[]): Promise<Table[]> {
   const count = Number(items);
   // Each run has a new cluster, so that neither pays for the other's tasks.
   const flags = ['--nodes', '0', '--sim', '100'];
-  const plain = await onLocalCluster(({ client }) => indexedJob(client, count), flags);
-  const fanned = await onLocalCluster(({ client }) => fanOut(client, count), flags);
-  const row = (name: string, { seconds, largestBytes }: Measured) => [
+  const plain = await onLocalCluster((cluster) => indexedJob(cluster, count), flags);
+  const fanned = await onLocalCluster((cluster) => fanOut(cluster, count), flags);
+  const row = (name: string, { seconds, cpuSeconds, largestBytes }: Measured) => [
     name,
     seconds,
     count / seconds,
     plain.seconds / seconds,
+    cpuSeconds,
     largestBytes / 1024,
   ];
   return [
     {
       title: `${count} tasks on 100 simulated nodes, from submission to completion`,
-      columns: ['', 'seconds', 'tasks/s', 'ratio', 'largest object, KiB'],
+      columns: ['', 'seconds', 'tasks/s', 'ratio', 'CPU seconds', 'largest object, KiB'],
       rows: [row('indexed Job', plain), row('fan-out', fanned)],
       notes: [
         'The fan-out includes the step that produces the list, one variable and one output for each item, and the gathering.',
@@ -38,6 +38,8 @@ export async function run([items = '10000']: string[]): Promise<Table[]> {
 
 interface Measured {
   seconds: number;
+  /** The CPU time of all components, which other work on the machine distorts less than `seconds`. */
+  cpuSeconds: number;
   largestBytes: number;
 }
 
@@ -50,13 +52,14 @@ function jobSpec(output?: string) {
   };
 }
 
-function indexedJob(client: Client, completions: number): Promise<Measured> {
-  return measure(client, Job, () =>
-    client.create(Job, { metadata: key, spec: { ...jobSpec(), completions } }),
+function indexedJob(cluster: LocalCluster, completions: number): Promise<Measured> {
+  return measure(cluster, Job, () =>
+    cluster.client.create(Job, { metadata: key, spec: { ...jobSpec(), completions } }),
   );
 }
 
-async function fanOut(client: Client, count: number): Promise<Measured> {
+async function fanOut(cluster: LocalCluster, count: number): Promise<Measured> {
+  const { client } = cluster;
   const parts = JSON.stringify(Array.from({ length: count }, (_, index) => `part-${index}`));
   const steps = [
     { name: 'split', outputs: [{ name: 'out', type: 'list' as const }], job: jobSpec(parts) },
@@ -71,18 +74,18 @@ async function fanOut(client: Client, count: number): Promise<Measured> {
   ];
   const outputs = { inOrder: 'steps.work.outputs.out == steps.split.outputs.out' };
   const create = () => client.create(Workflow, { metadata: key, spec: { steps, outputs } });
-  const measured = await measure(client, Workflow, create);
+  const measured = await measure(cluster, Workflow, create);
   const { status } = await client.get(Workflow, key);
   if (status.outputs?.['inOrder'] !== true) throw new Error('the gathered outputs differ from the items');
   return measured;
 }
 
 async function measure(
-  client: Client,
+  { client, home }: LocalCluster,
   resource: Resource<KubeObject & { status: { phase?: string } }>,
   create: () => Promise<unknown>,
 ): Promise<Measured> {
-  const startMs = performance.now();
+  const [startMs, startCpuSeconds] = [performance.now(), clusterCpuSeconds(home)];
   await create();
   for (;;) {
     const { status } = await client.get(resource, key);
@@ -91,9 +94,10 @@ async function measure(
     await sleep(systemClock, 200);
   }
   const seconds = (performance.now() - startMs) / 1000;
+  const cpuSeconds = clusterCpuSeconds(home) - startCpuSeconds;
   let largestBytes = 0;
   for (const kind of [Workflow, Job, Task, ConfigMap] as Resource<KubeObject>[])
     for (const object of (await client.list(kind, { namespace })).items)
       largestBytes = Math.max(largestBytes, JSON.stringify(object).length);
-  return { seconds, largestBytes };
+  return { seconds, cpuSeconds, largestBytes };
 }

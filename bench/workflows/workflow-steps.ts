@@ -1,8 +1,7 @@
 /** The cost of a workflow step at different workflow sizes, on simulated nodes. */
 import { Workflow } from '../../api/kinds/resources.ts';
 import { isWorkflowFinished } from '../../api/kinds/workflows/workflow-state.ts';
-import { type LocalCluster, onLocalCluster, partsOf } from '../kit/local-cluster.ts';
-import { cpuSeconds } from '../kit/process-usage.ts';
+import { clusterCpuSeconds, type LocalCluster, onLocalCluster } from '../kit/local-cluster.ts';
 import type { Table } from '../kit/table.ts';
 
 const namespace = 'default';
@@ -38,8 +37,7 @@ export function run(sizes: string[]): Promise<Table> {
 }
 
 async function measure({ client, home }: LocalCluster, name: string, count: number) {
-  const cpuMs = (): number =>
-    Object.values(partsOf(home).parts).reduce((sum, { pid }) => sum + cpuSeconds(pid) * 1000, 0);
+  const cpuMs = (): number => clusterCpuSeconds(home) * 1000;
   const steps = Array.from({ length: count }, (_, index) => ({
     name: `step-${index}`,
     after: index < width ? [] : [`step-${index - width}`],
