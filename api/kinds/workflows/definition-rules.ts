@@ -5,11 +5,11 @@ import { forbidden, objectNameCauses, requiredValue } from '../causes.ts';
 import { defaultJob, jobWarnings, validateJob } from '../jobs/job.ts';
 import type { NamedDefinition, StepJobSpec, WorkflowDefinition, WorkflowStep } from './definition.ts';
 import { expressionCauses } from './expression-rules.ts';
-import { scriptProblem } from './script-rules.ts';
+import { placeholderWarnings, scriptProblem } from './script-rules.ts';
 import { dataCauses } from './step-data-rules.ts';
 import { calledBy } from './step-expressions.ts';
-import { argumentNameCauses, argumentProblem, valueProblem } from './values.ts';
-import { isServiceStep, jobSpecOf, jobSpecsIn, stepsIn } from './workflow-state.ts';
+import { argumentNameCauses, argumentProblem, unknownName, valueProblem } from './values.ts';
+import { isServiceStep, jobSpecOf, jobSpecsIn, stepsIn, stepsOf } from './workflow-state.ts';
 
 export function defaultDefinition(definition: Partial<WorkflowDefinition>): void {
   for (const { spec } of jobSpecsIn(definition, '')) defaultJob({ spec });
@@ -18,7 +18,10 @@ export function defaultDefinition(definition: Partial<WorkflowDefinition>): void
 export function definitionWarnings(definition: Partial<WorkflowDefinition>, path: string): string[] {
   const used = new Set(stepsIn(definition, path).map(({ step }) => step.jobTemplate));
   return [
-    ...jobSpecsIn(definition, path).flatMap((job) => jobWarnings(job.spec, job.path)),
+    ...jobSpecsIn(definition, path).flatMap((job) => [
+      ...jobWarnings(job.spec, job.path),
+      ...placeholderWarnings(job.spec, job.path),
+    ]),
     ...(definition.jobTemplates ?? []).flatMap(({ name }, index) =>
       used.has(name) ? [] : [`${path}.jobTemplates[${index}]: no step uses this job template`],
     ),
@@ -95,18 +98,30 @@ function duplicateCauses(entries: readonly [name: string, path: string][]): Caus
   });
 }
 
+/** Suggesting names for thousands of mistakes would take seconds. */
+const maxSuggestions = 10;
+
 /** Checks that a step depends only on steps listed before it, which rules out dependency cycles. */
 function orderCauses(definition: WorkflowDefinition, steps: readonly WorkflowStep[], path: string): Cause[] {
   const places = new Map(steps.map(({ name }, index) => [name, index]));
   const awaited = new Set(steps.flatMap(({ after = [] }) => after));
+  const names = [...places.keys()];
+  let unknown = 0;
+  const whyUnknown = (name: string): string => {
+    if (++unknown > maxSuggestions) return `unknown step ${JSON.stringify(name)}`;
+    return stepsOf(definition).some((step) => step.name === name)
+      ? 'steps and exit handlers cannot depend on each other; exit handlers always run after all steps'
+      : unknownName('step', name, names);
+  };
   return steps.flatMap((step, index) => [
     ...(step.after ?? []).flatMap((name, place) => {
       const other = places.get(name);
       if (other !== undefined && other < index) return [];
-      const rule = 'a step may depend only on steps listed before it, which rules out cycles';
       const problem =
-        other === undefined ? 'is not the name of a step in this list' : 'is not an earlier step';
-      return causeIf(`${path}[${index}].after[${place}]`, `${JSON.stringify(name)} ${problem}; ${rule}`);
+        other === undefined
+          ? whyUnknown(name)
+          : 'is not an earlier step; a step may depend only on steps listed before it, which rules out cycles';
+      return causeIf(`${path}[${index}].after[${place}]`, problem);
     }),
     ...causeIf(
       `${path}[${index}].${step.job ? 'job.type' : 'jobTemplate'}`,

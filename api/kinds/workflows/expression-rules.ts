@@ -80,7 +80,8 @@ function adviceFor(source: string, error: string, { steps }: Scope): string {
   const [, name = ''] = /\bsteps\.(\w+(?:-\w+)+)/.exec(source) ?? [];
   if (steps.has(name)) return `; write steps["${name}"], because CEL reads a dash as a minus sign`;
   if (/\{\{|\$[({]/.test(source)) return '; write a CEL expression without braces, such as parameters.day';
-  return error.startsWith('Unknown variable')
+  const isPlainText = !/["'[{(]|\b(parameters|steps|workflow|item|index)\b/.test(source);
+  return isPlainText || error.startsWith('Unknown variable')
     ? `; the variables are parameters, steps and workflow, and literal text needs quotes of its own, as in "'text'"`
     : '';
 }

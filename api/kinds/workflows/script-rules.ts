@@ -1,6 +1,7 @@
 /**
  * Keeps the values of a workflow out of script text. The node replaces `$(NAME)` in a container's arguments
  * before the program starts, so in `sh -c 'echo $(NAME)'` the shell would run the value as code.
+ * Placeholders such as `{{item}}`, which other workflow engines replace, get a warning.
  */
 import type { StepJobSpec } from './definition.ts';
 
@@ -29,6 +30,24 @@ export function scriptProblem(
       return `container "${container.name}" has $(${pasted}) in a script, which would run the value as code; read the environment variable instead, as in "$${pasted}" in a shell`;
   }
   return undefined;
+}
+
+const placeholder = /\{\{=? ?(?:(?:workflow|inputs|parameters|steps|tasks|item)\.[\w.-]{1,100}|item) ?\}\}/;
+
+/** Warns about text that a user expects Gantry to replace. It may also be meant for the program, so it is allowed. */
+export function placeholderWarnings({ template: { spec } }: StepJobSpec, path: string): string[] {
+  return (['initContainers', 'containers'] as const).flatMap((field) =>
+    (spec[field] ?? []).flatMap((container, index) => {
+      const values = (container.env ?? []).map(({ value = '' }) => value);
+      const [found] =
+        placeholder.exec([container.image, ...commandsOf(container).flat(), ...values].join('\n')) ?? [];
+      return found === undefined
+        ? []
+        : [
+            `${path}.template.spec.${field}[${index}]: Gantry does not replace ${found}; set a variable in the step's env, as in {DAY: parameters.day}, and read it in the program`,
+          ];
+    }),
+  );
 }
 
 function commandsOf(container: Container): string[][] {

@@ -48,7 +48,7 @@ export const stepDataFields = {
   ),
   forEach: optional(
     text(
-      'A CEL expression for a list. The job runs one task for each item, and env can use `item` and `index`. Each output becomes a list in the order of the items.',
+      'A CEL expression for a list; write a fixed list in quotes, as in "[1, 2]". The job runs one task for each item, and env can use `item` and `index`. Each output becomes a list in the order of the items.',
       { minLength: 1 },
     ),
   ),

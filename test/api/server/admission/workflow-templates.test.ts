@@ -7,6 +7,7 @@ import {
   Workflow,
   WorkflowTemplate,
 } from '../../../../api/kinds/resources.ts';
+import { definitionWarnings } from '../../../../api/kinds/workflows/definition-rules.ts';
 import { asApiError } from '../../../../api/meta/api-error.ts';
 import { componentNames } from '../../../../api/server/user.ts';
 import { type TestCluster, testCluster } from '../../../../cluster/testing/test-cluster.ts';
@@ -140,6 +141,17 @@ test.each([
   [{ steps: [{ name: 'a', job, approval: {} }] }, 'spec.steps[0].approval: Forbidden'],
   [{ steps: [{ name: 'a', jobTemplate: 'nope' }] }, 'spec.steps[0].jobTemplate'],
   [{ steps: [{ name: 'a', after: ['a'], job }] }, 'rules out cycles'],
+  [
+    {
+      steps: [
+        { name: 'train', job },
+        { name: 'b', after: ['trian'], job },
+      ],
+    },
+    'did you mean "train"?',
+  ],
+  [{ steps: [{ name: 'a', job }], onExit: [{ name: 'b', after: ['a'], job }] }, 'always run after all steps'],
+  [{ steps: [{ name: 'a', env: { DIR: '/data/raw' }, job }] }, 'literal text needs quotes'],
   [{ steps: [{ name: 'a', job }], onExit: [{ name: 'a', job }] }, 'spec.onExit[0].name'],
   [
     { parameters: [{ name: 'n', type: 'list', default: 1 }], steps: [{ name: 'a', job }] },
@@ -147,6 +159,18 @@ test.each([
   ],
 ])('an invalid spec is refused with the path of the field (%#)', async (spec, message) => {
   expect(await refusal(spec)).toContain(message);
+});
+
+test.each([
+  [{ command: ['echo', '{{inputs.parameters.day}}'] }, '{{inputs.parameters.day}}'],
+  [{ command: ['env'], env: [{ name: 'A', value: 'part-{{ item }}' }] }, '{{ item }}'],
+  [{ command: ['kubectl', 'get', 'pods', '-o', 'go-template={{.items}}'] }, undefined],
+])('a placeholder of another workflow engine gets a warning (%#)', (container, found) => {
+  const steps = [{ name: 'a', job: jobWith({ ...container, resources: {} }) }];
+  const warning = `spec.steps[0].job.template.spec.containers[0]: Gantry does not replace ${found};`;
+  expect(definitionWarnings({ steps } as never, 'spec')).toEqual(
+    found ? [expect.stringContaining(warning)] : [],
+  );
 });
 
 test('a template gives its user neither its priority class nor access to another namespace', async () => {
