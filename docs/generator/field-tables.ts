@@ -15,6 +15,8 @@ interface Section {
 const maxParentPathLength = 36;
 /** The maximum that the schemas give to integers that have no other limit. */
 const maxInt32 = 2 ** 31 - 1;
+/** Fields whose object is documented under a sibling, where readers look for it: `onExit` holds `steps`. */
+const linkedFields = new Set(['onExit']);
 
 export const pageOf = ({ singular }: KindNames): string => `${singular}.md`;
 
@@ -50,13 +52,15 @@ export class FieldTables {
         paragraph(`It has the fields of a [Task's spec](${pageOf(names.Task)}#spec), except for
           ${codeList(taskFields)}.`),
       ];
-    const nested: string[] = [];
-    const rows = fields.map((field) => {
-      const key = JSON.stringify(this.#reader.fields(field.schema));
-      if (key !== '[]' && !this.#sections.has(key))
-        nested.push(...this.#sectionBlocks({ kind, path: `${path}.${field.name}` }, field.schema));
-      return this.#row(section, field, this.#sections.get(key));
-    });
+    const keyOf = (field: SchemaField): string => JSON.stringify(this.#reader.fields(field.schema));
+    const nested = fields
+      .filter(({ name }) => !linkedFields.has(name))
+      .flatMap((field) =>
+        keyOf(field) === '[]' || this.#sections.has(keyOf(field))
+          ? []
+          : this.#sectionBlocks({ kind, path: `${path}.${field.name}` }, field.schema),
+      );
+    const rows = fields.map((field) => this.#row(section, field, this.#sections.get(keyOf(field))));
     return [...head, table(['Field', 'Type', 'Required', 'Default', 'Description'], rows), ...nested];
   }
 
