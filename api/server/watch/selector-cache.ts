@@ -3,6 +3,7 @@
  * result is remembered and only objects that changed since then are checked. This adds no cost to writes.
  */
 import type { CachedObject } from '../objects/cached-object.ts';
+import { jobTaskCandidates } from './job-task-index.ts';
 import type { KindCache } from './kind-cache.ts';
 import { type Selection, selects } from './selection.ts';
 
@@ -47,7 +48,8 @@ export function* selected(cache: KindCache, selection: Selection): Generator<Cac
     return;
   }
   const keys = new Set<string>();
-  for (const object of cache.list({ namespace: selection.namespace })) {
+  const candidates = jobTaskCandidates(cache, selection) ?? cache.list({ namespace: selection.namespace });
+  for (const object of candidates) {
     if (!selects(selection, object)) continue;
     if (keys.size <= maxKeys) keys.add(object.key);
     yield object;

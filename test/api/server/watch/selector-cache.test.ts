@@ -1,6 +1,6 @@
 /** The incrementally updated selector cache returns the same objects as a full scan. */
 import fc from 'fast-check';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { taskKind } from '../../../../api/kinds/tasks/task.ts';
 import { CachedObject } from '../../../../api/server/objects/cached-object.ts';
 import { KindCache } from '../../../../api/server/watch/kind-cache.ts';
@@ -8,7 +8,7 @@ import { parseSelection, type Selection, selects } from '../../../../api/server/
 import { selected } from '../../../../api/server/watch/selector-cache.ts';
 
 function task(key: string, app: string, phase = 'Running'): CachedObject {
-  const object = { metadata: { labels: { app } }, spec: {}, status: { phase } };
+  const object = { metadata: { labels: { app, 'gantry.dev/job': app } }, spec: {}, status: { phase } };
   return new CachedObject(key, 1, Buffer.from(JSON.stringify(object)));
 }
 
@@ -19,6 +19,8 @@ const selections = [
   selection('labelSelector=app=web'),
   selection('labelSelector=app=web', 'a'),
   selection('labelSelector=app!=web&fieldSelector=status.phase=Pending'),
+  selection('labelSelector=gantry.dev/job=web', 'a'),
+  selection('labelSelector=gantry.dev/job=db&fieldSelector=status.phase=Pending'),
 ];
 const key = fc.tuple(fc.constantFrom('a', 'a-b'), fc.nat(12)).map((parts) => parts.join('/'));
 const object = fc
@@ -69,6 +71,19 @@ test('a repeated query does not evaluate unchanged objects again', () => {
   expect([ask(), looks]).toEqual([[], 500]);
   cache.put(task('a/new', 'web'));
   expect([ask(), looks]).toEqual([['a/new'], 500]);
+});
+
+test("the first list of a job's tasks does not evaluate the tasks of other jobs again", () => {
+  const cache = new KindCache(0);
+  const others = Array.from({ length: 50 }, (_, index) => task(`a/${index}`, `job-${index}`));
+  for (const other of others) cache.put(other);
+  const ask = (job: string): string[] =>
+    [...selected(cache, selection(`labelSelector=gantry.dev/job=${job}`, 'a'))].map((one) => one.key);
+  expect(ask('job-7')).toEqual(['a/7']);
+  const looks = others.map((other) => vi.spyOn(other, 'labels'));
+  cache.put(task('a/new', 'web'));
+  expect(ask('web')).toEqual(['a/new']);
+  expect(looks.flatMap(({ mock }) => mock.calls)).toEqual([]);
 });
 
 test('a selection that is too large to cache is still complete', () => {
