@@ -52,6 +52,25 @@ test('a changed template counts in a dry run, and may not share a transaction wi
   );
 });
 
+test('a CronWorkflow is checked against the template that changes with it', async () => {
+  const cron = (values: object) =>
+    object('CronWorkflow', 'daily', {
+      schedule: '@daily',
+      workflowSpec: { template: 'nightly', arguments: values },
+    });
+  await gantry('apply', template('nightly', 'day'), cron({ day: 'mon' }));
+  const edited = template('nightly', 'week');
+  const { out, err } = await gantry('diff', edited, cron({ week: '1' }));
+  expect([out.split('cronworkflow/daily\n')[1], err]).toEqual([
+    expect.stringContaining('arguments.week'),
+    '',
+  ]);
+  expect(out).not.toContain('workflowSpec.steps');
+  expect((await gantry('apply --dry-run=server', edited, cron({ day: 'mon' }))).err).toContain(
+    'spec.workflowSpec.arguments.day',
+  );
+});
+
 test('a dry run warns of the objects that the server could not validate', async () => {
   const caller = workflow({
     steps: [{ name: 'a', workflow: { template: 'new', arguments: { day: '"mon"' } } }],
