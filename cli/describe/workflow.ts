@@ -2,6 +2,7 @@
 import { scheduledAtAnnotation } from '../../api/kinds/jobs/job-labels.ts';
 import type { CronWorkflow, Workflow, WorkflowTemplate } from '../../api/kinds/resources.ts';
 import type { WorkflowDefinition } from '../../api/kinds/workflows/definition.ts';
+import { stepMessages } from '../../api/kinds/workflows/step-messages.ts';
 import {
   notableSteps,
   phaseCounts,
@@ -11,7 +12,6 @@ import {
 import { definitionOf, stepsOf } from '../../api/kinds/workflows/workflow-state.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
 import { stopMessage } from '../../operations/why/workflow-why.ts';
-import { stepMessages } from '../../operations/workflows/step-messages.ts';
 import { durationText, oneLine } from '../workflows/step-text.ts';
 import { notificationEntries } from './notifications.ts';
 import { type Entry, line, pairs, timestampWithAge } from './outline.ts';

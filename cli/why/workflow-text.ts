@@ -14,7 +14,9 @@ export function workflowText(explanation: WorkflowExplanation, nowMs: number): s
     `  ${step.name}`,
     step.phase,
     step.seconds === undefined ? '' : humanDuration(step.seconds * 1000),
-    [oneLine(step.message), step.command && `run: ${step.command}`].filter(Boolean).join('; '),
+    [oneLine(step.message).replace(/\.$/, ''), step.command && `run: ${step.command}`]
+      .filter(Boolean)
+      .join('; '),
   ]);
   const listed = new Set(shown);
   const rest = steps.filter((step) => !listed.has(step));

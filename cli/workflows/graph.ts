@@ -8,6 +8,7 @@
  *   ○─┘   pick
  */
 import type { Workflow } from '../../api/kinds/resources.ts';
+import { stepMessages } from '../../api/kinds/workflows/step-messages.ts';
 import {
   awaitsApproval,
   notableSteps,
@@ -18,7 +19,6 @@ import {
 import { type Colour, coloured, printable } from '../../lib/terminal/output.ts';
 import { fitted, formatTable } from '../../lib/terminal/table.ts';
 import type { TerminalSize } from '../../lib/terminal/terminal.ts';
-import { stepMessages } from '../../operations/workflows/step-messages.ts';
 import { durationText, oneLine } from './step-text.ts';
 
 const marks: Record<StepSummary['phase'], [mark: string, colour: Colour]> = {

@@ -1,11 +1,11 @@
 /** `--watch`: shows a workflow until it finishes, as a live graph on a terminal and as plain lines elsewhere. */
 import type { Workflow } from '../../api/kinds/resources.ts';
+import { stepMessages } from '../../api/kinds/workflows/step-messages.ts';
 import { awaitsApproval, stepSummaries } from '../../api/kinds/workflows/step-summaries.ts';
 import { isOver, isWorkflowFinished } from '../../api/kinds/workflows/workflow-state.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import { sleep } from '../../lib/clock.ts';
 import { styled } from '../../lib/terminal/output.ts';
-import { stepMessages } from '../../operations/workflows/step-messages.ts';
 import type { CommandContext } from '../command.ts';
 import { exitCodes } from '../output/failure.ts';
 import { graphLines } from './graph.ts';

@@ -1,6 +1,7 @@
 /** The page of a workflow: a graph of its steps, a table with their durations, and its events. */
 import { workflowLabel } from '../../api/kinds/jobs/job-labels.ts';
 import type { Job, Workflow } from '../../api/kinds/resources.ts';
+import { stepMessages } from '../../api/kinds/workflows/step-messages.ts';
 import {
   elapsedMs,
   notableSteps,
@@ -51,7 +52,7 @@ export function WorkflowPage({ namespace, name }: { namespace: string; name: str
             <>
               <p>{facts.filter(Boolean).join(' · ')}</p>
               {steps.length <= maxDrawnSteps && <Graph steps={steps} linkOf={linkOf} />}
-              <Steps steps={steps} linkOf={linkOf} />
+              <Steps steps={steps} linkOf={linkOf} messageOf={stepMessages(found, steps)} />
               <Events path={`/api/v1/namespaces/${namespace}/events`} uid={found.metadata.uid} />
             </>
           );
@@ -66,20 +67,20 @@ interface StepsProps {
   linkOf: (step: StepSummary) => string | undefined;
 }
 
-function Steps({ steps, linkOf }: StepsProps) {
+function Steps({ steps, linkOf, messageOf }: StepsProps & { messageOf: (step: StepSummary) => string }) {
   const shown = notableSteps(steps, maxListedSteps);
   return (
     <>
       <h2>Steps</h2>
       <Table
-        head={['Name', 'Status', 'Duration', 'After', '']}
+        head={['Name', 'Status', 'Duration', 'After', 'Message']}
         rows={shown.map((step) => (
           <tr key={step.name}>
             <td>{linkOf(step) ? <a href={linkOf(step)}>{step.name}</a> : step.name}</td>
             <td>{step.phase}</td>
             <td class="number">{durationOf(step)}</td>
             <td>{someNames(step.after) || (step.isExitHandler ? 'all other steps' : '')}</td>
-            <td>{step.message ?? step.reason}</td>
+            <td>{messageOf(step)}</td>
           </tr>
         ))}
       />

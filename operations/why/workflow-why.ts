@@ -1,5 +1,6 @@
 /** Explains a Workflow: what each step does or waits for, the critical path, and when it is expected to end. */
 import { Job, type Workflow } from '../../api/kinds/resources.ts';
+import { stepMessages } from '../../api/kinds/workflows/step-messages.ts';
 import {
   awaitsApproval,
   elapsedMs,
@@ -17,7 +18,6 @@ import { replicaFailureOf } from '../jobs/replica-failure.ts';
 import type { NamespaceScope } from '../objects/task-name.ts';
 import { type Forecast, forecast, usualDurations } from '../workflows/forecast.ts';
 import { listRuns, sourceOf } from '../workflows/runs.ts';
-import { stepMessages } from '../workflows/step-messages.ts';
 
 export interface WorkflowExplanation {
   type: 'Workflow';

@@ -5,9 +5,6 @@ import type { NamespaceScope } from '../objects/task-name.ts';
 
 export type RunSource = { template: string } | { cronWorkflow: string };
 
-/** A workflow can be large, so only this many are read. */
-const maxRuns = 200;
-
 /** Returns the runs of a template or CronWorkflow, newest first. */
 export async function listRuns(
   { client, namespace }: NamespaceScope,
@@ -17,7 +14,7 @@ export async function listRuns(
     'template' in source
       ? { fieldSelector: `spec.template=${source.template}` }
       : { labelSelector: `${cronWorkflowLabel}=${source.cronWorkflow}` };
-  const { items } = await client.list(Workflow, { namespace, ...selector, limit: maxRuns });
+  const { items } = await client.list(Workflow, { namespace, ...selector });
   const createdMs = ({ metadata }: Workflow): number => Date.parse(metadata.creationTimestamp ?? '');
   return items.reverse().sort((left, right) => createdMs(right) - createdMs(left));
 }

@@ -28,6 +28,14 @@ spec:
   template: {spec: {nodeSelector: {kubernetes.io/hostname: n1}, containers: [{name: main, command: [sleep, infinity]}]}}
 ---
 apiVersion: gantry.dev/v1
+kind: Workflow
+metadata: {name: release}
+spec:
+  steps:
+    - {name: review, approval: {message: <b>Publish?</b>}}
+    - {name: publish, after: [review], job: {template: {spec: {containers: [{name: main, command: [ls]}]}}}}
+---
+apiVersion: gantry.dev/v1
 kind: Framework
 metadata: {name: crawler}
 spec: {roles: [research]}
@@ -124,6 +132,15 @@ it('shows the tasks of a framework', async () => {
   await page.getByRole('link', { name: 'default/crawler', exact: true }).click();
   await page.getByText('Disconnected · 0 tasks · roles: research').waitFor();
   await page.getByRole('button', { name: 'crawler-17' }).waitFor();
+  expect(errors).toEqual([]);
+});
+
+it('shows the graph of a workflow, and what its steps wait for', async () => {
+  await page.getByRole('link', { name: 'Jobs' }).click();
+  await page.getByRole('link', { name: 'default/release' }).click();
+  await page.getByRole('cell', { name: 'waits for approval: <b>Publish?</b>' }).waitFor();
+  const graph = page.getByLabel('Steps and dependencies');
+  expect([await graph.locator('rect').count(), await graph.locator('path').count()]).toEqual([2, 1]);
   expect(errors).toEqual([]);
 });
 

@@ -76,7 +76,7 @@ export function withRetry(workflow: Workflow, from: string | undefined, nowMs: n
   if (from === undefined && status.phase === 'Complete')
     throw new ApiError(
       'Conflict',
-      `workflow "${metadata.name}" is complete; name a step to run it again from`,
+      `workflow "${metadata.name}" is complete; name a step to run it again from (gantry retry --from STEP)`,
     );
   const resets = decideResets(definitionOf(workflow), status.steps ?? [], from);
   const { completionTime: _time, outputs: _outputs, stop: _stop, conditions: _conditions, ...kept } = status;

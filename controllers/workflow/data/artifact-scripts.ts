@@ -24,7 +24,7 @@ export type Scripts = Record<'provide' | 'save' | 'check' | 'delete', string>;
 
 const inputFunctions = `
 lost() {
-  echo "$1 is no longer in the artifact store; retry the workflow from the step that produced it" >&2
+  echo "$1 is no longer in the artifact store; repeat the step that produced it with gantry retry --from STEP" >&2
   exit 1
 }
 inputs() {

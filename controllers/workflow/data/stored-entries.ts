@@ -54,7 +54,7 @@ export async function loadEntries(names: readonly string[], context: Context): P
     if (!map)
       throw new StepError(
         'ResultLost',
-        `ConfigMap "${name}", which held the result of an earlier step, was deleted; retry the workflow from that step`,
+        `ConfigMap "${name}", which held the result of an earlier step, was deleted; repeat that step with gantry retry --from STEP`,
       );
     chunks.push(Object.entries(map.data ?? {}));
   }

@@ -1,7 +1,8 @@
 /** Says in one line what each step of a workflow does, waits for, or ended with. Pure functions. */
-import type { Workflow } from '../../api/kinds/resources.ts';
-import { awaitsApproval, type StepSummary, someNames } from '../../api/kinds/workflows/step-summaries.ts';
-import { definitionOf, isOver } from '../../api/kinds/workflows/workflow-state.ts';
+
+import { awaitsApproval, type StepSummary, someNames } from './step-summaries.ts';
+import type { Workflow } from './workflow.ts';
+import { definitionOf, isOver } from './workflow-state.ts';
 
 /** Returns a function that gives the message of any of `steps`. The message may be empty. */
 export function stepMessages(
