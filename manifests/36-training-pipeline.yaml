@@ -1,12 +1,13 @@
 # A training pipeline: it splits a data set, trains one model for each part in parallel, picks the best model, and
 # publishes it after approval. The models fit a line to points near y = 3x.
-#   run=/apis/gantry.dev/v1/namespaces/default/workflows/first-run
-#   echo '{"step": "publishable", "decision": "Approved"}' | kubectl create --raw $run/approval -f -
-#   gantry logs job/first-run-publish
-# To make the run fail midway, create this ConfigMap first. A retry then resumes it without repeating finished work:
+#   gantry why workflow/first-run
+#   gantry approve workflow/first-run
+#   gantry logs workflow/first-run --step publish
+# To make a run fail midway, create this ConfigMap first. A retry then resumes it without repeating finished work:
 #   kubectl create configmap training-faults --from-literal part=part-2
-#   kubectl delete configmap training-faults    # nodes notice within three seconds
-#   echo '{}' | kubectl create --raw $run/retry -f -
+#   gantry submit workflowtemplate/training -p parts=4 --watch
+#   gantry delete configmap training-faults    # nodes notice within three seconds
+#   gantry retry workflow/NAME --watch
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata: {name: training}

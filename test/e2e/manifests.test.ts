@@ -1,9 +1,6 @@
 import { readdirSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Task, Workflow } from '../../api/kinds/resources.ts';
-import { actionPath, type WorkflowAction } from '../../api/kinds/workflows/workflow-state.ts';
-import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
-import { connect } from '../../client/http-client.ts';
 import { sleep, systemClock } from '../../lib/clock.ts';
 import { maxConfigAgeMs } from '../../nodeagent/volumes/config-source.ts';
 import { LocalCluster } from './local-cluster.ts';
@@ -105,12 +102,6 @@ describe('the manifests', () => {
 
   it('the training pipeline fails midway, resumes with the failed part, and publishes the best model', async () => {
     const workflow = 'workflow/first-run';
-    const act = async (action: WorkflowAction, body: object): Promise<void> => {
-      const client = connect(await loadClusterConfig([cluster.environment['KUBECONFIG']!]));
-      await client
-        .raw(actionPath({ name: 'first-run' }, action), { method: 'POST', body })
-        .finally(() => client.close());
-    };
     const waitFor = (state: string) => cluster.succeed('wait', workflow, `--for=${state}`, '--timeout=60s');
     await cluster.kubectl('create', 'configmap', 'training-faults', '--from-literal', 'part=part-2');
     await cluster.succeed('apply', '-f', `manifests/${pipeline}`);
@@ -118,9 +109,9 @@ describe('the manifests', () => {
     await cluster.succeed('delete', 'configmap', 'training-faults');
     // Until then, the node may give a new task the deleted ConfigMap from its cache.
     await sleep(systemClock, maxConfigAgeMs + 100);
-    await act('retry', {});
+    await cluster.succeed('retry', workflow);
     await waitFor('jsonpath={.status.steps[3].reason}=WaitingForApproval');
-    await act('approval', { step: 'publishable', decision: 'Approved' });
+    await cluster.succeed('approve', workflow);
     await waitFor('condition=Complete');
 
     const { items } = await cluster.json<{ items: Task[] }>('get', 'tasks');

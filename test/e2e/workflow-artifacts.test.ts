@@ -8,9 +8,6 @@ import { join } from 'node:path';
 import { execa } from 'execa';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Workflow } from '../../api/kinds/resources.ts';
-import { actionPath } from '../../api/kinds/workflows/workflow-state.ts';
-import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
-import { connect } from '../../client/http-client.ts';
 import { eventually } from '../kit/eventually.ts';
 import { freePorts } from '../kit/free-port.ts';
 import { needs, onRequest, program } from '../kit/prerequisites.ts';
@@ -233,12 +230,8 @@ describe(
           });
           return status.steps?.[0]?.cached === true;
         };
-        const retryFrom = async (workflow: string, from: string) => {
-          const client = connect(await loadClusterConfig([cluster.environment['KUBECONFIG']!]));
-          await client
-            .raw(actionPath({ namespace, name: workflow }, 'retry'), { method: 'POST', body: { from } })
-            .finally(() => client.close());
-        };
+        const retryFrom = (workflow: string, from: string) =>
+          cluster.succeed('retry', workflow, '--from', from, ...inNamespace);
         const retry = async (workflow: string) => {
           await retryFrom(workflow, 'read');
           return ended(workflow);
