@@ -63,6 +63,7 @@ import { ProviderCalls } from './node-pool/provider/calls.ts';
 import { nodePoolController } from './node-pool/reconcile.ts';
 import { preemptionGraceController } from './preemption-grace/reconcile.ts';
 import { probeController } from './probe/reconcile.ts';
+import { queueForecastController } from './queue/forecast/reconcile.ts';
 import { queueController } from './queue/reconcile.ts';
 import { replicaSetController, replicationControllerController } from './replica-set/reconcile.ts';
 import { reservationController } from './reservation/reconcile.ts';
@@ -129,6 +130,7 @@ const controllers = (
   cronWorkflowController,
   backfillController,
   queueController,
+  queueForecastController,
   reservationController,
   endpointsController,
   jobEndpointsController,

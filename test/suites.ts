@@ -45,6 +45,8 @@ const slow = [
   'test/controllers/node-pool/reconcile.test.ts',
   'test/controllers/preemption-grace/preemption-grace.test.ts',
   'test/controllers/queue/fair-share.test.ts',
+  'test/controllers/queue/hierarchy.test.ts',
+  'test/controllers/queue/tenants.test.ts',
   'test/controllers/shared-storage/shared-storage.test.ts',
   'test/controllers/vertical-autoscaler/properties.test.ts',
   'test/controllers/vertical-autoscaler/reconcile.test.ts',

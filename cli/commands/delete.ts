@@ -10,6 +10,7 @@ import { desiredObjects } from '../../operations/apply/manifest-objects.ts';
 import { type DeleteRequest, deleteObject } from '../../operations/objects/delete.ts';
 import { type Located, selectedObjects } from '../../operations/objects/object-source.ts';
 import { waitForObject } from '../../operations/objects/object-wait.ts';
+import { childQueuesFirst } from '../../operations/objects/queue-order.ts';
 import { fullName, shownName } from '../../operations/objects/resource-names.ts';
 import { parseTargets } from '../../operations/objects/target.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
@@ -44,7 +45,7 @@ export const deleteObjects: CommandFunction<DeleteOptions> = async (context, arg
     : await selectedObjects(await parseTargets(args, session.discovery), session, options);
   if (doomed.length === 0) context.io.err('No resources found.\n');
   const gone: { target: Located; uid: string }[] = [];
-  const code = await reportedInWaves(context, doomed, {
+  const code = await reportedInWaves(context, await childQueuesFirst(session.client, doomed), {
     placeOf: (one) => one,
     act: async (one) => {
       const uid = await deleteObject(session.client, one, request);

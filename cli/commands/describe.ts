@@ -12,6 +12,7 @@ import {
   Offer,
   type PersistentVolumeClaim,
   type Probe,
+  type Queue,
   type Service,
   Task,
   type Workflow,
@@ -34,6 +35,7 @@ import { describeNode } from '../describe/node.ts';
 import { describeNodePool } from '../describe/node-pool.ts';
 import { type Entry, formatOutline } from '../describe/outline.ts';
 import { describeProbe } from '../describe/probe.ts';
+import { describeQueue } from '../describe/queue.ts';
 import { describeService } from '../describe/service.ts';
 import { describeTask } from '../describe/task.ts';
 import { describeCronWorkflow, describeWorkflow, describeWorkflowTemplate } from '../describe/workflow.ts';
@@ -120,6 +122,8 @@ async function bodyOf({ client }: Session, object: AnyObject, nowMs: number): Pr
       return describeCronWorkflow(object as CronWorkflow, nowMs);
     case 'gantry.dev/v1/Probe':
       return describeProbe(object as Probe, nowMs);
+    case 'gantry.dev/v1/Queue':
+      return describeQueue(object as Queue, nowMs);
     case 'gantry.dev/v1/NodePool':
       return describeNodePool(object as NodePool, nowMs);
     case 'gantry.dev/v1/Framework': {

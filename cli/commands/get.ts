@@ -12,6 +12,7 @@ import type { CommandContext, CommandFunction } from '../command.ts';
 import { exitCodes, reportFailure } from '../output/failure.ts';
 import { type GetOptions, viewOptions } from '../output/get-options.ts';
 import { type OutputFormat, parseOutputFormat, printObjects } from '../output/output-format.ts';
+import { asQueueTree, withQueuePositions } from '../output/queue-rows.ts';
 import { sortRows } from '../output/row-order.ts';
 import { headerCells, rowCells } from '../output/table-view.ts';
 import type { Session } from '../session.ts';
@@ -91,12 +92,22 @@ async function getTables(call: GetCall & { wide: boolean; showsVolumes: boolean 
   const failures: unknown[] = [];
   const tables: { target: Target; table: Table }[] = [];
   for (const target of targets) {
+    const { group, kind } = target.resource;
+    const showsTree =
+      group === names.Queue.group && kind === names.Queue.kind && options.sortBy === undefined;
     const parts = await settled(queriesOf(target, session, tableOptions(options)), failures, (query) =>
-      fetchTable(session, { ...query, wholeObjects: showsVolumes || options.sortBy !== undefined }),
+      fetchTable(session, {
+        ...query,
+        wholeObjects: showsVolumes || showsTree || options.sortBy !== undefined,
+      }),
     );
     const [first] = parts;
     const rows = parts.flatMap((part) => part.rows);
-    if (first && rows.length > 0) tables.push({ target, table: { ...first, rows } });
+    if (!first || rows.length === 0) continue;
+    const table = { ...first, rows };
+    if (group === names.Job.group && kind === names.Job.kind)
+      tables.push({ target, table: withQueuePositions(table) });
+    else tables.push({ target, table: showsTree ? asQueueTree(table) : table });
   }
   for (const [index, { target, table }] of tables.entries()) {
     if (index > 0) context.io.out('\n');

@@ -2,6 +2,7 @@
 
 import type { Job } from '../../api/kinds/jobs/job.ts';
 import { desiredTaskCount } from '../../api/kinds/jobs/job-state.ts';
+import { queuePositionText } from '../../api/kinds/jobs/queue-position.ts';
 import type { Task } from '../../api/kinds/tasks/task.ts';
 import { whyNotRunning } from '../../api/kinds/tasks/task-phase.ts';
 import { age } from '../../lib/terminal/age.ts';
@@ -26,6 +27,8 @@ export function describeJob(job: Job, tasks: readonly Task[], nowMs: number): En
     ...line('Suspended', spec.suspend ? 'yes' : undefined),
     ...line('Run policy', spec.runPolicy === 'AtMostOnce' ? spec.runPolicy : undefined),
     ...line('Priority class', spec.priorityClassName),
+    ...line('Queue', spec.queue),
+    ...line('Waiting', queuePositionText(job, nowMs)),
     ...(spec.type === 'Batch' ? batchEntries(job, nowMs) : serviceEntries(job, nowMs)),
     ...section('Template', templateEntries(job)),
     ...sizeEntries(job, nowMs),

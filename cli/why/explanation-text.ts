@@ -84,8 +84,8 @@ function reservationText(explanation: ReservationExplanation): string {
   ].join('');
 }
 
-function queuedJobText({ job, message, ideas }: QueueExplanation): string {
-  const head = `job ${job} is waiting: ${message}\n`;
+function queuedJobText({ job, message, position, notes = [], ideas }: QueueExplanation): string {
+  const head = `${[`job ${job} is waiting: ${message}`, position ?? [], notes].flat().join('\n  ')}\n`;
   if (!ideas) return head;
   if (ideas.length === 0)
     return `${head}\nNone of the simulated changes would, on its own, let the queue admit more tasks.\n`;

@@ -89,6 +89,8 @@ export function statusOf(input: StatusInput): JobStatus {
     // Preserve the scale status, which the autoscaler writes.
     ...(job.status.scale && job.spec.scale ? { scale: job.status.scale } : {}),
     ...admissionStatus(job, facts, outcome !== undefined || isFinished(job)),
+    // Preserve the position in the queue, which the queue forecast controller writes.
+    ...(job.status.waiting && phase === 'Queued' ? { waiting: job.status.waiting } : {}),
     ...(startTime === undefined ? {} : { startTime }),
     ...(completionTime === undefined ? {} : { completionTime }),
     ...(job.status.notifications ? { notifications: job.status.notifications } : {}),

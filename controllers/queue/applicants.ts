@@ -8,8 +8,17 @@ import { concurrencyIgnoringQueue, gangOf, isFinished } from '../../api/kinds/jo
 import { isStandalone, waitsForQueue } from '../../api/kinds/jobs/queued-task.ts';
 import { isOfWorkload } from '../../api/kinds/pods/pod-owner.ts';
 import { nonPreemptingAnnotation, reservationFor } from '../../api/kinds/reservations/reservation-units.ts';
-import { Framework, Job, type Namespace, type Queue, type Task } from '../../api/kinds/resources.ts';
+import {
+  Framework,
+  Job,
+  type Namespace,
+  type PriorityClass,
+  type Queue,
+  type Task,
+} from '../../api/kinds/resources.ts';
 import { defaultPriorityClassName, effectivePriority } from '../../api/kinds/scheduling/priority-bands.ts';
+import { averageBorrowed } from '../../api/kinds/scheduling/queue-borrowing.ts';
+import { limitOf, type QueueTree } from '../../api/kinds/scheduling/queue-tree.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
 import { controllerOf } from '../../api/meta/object-meta.ts';
@@ -18,20 +27,44 @@ import { isUpdating, requestsOfTasks, surgeOf } from '../job/admission.ts';
 import type { QueueTerms } from './ledger.ts';
 import type { Applicant, Leftover } from './shares.ts';
 
-export function termsOf({ metadata, spec }: Queue): QueueTerms {
+export function termsOf(queue: Queue, tree: QueueTree, nowMs: number): QueueTerms {
+  const { metadata, spec, status } = queue;
+  const halfLifeSeconds = tree.inherited(queue, 'usageHalfLifeSeconds');
   return {
     name: metadata.name,
+    parent: tree.parentOf(queue)?.metadata.name,
     guaranteed: resourceAmounts(spec.guaranteed),
-    // A queue that is being deleted admits no more tasks.
-    limit: metadata.deletionTimestamp === undefined ? resourceAmounts(spec.limit) : { pods: 0 },
+    // Without valid parents, the limits that apply to the queue are unknown.
+    limit: tree.problemOf(queue) ? { ...limitOf(queue), pods: 0 } : limitOf(queue),
     weight: spec.weight,
+    halfLifeSeconds,
+    past:
+      halfLifeSeconds === undefined
+        ? undefined
+        : {
+            own: averageBorrowed(status.borrowing, nowMs),
+            subtree: averageBorrowed((status.subtree ?? status).borrowing, nowMs),
+          },
   };
+}
+
+/** Returns the time from which smaller jobs may no longer overtake a job. It can be infinite. */
+export function overdueAtMs(tree: QueueTree, { queue: name, createdMs }: Applicant): number {
+  const queue = tree.get(name);
+  return queue ? createdMs + tree.starvationMs(queue) : Number.POSITIVE_INFINITY;
 }
 
 /** The PriorityClasses of the cluster. */
 export interface Priorities {
   values: ReadonlyMap<string, number>;
   globalDefault: string | undefined;
+}
+
+export function prioritiesOf(classes: readonly PriorityClass[]): Priorities {
+  return {
+    values: new Map(classes.map(({ metadata, value }) => [metadata.name, value])),
+    globalDefault: classes.find(({ globalDefault }) => globalDefault)?.metadata.name,
+  };
 }
 
 /**
@@ -65,6 +98,8 @@ export function applicantOf(job: Job, { values, globalDefault }: Priorities): Ap
       metadata: { ...metadata, labels: spec.template.metadata?.labels ?? {} },
       spec: {},
     }),
+    isOverdue: false,
+    isEndless: spec.type !== 'Batch',
   };
 }
 
@@ -96,6 +131,8 @@ export function standaloneApplicant(task: Task): Applicant {
     held,
     requests: taskRequests(spec),
     reservation: reservationFor(task),
+    isOverdue: false,
+    isEndless: spec.restartPolicy === 'Always' || spec.reservation !== undefined,
   };
 }
 

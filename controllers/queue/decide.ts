@@ -7,19 +7,23 @@ import { queueLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { isStandalone } from '../../api/kinds/jobs/queued-task.ts';
 import { reservationOf, unitCapacities, unitIn } from '../../api/kinds/reservations/reservation-units.ts';
 import type { Job, PriorityClass, Queue, Task } from '../../api/kinds/resources.ts';
+import { QueueTree } from '../../api/kinds/scheduling/queue-tree.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { resourceList } from '../../api/meta/quantity.ts';
+import { groupBy } from '../../lib/group-by.ts';
 import {
   applicantOf,
   isOfFramework,
   launchedOf,
   leftoversOf,
+  overdueAtMs,
+  prioritiesOf,
   standaloneApplicant,
   termsOf,
 } from './applicants.ts';
 import { allocateShares } from './fair-share.ts';
-import type { QueueTerms } from './ledger.ts';
-import { coverageIn, placedUnits, uncoveredPart } from './reservation-cover.ts';
+import { queueStatusOf } from './queue-status.ts';
+import { coveragesIn, placedUnits, type QueueContent, uncoveredPart } from './reservation-cover.ts';
 import type { Applicant, Leftover, Shares } from './shares.ts';
 
 /**
@@ -37,6 +41,8 @@ export interface QueueView {
   tasks: readonly Task[];
   /** Tasks that have no job and no queue label, but count against their namespace's queue. */
   preexisting?: readonly Leftover[];
+  /** The current time. Past usage and the protection from starvation depend on it. */
+  nowMs?: number;
 }
 
 export interface QueueDecision {
@@ -50,6 +56,8 @@ export interface QueueDecision {
   released: readonly Task[];
   /** The tasks without a job that must be deleted, because their queue is reclaiming their capacity. */
   preempted: readonly Task[];
+  /** The job or standalone task for which the queue keeps capacity free. */
+  starving: Job | Task | undefined;
 }
 
 export function decideQueues({
@@ -58,12 +66,10 @@ export function decideQueues({
   priorityClasses,
   tasks,
   preexisting = [],
+  nowMs = 0,
 }: QueueView): QueueDecision[] {
-  const priorities = {
-    values: new Map(priorityClasses.map(({ metadata, value }) => [metadata.name, value])),
-    globalDefault: priorityClasses.find(({ globalDefault }) => globalDefault)?.metadata.name,
-  };
-  const inOrder = [...queues].sort((left, right) => (left.metadata.name < right.metadata.name ? -1 : 1));
+  const priorities = prioritiesOf(priorityClasses);
+  const tree = new QueueTree(queues);
   const applicants = jobs.map((job) => ({ job, applicant: applicantOf(job, priorities) }));
   const standalone = tasks
     .filter((task) => isStandalone(task) && !isTerminal(task.status.phase))
@@ -71,20 +77,27 @@ export function decideQueues({
   const all = [...applicants, ...standalone].map(({ applicant }) => applicant);
   for (const { task, applicant } of standalone)
     if (applicant.held === 0) applicant.priority = Math.min(applicant.priority, lowestUser(task, all));
-  const shares = sharesOf(inOrder.map(termsOf), all, { jobs, tasks, preexisting });
+  for (const applicant of all) applicant.isOverdue = nowMs >= overdueAtMs(tree, applicant);
+  const shares = sharesOf(tree, all, { jobs, tasks, preexisting, nowMs });
   const countOf = ({ uid }: Applicant): number => shares.tasks.get(uid) ?? 0;
-  return inOrder.map((queue) => {
-    const own = applicants.filter(({ applicant }) => applicant.queue === queue.metadata.name);
+  const members = groupBy(all, ({ queue }) => queue);
+  const counts = new Map(
+    tree.queues.map((queue) => {
+      const own = members.get(queue.metadata.name) ?? [];
+      const admitted = own.reduce((sum, applicant) => sum + countOf(applicant), 0);
+      const wanted = own.reduce((sum, applicant) => sum + applicant.wanted, 0);
+      return [queue, { admitted, waiting: Math.max(0, wanted - admitted) }];
+    }),
+  );
+  const jobsByQueue = groupBy(applicants, ({ applicant }) => applicant.queue);
+  return tree.queues.map((queue) => {
+    const own = jobsByQueue.get(queue.metadata.name) ?? [];
     const admissions = own.map(({ job, applicant: { uid, held, requests } }) => {
       const [count, reserved] = [shares.tasks.get(uid) ?? 0, shares.reserved.get(uid) ?? 0];
       const admission = { tasks: count, held: Math.max(held, count), requests: resourceList(requests) };
       return { job, admission: reserved > 0 ? { ...admission, reserved } : admission };
     });
-    const members = all.filter((applicant) => applicant.queue === queue.metadata.name);
-    const admitted = members.reduce((sum, applicant) => sum + countOf(applicant), 0);
-    const wanted = members.reduce((sum, applicant) => sum + applicant.wanted, 0);
-    const used = resourceList(shares.ledger.usedBy(termsOf(queue)));
-    const status = { ...queue.status, used, admitted, waiting: Math.max(0, wanted - admitted) };
+    const status = queueStatusOf(queue, { tree, ledger: shares.ledger, counts, nowMs });
     const changed = (by: number): Task[] =>
       standalone
         .filter(
@@ -92,7 +105,10 @@ export function decideQueues({
             applicant.queue === queue.metadata.name && countOf(applicant) - applicant.tasks === by,
         )
         .map(({ task }) => task);
-    return { queue, status, admissions, released: changed(1), preempted: changed(-1) };
+    const uid = members.get(queue.metadata.name)?.find((member) => shares.starving.has(member.uid))?.uid;
+    const starving =
+      uid === undefined ? undefined : [...jobs, ...tasks].find(({ metadata }) => metadata.uid === uid);
+    return { queue, status, admissions, released: changed(1), preempted: changed(-1), starving };
   });
 }
 
@@ -120,20 +136,25 @@ function lowestUser(task: Task, applicants: readonly Applicant[]): number {
  * others, and are added to the result at the end.
  */
 function sharesOf(
-  queues: readonly QueueTerms[],
+  tree: QueueTree,
   applicants: readonly Applicant[],
-  { jobs, tasks, preexisting }: Required<Pick<QueueView, 'jobs' | 'tasks' | 'preexisting'>>,
+  { jobs, tasks, preexisting, nowMs }: Required<Omit<QueueView, 'queues' | 'priorityClasses'>>,
 ): Shares {
   const launched = [...launchedOf(tasks), ...preexisting];
   const competing = new Map(applicants.map((applicant) => [applicant.uid, applicant]));
   const covered = new Map<Applicant, number>();
   const keptUnits: Task[] = [];
-  for (const terms of queues) {
-    const isOwn = ({ queue }: { queue: string }): boolean => queue === terms.name;
-    const own = tasks.filter(({ metadata }) => metadata.labels?.[queueLabel] === terms.name);
-    const content = { applicants: applicants.filter(isOwn), tasks: own, launched: launched.filter(isOwn) };
-    const { covers, isOverdrawn } = coverageIn(terms, content);
-    for (const unit of placedUnits(own))
+  const applicantsIn = groupBy(applicants, ({ queue }) => queue);
+  const tasksIn = groupBy(tasks, ({ metadata }) => metadata.labels?.[queueLabel]);
+  const launchedIn = groupBy(launched, ({ queue }) => queue);
+  const contentOf = ({ metadata: { name } }: Queue): QueueContent => ({
+    applicants: applicantsIn.get(name) ?? [],
+    tasks: tasksIn.get(name) ?? [],
+    launched: launchedIn.get(name) ?? [],
+  });
+  for (const [queue, { covers, isOverdrawn }] of coveragesIn(tree, contentOf)) {
+    const content = contentOf(queue);
+    for (const unit of placedUnits(content.tasks))
       if (isOverdrawn)
         competing.set(unit.metadata.uid ?? '', { ...standaloneApplicant(unit), wanted: 0, tasks: 0 });
       else keptUnits.push(unit);
@@ -142,7 +163,7 @@ function sharesOf(
       if (!cover) continue;
       competing.set(applicant.uid, uncoveredPart(applicant, cover));
       covered.set(applicant, cover.held + cover.more);
-      launched.push({ queue: terms.name, requests: { pods: cover.held + cover.more } });
+      launched.push({ queue: queue.metadata.name, requests: { pods: cover.held + cover.more } });
     }
   }
   const capacities = unitCapacities(keptUnits);
@@ -150,6 +171,7 @@ function sharesOf(
     tasks.filter((task) => !unitIn(capacities, task)),
     jobs,
   );
+  const queues = tree.queues.map((queue) => termsOf(queue, tree, nowMs));
   const shares = allocateShares({ queues, jobs: [...competing.values()], leftovers, launched });
   const counts = new Map(shares.tasks);
   for (const [{ uid, wanted, minMember }, free] of covered) {

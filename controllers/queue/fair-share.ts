@@ -3,14 +3,17 @@
  *
  * 1. A job keeps the tasks that were admitted or reserved for it earlier, for as long as it needs them.
  * 2. Each queue gets its guaranteed capacity. If other queues have borrowed that capacity, their tasks are
- * preempted as necessary.
+ * preempted as necessary. Then each parent, from the bottom up, divides the rest of its guarantee among its
+ * children in the same way as in step 3, preempting borrowers outside its subtree.
  * 3. The remaining capacity goes, in small portions, to the queue that has borrowed the least (weighted
- * Dominant Resource Fairness).
+ * Dominant Resource Fairness, level by level; see turns.ts). Past usage affects only this order, never the
+ * choice of a victim.
  * 4. A job that is still waiting preempts lower-priority jobs in its own queue, following the usual
  * preemption rules, unless that would start an endless cycle of preemptions (preemption-cycles.ts).
  *
  * Within a queue, jobs are ordered by priority and then by age. A job that does not fit does not block later
- * jobs. The first `minMember` tasks of a gang are admitted together and preempted together.
+ * jobs, unless it is starving: its queue then holds free capacity for it. The first `minMember` tasks of a gang
+ * are admitted together and preempted together.
  *
  * Invariant: everything granted in steps 2 to 4 fits at the same time. Some of the granted capacity may still
  * be in use by terminating tasks. That capacity is reserved for the job that it was granted to, so no other
@@ -18,9 +21,11 @@
  */
 import { victimLimit } from '../../api/kinds/scheduling/priority-bands.ts';
 import { addAmounts, type ResourceAmounts } from '../../api/meta/quantity.ts';
-import { Ledger, type QueueTerms } from './ledger.ts';
+import { groupBy } from '../../lib/group-by.ts';
+import { type Account, Ledger, type QueueTerms } from './ledger.ts';
 import { preemptorsInCycle } from './preemption-cycles.ts';
 import type { Applicant, Applications, Leftover, Shares } from './shares.ts';
+import { Turns } from './turns.ts';
 
 /**
  * Spare capacity is granted to a job in steps of 1% of its desired task count, instead of one task at a time.
@@ -44,10 +49,16 @@ interface Grant {
   count: number;
 }
 
-interface Borrower {
+interface Victim {
   queue: QueueTerms;
-  /** The queue's jobs that have admitted tasks. */
-  jobs: Applicant[];
+  job: Applicant;
+}
+
+/** A request for more tasks within the guarantee of an account. */
+interface Claim extends Grant {
+  queue: QueueTerms;
+  /** The account of the job's queue, or of one of its ancestors. */
+  claimant: Account;
 }
 
 class ShareAllocator {
@@ -66,6 +77,12 @@ class ShareAllocator {
   readonly #grants: Grant[] = [];
   readonly #preemptors = new Set<string>();
   readonly #barred: ReadonlySet<string>;
+  /** Caches each queue's jobs that have admitted tasks, while one account claims its guarantee. */
+  readonly #borrowers = new Map<QueueTerms, Applicant[]>();
+  /** The free capacity that each queue keeps for its first starving job. It is charged to `#ledger`. */
+  readonly #holds = new Map<QueueTerms, { job: Applicant; amounts: ResourceAmounts }>();
+  /** A ledger with only the tasks that do not end by themselves. */
+  #permanent: Ledger | undefined;
 
   constructor({ queues, jobs, leftovers = [], launched = [] }: Applications, barred: ReadonlySet<string>) {
     this.#barred = barred;
@@ -73,8 +90,9 @@ class ShareAllocator {
     this.#leftovers = leftovers;
     this.#launched = launched;
     for (const { requests } of launched) addAmounts(this.#previouslyAdmitted, requests);
+    const byQueue = groupBy(jobs, ({ queue }) => queue);
     for (const queue of queues) {
-      const own = jobs.filter((job) => job.queue === queue.name).sort(byQueueOrder);
+      const own = (byQueue.get(queue.name) ?? []).sort(byQueueOrder);
       this.#jobs.set(queue.name, own);
       for (const { requests, tasks, reserved, wanted } of own)
         addAmounts(this.#previouslyAdmitted, requests, Math.min(tasks + reserved, wanted));
@@ -88,7 +106,8 @@ class ShareAllocator {
   decide(): Shares {
     for (const queue of this.#queues) this.#giveReserved(queue);
     for (const queue of this.#queues) this.#giveGuaranteed(queue);
-    this.#grantSpareCapacity();
+    for (const parent of this.#ledger.parents) this.#divide(parent);
+    this.#divide(this.#ledger.root);
     for (const queue of this.#queues) this.#preempt(queue);
     return this.#immediateShares();
   }
@@ -120,22 +139,41 @@ class ShareAllocator {
   }
 
   #giveGuaranteed(queue: QueueTerms): void {
-    const borrowers = this.#queues
-      .filter((other) => other !== queue)
-      .map((other) => ({ queue: other, jobs: this.#jobsWithTasks(other) }));
+    const claimant = this.#ledger.accountOf(queue);
+    this.#borrowers.clear();
     for (const job of this.#jobsOf(queue)) {
-      const { requests, wanted } = job;
-      const own = Math.min(
-        this.#ledger.headroomInGuarantee(queue, requests),
-        this.#ledger.headroomInLimit(queue, requests),
-      );
-      const count = this.#wholePortion(job, Math.min(own, wanted - this.#countOf(job)));
-      if (count === 0) continue;
-      const shortOf = (): string[] => this.#ledger.shortOf(queue, requests, count);
-      for (let short = shortOf(); short.length > 0 && this.#reclaim(borrowers, short); ) short = shortOf();
-      const possible = this.#wholePortion(job, Math.min(count, this.#ledger.headroom(queue, requests)));
-      if (possible > 0) this.#give(queue, job, possible);
+      this.#claim({ queue, job, claimant, count: job.wanted - this.#countOf(job) });
+      if (this.#isStarving(queue, job)) return;
     }
+  }
+
+  /** Grants as many of the tasks as fit within the claimant's guarantee. Returns false if none do. */
+  #claim(claim: Claim): boolean {
+    const { queue, job, claimant } = claim;
+    const count = this.#wholePortion(job, Math.min(claim.count, this.#claimable(claim)));
+    if (count <= 0) return false;
+    const before = this.#reclaim({ ...claim, count });
+    const possible = this.#wholePortion(job, Math.min(count, this.#ledger.headroom(queue, job.requests)));
+    // Capacity that was freed in vain would go to whichever queue is next. With a hierarchy or past usage that
+    // order changes, so the same claim would preempt again and again.
+    if (possible < count && before.length > 0 && this.#queues.some(({ parent, past }) => parent ?? past)) {
+      for (const old of before.reverse()) this.#set(old.queue, old.job, old.count);
+      this.#borrowers.clear();
+      return this.#claim({ ...claim, count: possible });
+    }
+    if (before.length > 0 && !claimant.queue) this.#preemptors.add(job.uid);
+    if (possible > 0) this.#give(queue, job, possible);
+    return possible > 0;
+  }
+
+  #claimable({ queue, job: { requests }, claimant }: Claim): number {
+    const guaranteed = claimant.headroomInGuarantee(requests);
+    const own = Math.min(guaranteed, this.#ledger.headroom(queue, requests, claimant));
+    if (own === 0 || this.#ledger.accountOf(queue).path[1] === this.#ledger.root) return own;
+    // Under a parent's limit, siblings compete by weight for a resource that no queue is guaranteed.
+    if (guaranteed === Number.POSITIVE_INFINITY) return 0;
+    const others = Object.entries(requests).filter(([name]) => !(name in claimant.guaranteed));
+    return Math.min(own, this.#ledger.headroom(queue, Object.fromEntries(others)));
   }
 
   /**
@@ -165,53 +203,169 @@ class ShareAllocator {
   }
 
   /**
-   * Frees some of the resources named in `short` by preempting one task or one whole gang. Returns false if
-   * no queue uses more than its guaranteed amount of those resources.
-   *
-   * The victim comes from the queue that exceeds its guarantee the most. Within that queue, it comes from the
-   * job that is last in admission order.
+   * Preempts borrowers, one task or one whole gang at a time, until the claim fits within the limit of each
+   * account above the claimant or no borrower is left. Returns the earlier task counts of the victims.
    */
-  #reclaim(borrowers: readonly Borrower[], short: readonly string[]): boolean {
-    const inTurn = borrowers.toSorted(
-      (left, right) => this.#ledger.borrowedShare(right.queue) - this.#ledger.borrowedShare(left.queue),
-    );
-    for (const { queue, jobs } of inTurn) {
-      const borrowed = short.filter((resource) => this.#ledger.hasBorrowed(queue, resource));
-      const job = this.#lastOf(jobs, borrowed);
-      if (!job) continue;
-      this.#takeFrom(queue, job);
-      return true;
+  #reclaim(claim: Claim): (Grant & Victim)[] {
+    const { job, count, claimant } = claim;
+    const before: (Grant & Victim)[] = [];
+    if (!claimant.queue && this.#barred.has(job.uid)) return before;
+    for (const account of claimant.path.slice(1)) {
+      while (account.headroom(job.requests) < count) {
+        const short = Object.keys(job.requests).filter(
+          (name) => account.headroom({ [name]: job.requests[name]! }) < count,
+        );
+        const victim = this.#victimIn(account, short, claim);
+        if (!victim) break;
+        before.push({ ...victim, count: this.#countOf(victim.job) });
+        this.#takeFrom(victim.queue, victim.job);
+      }
     }
-    return false;
-  }
-
-  #grantSpareCapacity(): void {
-    const waiting = new Map(this.#queues.map((queue) => [queue, [...this.#jobsOf(queue)]]));
-    while (waiting.size > 0) {
-      const queue = leastOf([...waiting.keys()], (one) => this.#ledger.borrowedShare(one));
-      const [job] = waiting.get(queue)!;
-      if (!job) waiting.delete(queue);
-      else if (!this.#grantPortion(queue, job, waiting.size === 1)) waiting.get(queue)!.shift();
-    }
+    return before;
   }
 
   /**
-   * Allows the job to run more tasks on spare capacity. One call grants a limited number of tasks, called a
-   * portion. Returns false if the job needs no more tasks, or if there is not enough capacity for a portion.
+   * Finds a job below `account` that has borrowed one of `resources`. Outside the claimant's own branch, every
+   * account on the way to the job must be above its guarantee.
+   *
+   * The claimant's branch comes first if the claim would put it above its guarantee, and otherwise last. The
+   * others are in the order of how much they have borrowed. Within a queue, the victim is the job that is last
+   * in admission order.
    */
-  #grantPortion(queue: QueueTerms, job: Applicant, isAlone: boolean): boolean {
+  #victimIn(account: Account, resources: readonly string[], claim: Claim): Victim | undefined {
+    const { queue, children } = account;
+    if (resources.length === 0 || account === claim.claimant) return undefined;
+    if (queue) return this.#anyVictimIn(account, resources);
+    const own = children.find((child) => claim.claimant.path.includes(child));
+    const exceeded = resources.filter(
+      (name) => own && own.excessOf(name) + claim.job.requests[name]! * claim.count > 0,
+    );
+    let victim = own && this.#victimIn(own, exceeded, claim);
+    const others = children
+      .map((child) => ({ child, share: child.borrowedShare() }))
+      .filter(({ child }) => child !== own)
+      .sort((left, right) => right.share - left.share);
+    for (const { child } of others) {
+      if (victim) break;
+      const borrowed = resources.filter((name) => child.excessOf(name) > 0);
+      victim = this.#victimIn(child, borrowed, claim);
+    }
+    if (own) return victim ?? this.#victimIn(own, resources, claim);
+    // The children's guarantees do not protect what exceeds the guarantee of their parent.
+    const overcommitted = resources.filter((name) => account.isOvercommitted(name));
+    return victim ?? this.#anyVictimIn(account, overcommitted);
+  }
+
+  /** Finds a job below `account` that requests one of `resources`, regardless of guarantees. */
+  #anyVictimIn({ queue, children }: Account, resources: readonly string[]): Victim | undefined {
+    if (resources.length === 0) return undefined;
+    if (!queue) return children.map((child) => this.#anyVictimIn(child, resources)).findLast(Boolean);
+    if (!this.#borrowers.has(queue)) this.#borrowers.set(queue, this.#jobsWithTasks(queue));
+    const job = this.#lastOf(this.#borrowers.get(queue)!, resources);
+    return job && { queue, job };
+  }
+
+  /** Divides a parent's unused guarantee, or for the root all idle capacity, among the queues below it. */
+  #divide(top: Account): void {
+    const turns = new Turns(top, (account) => this.#starvingSinceMs(account));
+    const served = new Map<QueueTerms, number>();
+    this.#borrowers.clear();
+    while (turns.size > 0) {
+      const leaf = turns.next();
+      const queue = leaf.queue!;
+      const jobs = this.#jobsOf(queue);
+      let at = served.get(queue) ?? 0;
+      for (; at < jobs.length; at++) {
+        const job = jobs[at]!;
+        if (this.#grantPortion(queue, job, { top, isAlone: turns.size === 1 })) break;
+        if (!this.#isStarving(queue, job)) continue;
+        if (top === this.#ledger.root) this.#hold(queue, job);
+        // The job needs the rest of the parent's guarantee, unless a limit further down stops it.
+        else if (this.#headroomBelow(top, queue, job) >= job.minMember) return;
+        else at = jobs.length;
+      }
+      served.set(queue, at);
+      if (at >= jobs.length) turns.close(leaf);
+    }
+  }
+
+  #headroomBelow(top: Account, queue: QueueTerms, { requests }: Applicant): number {
+    const { path } = this.#ledger.accountOf(queue);
+    return this.#ledger.headroom(queue, requests, path[path.indexOf(top) - 1]);
+  }
+
+  /**
+   * Allows the job to run more tasks. One call grants a limited number of tasks, called a portion. Returns
+   * false if the job needs no more tasks, or if there is not enough capacity for a portion.
+   */
+  #grantPortion(
+    queue: QueueTerms,
+    job: Applicant,
+    { top, isAlone }: { top: Account; isAlone: boolean },
+  ): boolean {
     const { requests, wanted, minMember } = job;
     const lacking = wanted - this.#countOf(job);
+    if (lacking <= 0) return false;
     const portion = isAlone ? lacking : Math.max(minMember - this.#countOf(job), wanted / portionsPerJob, 1);
-    const most = Math.min(lacking, Math.floor(portion), this.#ledger.headroom(queue, requests));
-    const count = this.#wholePortion(job, most);
-    if (count <= 0) return false;
-    this.#give(queue, job, count);
-    return true;
+    const most = Math.min(lacking, Math.floor(portion));
+    if (top !== this.#ledger.root) return this.#claim({ queue, job, claimant: top, count: most });
+    const count = this.#wholePortion(job, Math.min(most, this.#ledger.headroom(queue, requests)));
+    if (count > 0) this.#give(queue, job, count);
+    return count > 0;
+  }
+
+  /** Returns whether an overdue job has no tasks, but would fit once the batch work has finished. */
+  #isStarving(queue: QueueTerms, job: Applicant): boolean {
+    if (!job.isOverdue || job.wanted === 0 || this.#countOf(job) > 0) return false;
+    if (!this.#permanent) {
+      this.#permanent = new Ledger(this.#queues);
+      chargeAll(
+        this.#permanent,
+        this.#queues,
+        this.#launched.filter(({ willEnd }) => !willEnd),
+      );
+      for (const one of this.#queues)
+        for (const { isEndless, requests, tasks, wanted } of this.#jobsOf(one))
+          if (isEndless) this.#permanent.charge(one, requests, Math.min(tasks, wanted));
+    }
+    return this.#permanent.headroom(queue, job.requests) >= job.minMember;
+  }
+
+  /** Returns the earliest creation time among the first starving jobs of the queues below the account. */
+  #starvingSinceMs({ queue, children }: Account): number {
+    const first = queue && this.#jobsOf(queue).find((job) => this.#isStarving(queue, job));
+    return children.reduce(
+      (least, child) => Math.min(least, this.#starvingSinceMs(child)),
+      first?.createdMs ?? Number.MAX_SAFE_INTEGER,
+    );
+  }
+
+  /** Keeps as much of what a starving job needs as is free, unless the queue does so for an earlier job. */
+  #hold(queue: QueueTerms, job: Applicant): void {
+    if (this.#holds.has(queue)) return;
+    const amounts: ResourceAmounts = {};
+    for (const [name, amount] of Object.entries(job.requests))
+      amounts[name] = Math.min(amount * job.minMember, this.#ledger.headroom(queue, { [name]: 1 }));
+    this.#ledger.charge(queue, amounts, 1);
+    this.#holds.set(queue, { job, amounts });
   }
 
   #preempt(queue: QueueTerms): void {
-    for (const job of this.#jobsOf(queue)) {
+    const jobs = this.#jobsOf(queue);
+    const hold = this.#holds.get(queue);
+    const after = hold ? jobs.indexOf(hold.job) + 1 : 0;
+    if (hold) {
+      // The starving job and the jobs before it may use the capacity that is held.
+      this.#ledger.charge(queue, hold.amounts, -1);
+      this.#holds.delete(queue);
+      this.#preemptFor(queue, jobs.slice(0, after));
+      if (this.#isStarving(queue, hold.job)) this.#hold(queue, hold.job);
+    }
+    this.#preemptFor(queue, jobs.slice(after));
+  }
+
+  #preemptFor(queue: QueueTerms, jobs: readonly Applicant[]): void {
+    for (const job of jobs) {
       if (this.#countOf(job) >= job.wanted || this.#barred.has(job.uid)) continue;
       const last = this.#jobsOf(queue).findLast((one) => this.#countOf(one) > 0);
       // Stop if no job with admitted tasks has a lower priority than this job. Jobs are sorted by descending
@@ -296,7 +450,8 @@ class ShareAllocator {
       held.set(job.uid, now);
     }
     const reserved = new Map([...this.#tasks].map(([job, count]) => [job.uid, count - tasks.get(job.uid)!]));
-    return { tasks, reserved, ledger, preemptors: this.#preemptors, barred: this.#barred };
+    const starving = new Set([...this.#holds.values()].map(({ job }) => job.uid));
+    return { tasks, reserved, ledger, preemptors: this.#preemptors, barred: this.#barred, starving };
   }
 }
 
@@ -316,8 +471,4 @@ export function byQueueOrder(left: Applicant, right: Applicant): number {
     left.createdMs - right.createdMs ||
     (left.uid < right.uid ? -1 : Number(left.uid > right.uid))
   );
-}
-
-function leastOf<T>(items: readonly T[], amountOf: (item: T) => number): T {
-  return items.reduce((least, item) => (amountOf(item) < amountOf(least) ? item : least));
 }

@@ -1,5 +1,5 @@
 /**
- * Finds preemptions within queues that would repeat forever.
+ * Finds preemptions within queues, or under the guarantee of a parent, that would repeat forever.
  *
  * For example, an urgent job of queue A preempts a job of A and borrows memory from queue B. An urgent job of B
  * preempts a job of B and borrows CPU from A. Both preempted jobs now fit into their queue's guarantee, so they

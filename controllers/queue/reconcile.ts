@@ -4,9 +4,9 @@
  *
  * The informer caches are used only to detect that there may be work to do. The controller then reads the
  * queues from the API server, reads the jobs after that, and makes the decision again with this fresh data.
- * Admissions are written in one transaction with the queue's status. The transaction fails if another writer,
- * such as the Mesos task launcher, has allocated from the queue in the meantime. A queue therefore never
- * exceeds its limit.
+ * Admissions are written in one transaction with the status of the queue and of its ancestors. The transaction
+ * fails if one of them has changed in the meantime, for example because the Mesos task launcher has allocated
+ * from it. A queue therefore never exceeds its limit.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { frameworkLabel, queueLabel, reservationLabel } from '../../api/kinds/jobs/job-labels.ts';
@@ -22,8 +22,10 @@ import {
   type Resource,
   Task,
 } from '../../api/kinds/resources.ts';
+import { maxQueueDepth, QueueTree } from '../../api/kinds/scheduling/queue-tree.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
+import { conditionOf } from '../../api/meta/conditions.ts';
 import { controllerOf, type KubeObject } from '../../api/meta/object-meta.ts';
 import type { Write } from '../../client/client.ts';
 import { controller, type Predicate, type ReconcileContext } from '../../client/controller.ts';
@@ -46,13 +48,10 @@ const queueIndex = 'queue';
  * bypassed queue admission, but the controller still counts their resources against the namespace's queue.
  */
 const unqueuedIndex = 'unqueued';
-/**
- * The maximum number of changes per transaction. A transaction allows 100 writes, and one of them is needed
- * to update the queue's status.
- */
-const changesPerWrite = 99;
+/** The maximum number of writes per transaction, including those of the queue and its ancestors. */
+const writesPerTransaction = 100;
 
-const whenItCounts: Predicate<Job> = (change) =>
+export const whenItCounts: Predicate<Job> = (change) =>
   change.object.spec.queue !== undefined &&
   (change.type !== 'updated' || !isDeepStrictEqual(factsOf(change.old), factsOf(change.object)));
 
@@ -104,10 +103,10 @@ function factsOf(job: Job): unknown {
   return [metadata.generation, metadata.deletionTimestamp, spec.queue, admission, isFinished(job), counts];
 }
 
-type Context = Pick<ReconcileContext, 'cache' | 'client' | 'events'>;
+type Context = Pick<ReconcileContext, 'cache' | 'client' | 'clock' | 'events'>;
 type Client = Context['client'];
 
-async function reconcileQueues({ cache, client, events }: Context): Promise<undefined> {
+async function reconcileQueues({ cache, client, clock, events }: Context): Promise<undefined> {
   const priorityClasses = cache(PriorityClass).list();
   const tasksIn = (queues: readonly Queue[]): Task[] =>
     queues.flatMap(({ metadata }) => cache(Task).by(queueIndex, metadata.name));
@@ -116,12 +115,8 @@ async function reconcileQueues({ cache, client, events }: Context): Promise<unde
   const jobs = cache(Job)
     .list()
     .filter(({ spec }) => spec.queue !== undefined);
-  if (
-    !decideQueues({ queues: cached, jobs, priorityClasses, tasks: tasksIn(cached), preexisting }).some(
-      needsWrite,
-    )
-  )
-    return;
+  const facts = { priorityClasses, preexisting, nowMs: clock.now() };
+  if (!decideQueues({ ...facts, queues: cached, jobs, tasks: tasksIn(cached) }).some(needsWrite)) return;
   // List the queues before the jobs and tasks. If another writer allocates capacity in a queue in the
   // meantime, the listed queue is out of date. This controller's status update then fails with a conflict,
   // instead of overwriting that allocation.
@@ -134,19 +129,31 @@ async function reconcileQueues({ cache, client, events }: Context): Promise<unde
     // queue has admitted some of them.
     ...(await client.list(Task, { labelSelector: `${queueLabel},${standaloneLabel}` })).items,
   ];
-  const decisions = decideQueues({ queues, jobs: items, priorityClasses, tasks, preexisting }).filter(
-    needsWrite,
-  );
+  const everyQueue = decideQueues({ ...facts, queues, jobs: items, tasks });
+  const decisions = everyQueue.filter(needsWrite);
   // When one queue preempts tasks in another, both queues are written. Write the victim's queue first, and
   // then the queue that is promised the freed capacity. If a write fails in between, the capacity is then not
   // assigned to both.
   decisions.sort((left, right) => newlyReserved(left.admissions) - newlyReserved(right.admissions));
+  const tree = new QueueTree(queues);
+  const records = new Map(everyQueue.map(({ queue, status }) => [queue, { ...queue, status }]));
   for (const decision of decisions) {
-    await write(decision, client);
+    await write(decision, {
+      client,
+      records,
+      lineage: tree.lineageOf(decision.queue).slice(0, maxQueueDepth),
+    });
+    recordProblems(decision, events);
     const message = `Task deleted to free capacity: queue ${decision.queue.metadata.name} is over its spec.limit, must return capacity that it borrowed beyond spec.guaranteed, or needs the capacity for higher-priority jobs`;
     for (const task of decision.preempted)
       events.record(task, { type: 'Warning', reason: 'Preempted', message });
   }
+}
+
+function recordProblems({ queue, status }: QueueDecision, events: Context['events']): void {
+  for (const { type, status: state, reason = '', message = '' } of status.conditions ?? [])
+    if (state === 'False' && conditionOf(queue.status.conditions, type)?.reason !== reason)
+      events.record(queue, { type: 'Warning', reason, message });
 }
 
 /**
@@ -186,7 +193,8 @@ function isChange({ job, admission }: Admission): boolean {
 /** Returns whether a queue that is being deleted has no tasks left, so that its finalizer can be removed. */
 function isOver({ queue: { metadata }, status }: QueueDecision): boolean {
   const isHeld = metadata.finalizers?.includes(queueFinalizer) === true;
-  return metadata.deletionTimestamp !== undefined && isHeld && Object.keys(status.used).length === 0;
+  const { used } = status.subtree ?? status;
+  return metadata.deletionTimestamp !== undefined && isHeld && Object.keys(used).length === 0;
 }
 
 function newlyReserved(admissions: readonly Admission[]): number {
@@ -196,27 +204,37 @@ function newlyReserved(admissions: readonly Admission[]): number {
   );
 }
 
+interface WriteContext {
+  client: Client;
+  /** The queue and its ancestors. */
+  lineage: readonly Queue[];
+  /** Maps each queue as it was read to its new status and its latest resourceVersion. */
+  records: Map<Queue, Queue>;
+}
+
 /**
- * Writes a queue's admission decisions. Each transaction also increments a counter in the queue's status,
- * which changes the queue's resourceVersion. This guards against two controllers that decide from the same
- * version of the queue: the second write fails with a conflict.
+ * Writes a queue's admission decisions. Each transaction also increments a counter in the status of the queue
+ * and its ancestors, which changes their resourceVersions. This guards against two writers that decide from the
+ * same version of a queue: the second write fails with a conflict.
  */
-async function write(decision: QueueDecision, client: Client): Promise<void> {
-  const { queue, status, admissions, released, preempted } = decision;
+async function write(decision: QueueDecision, { client, lineage, records }: WriteContext): Promise<void> {
+  const { queue, admissions, released, preempted } = decision;
   const ofJobs = admissions
     .filter(isChange)
     .sort((left, right) => newlyReserved([left]) - newlyReserved([right]));
   const changes = [...preempted.map(deletionOf), ...ofJobs.map(patchOf), ...released.map(releaseOf)];
-  let record = queue;
-  for (let from = 0; from === 0 || from < changes.length; from += changesPerWrite) {
-    const object = { ...record, status: { ...status, turn: (record.status.turn ?? 0) + 1 } };
-    const [written] = await client.transact([
-      { verb: 'update', resource: Queue as Resource<KubeObject>, object, subresource: 'status' },
-      ...changes.slice(from, from + changesPerWrite),
-    ]);
-    record = written as Queue;
+  const perWrite = writesPerTransaction - lineage.length;
+  for (let from = 0; from === 0 || from < changes.length; from += perWrite) {
+    const turns = lineage.map((level) => nextTurnOf(records.get(level)!));
+    const written = await client.transact([...turns, ...changes.slice(from, from + perWrite)]);
+    for (const [at, level] of lineage.entries()) records.set(level, written[at] as Queue);
   }
-  if (isOver(decision)) await client.update(Queue, withoutFinalizer(record, queueFinalizer));
+  if (isOver(decision)) await client.update(Queue, withoutFinalizer(records.get(queue)!, queueFinalizer));
+}
+
+function nextTurnOf(queue: Queue): Write {
+  const object = { ...queue, status: { ...queue.status, turn: (queue.status.turn ?? 0) + 1 } };
+  return { verb: 'update', resource: Queue as Resource<KubeObject>, object, subresource: 'status' };
 }
 
 function patchOf({ job: { metadata, spec }, admission }: Admission): Write {

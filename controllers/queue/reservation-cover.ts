@@ -5,8 +5,8 @@
  *
  * A task that is not scheduled yet is assumed to be covered if it fits in the reserved capacity. The
  * scheduler may still place it elsewhere. From then on, the task is no longer covered and counts in full. If
- * that puts the queue over its limit, the queue's placeholders are deleted, so that a Reservation cannot be
- * used to exceed the limit.
+ * that puts the queue or one of its ancestors over its limit, the queue's placeholders are deleted, so that a
+ * Reservation cannot be used to exceed the limit.
  */
 
 import { isStandalone } from '../../api/kinds/jobs/queued-task.ts';
@@ -17,12 +17,12 @@ import {
   unitCapacities,
   unitIn,
 } from '../../api/kinds/reservations/reservation-units.ts';
-import type { Task } from '../../api/kinds/resources.ts';
+import type { Queue, Task } from '../../api/kinds/resources.ts';
+import type { QueueTree } from '../../api/kinds/scheduling/queue-tree.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { controllerOf, keyOf } from '../../api/meta/object-meta.ts';
 import { addAmounts, type ResourceAmounts } from '../../api/meta/quantity.ts';
 import { byQueueOrder } from './fair-share.ts';
-import type { QueueTerms } from './ledger.ts';
 import type { Applicant, Leftover } from './shares.ts';
 
 export interface Cover {
@@ -76,7 +76,49 @@ export function placedUnits(tasks: readonly Task[]): Task[] {
   );
 }
 
-export function coverageIn({ limit }: QueueTerms, { applicants, tasks, launched }: QueueContent): Coverage {
+/** Returns the coverage of each queue that has placed placeholders. */
+export function coveragesIn(
+  tree: QueueTree,
+  contentOf: (queue: Queue) => QueueContent,
+): Map<Queue, Coverage> {
+  const holders = tree.queues.filter((queue) => placedUnits(contentOf(queue).tasks).length > 0);
+  // The limit that is left for one queue depends on what the others are charged, and so on their coverage.
+  const coverages = new Map<Queue, Coverage>();
+  const usage = new Map<Queue, ResourceAmounts>();
+  const usageOf = (queue: Queue): ResourceAmounts => {
+    if (usage.has(queue)) return usage.get(queue)!;
+    const content = contentOf(queue);
+    const { covers } = coverages.get(queue) ?? coverageIn({}, content);
+    const used = usageIn(content, covers, ({ held }) => held);
+    if (coverages.has(queue)) for (const { more } of covers.values()) addAmounts(used, { pods: more });
+    usage.set(queue, used);
+    return used;
+  };
+  for (const queue of holders) {
+    coverages.set(queue, coverageIn(tree.limitLeftFor(queue, usageOf), contentOf(queue)));
+    usage.delete(queue);
+  }
+  return coverages;
+}
+
+/** Returns what a queue is charged if each of its applicants has `countOf` tasks. */
+function usageIn(
+  { applicants, launched }: QueueContent,
+  covers: Coverage['covers'],
+  countOf: (applicant: Applicant) => number,
+): ResourceAmounts {
+  const used: ResourceAmounts = {};
+  for (const { requests } of launched) addAmounts(used, requests);
+  for (const applicant of applicants) {
+    const covered = Math.min(countOf(applicant), covers.get(applicant.uid)?.held ?? 0);
+    addAmounts(used, applicant.requests, countOf(applicant) - covered);
+    addAmounts(used, { pods: covered });
+  }
+  return used;
+}
+
+function coverageIn(limit: ResourceAmounts, content: QueueContent): Coverage {
+  const { applicants, tasks } = content;
   const covers = new Map<string, Cover>();
   const units = placedUnits(tasks);
   if (units.length === 0) return { covers, isOverdrawn: false };
@@ -95,21 +137,11 @@ export function coverageIn({ limit }: QueueTerms, { applicants, tasks, launched 
     covers.set(user.uid, { held: Math.min(held, user.held), more: 0 });
   }
 
-  const usage = (countOf: (applicant: Applicant) => number): ResourceAmounts => {
-    const used: ResourceAmounts = {};
-    for (const { requests } of launched) addAmounts(used, requests);
-    for (const applicant of applicants) {
-      const covered = Math.min(countOf(applicant), covers.get(applicant.uid)?.held ?? 0);
-      addAmounts(used, applicant.requests, countOf(applicant) - covered);
-      addAmounts(used, { pods: covered });
-    }
-    return used;
-  };
   const exceeds = (used: ResourceAmounts): boolean =>
     Object.entries(limit).some(([name, most]) => (used[name] ?? 0) > most);
-  if (exceeds(usage(({ tasks: admitted, wanted }) => Math.min(admitted, wanted))))
+  if (exceeds(usageIn(content, covers, ({ tasks: admitted, wanted }) => Math.min(admitted, wanted))))
     return { covers: new Map(), isOverdrawn: true };
-  const used = usage(({ held }) => held);
+  const used = usageIn(content, covers, ({ held }) => held);
   if (exceeds(used)) return { covers, isOverdrawn: false };
 
   // A Reservation holds resources, but does not reserve a number of pods. Tasks that use the Reservation

@@ -31,12 +31,18 @@ export interface Applicant {
   requests: ResourceAmounts;
   /** The `namespace/name` of the Reservation that the job's tasks use (see reservation-cover.ts). */
   reservation?: string | undefined;
+  /** Whether the job is older than its queue's `starvationSeconds`. */
+  isOverdue?: boolean;
+  /** Whether the job's tasks run until a user stops them. */
+  isEndless?: boolean;
 }
 
 /** An active task that is charged to a queue but belongs to none of the queue's jobs. */
 export interface Leftover {
   queue: string;
   requests: ResourceAmounts;
+  /** Whether the task ends by itself, so that a starving job can wait for its capacity. */
+  willEnd?: boolean;
 }
 
 export interface Shares {
@@ -52,10 +58,12 @@ export interface Shares {
   reserved: ReadonlyMap<string, number>;
   /** The projected usage of each queue, including the tasks that this allocation admits. */
   ledger: Ledger;
-  /** The uids of the jobs that preempt jobs of their own queue in this allocation. */
+  /** The uids of the jobs that preempt in their own queue, or under the guarantee of a parent. */
   preemptors: ReadonlySet<string>;
   /** The uids of the jobs that may not preempt, because they would start a cycle of preemptions. */
   barred: ReadonlySet<string>;
+  /** The uids of the starving jobs for which their queues keep capacity free. */
+  starving: ReadonlySet<string>;
 }
 
 export interface Applications {

@@ -3,19 +3,18 @@
  * suggestion is verified by running the controller's own admission logic. Pure functions.
  */
 import type { Job, Queue } from '../../api/kinds/resources.ts';
+import { borrowingText } from '../../api/kinds/scheduling/queue-borrowing.ts';
+import { limitOf, QueueTree } from '../../api/kinds/scheduling/queue-tree.ts';
 import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
-import {
-  addAmounts,
-  formatAmount,
-  type ResourceAmounts,
-  type ResourceList,
-  resourceAmounts,
-} from '../../api/meta/quantity.ts';
+import { addAmounts, formatAmount, type ResourceAmounts, resourceAmounts } from '../../api/meta/quantity.ts';
+import { applicantOf, prioritiesOf } from './applicants.ts';
 import { type QueueView, settledQueues } from './decide.ts';
 
 export interface WhyWaiting {
   message: string;
+  /** Other facts that affect the order of admission: past usage, and starving jobs. */
+  notes: string[];
   /**
    * Changes that would let the queue admit more of the job's tasks. `text` describes the change and starts
    * with `if`. `tasks` is the number of tasks that would then be admitted.
@@ -38,48 +37,86 @@ const maxTries = 100;
 
 export function whyWaiting(view: QueueView, job: Job): WhyWaiting {
   const { queue: name = '' } = job.spec;
-  const queue = view.queues.find(({ metadata }) => metadata.name === name);
-  if (!queue) return { message: `queue ${JSON.stringify(name)} not found`, ideas: [] };
+  const tree = new QueueTree(view.queues);
+  const queue = tree.get(name);
+  const closed = (message: string): WhyWaiting => ({ message, notes: [], ideas: [] });
+  if (!queue) return closed(`queue ${JSON.stringify(name)} not found`);
   if (queue.metadata.deletionTimestamp !== undefined)
-    return { message: `queue ${name} is being deleted and admits no tasks`, ideas: [] };
-  const { tasks: now, used, usedByAll } = outcomeOf(view, job);
+    return closed(`queue ${name} is being deleted and admits no tasks`);
+  const problem = tree.problemOf(queue);
+  if (problem) return closed(`queue ${name} admits no tasks: ${problem.message}`);
+  const { tasks: now, usedBy, starving } = outcomeOf(view, job);
   const working = (ideas: readonly Suggestion[]): WhyWaiting['ideas'] =>
     ideas
       .map(({ text, view: changed }) => ({ text, tasks: outcomeOf(changed, job).tasks }))
       .filter(({ tasks }) => tasks > now);
   const requests = taskRequests(job.spec.template.spec);
+  const usageOf = (level: Queue): QueueUsage => ({
+    queue: level,
+    used: tree.subtreeUsage(level, usedBy),
+    requests,
+  });
+  const lineage = tree.lineageOf(queue);
   return {
     message: [
       `queue ${name} currently admits ${now} of the job's tasks`,
-      ...fullOf(view, { queue, used, requests }, usedByAll),
+      ...fullOf(tree, lineage.map(usageOf), sumOf(tree.queues.map(usedBy))),
     ].join(', '),
+    notes: [
+      ...lineage.flatMap((level) => pastUsageOf(level, view.nowMs ?? 0)),
+      ...starving.slice(0, maxJobs),
+      ...(now === 0 && !Number.isFinite(tree.starvationMs(queue)) ? overtakingOf(view, job) : []),
+    ],
     ideas: [
       ...working(endsOfOthers(view, job)).slice(0, maxJobs),
-      ...working(largerQueues(view, { queue, used, requests })),
-      ...working(smallerTasks(view, { job, queue, used, requests })),
+      ...working(lineage.flatMap((level) => largerQueues(view, usageOf(level)))),
+      ...working(
+        smallerTasks(view, { job, requests, used: usedBy(queue), limit: tree.limitLeftFor(queue, usedBy) }),
+      ),
     ],
   };
 }
 
+function pastUsageOf({ metadata, status }: Queue, nowMs: number): string[] {
+  const { borrowing } = status.subtree ?? status;
+  return borrowing ? [`queue ${metadata.name} has lately borrowed ${borrowingText(borrowing, nowMs)}`] : [];
+}
+
+function overtakingOf({ jobs, priorityClasses }: QueueView, job: Job): string[] {
+  const priorities = prioritiesOf(priorityClasses);
+  const own = applicantOf(job, priorities);
+  const isOvertaken = jobs
+    .filter(({ spec, status }) => spec.queue === own.queue && status.admission?.tasks)
+    .map((other) => applicantOf(other, priorities))
+    .some(({ createdMs, priority }) => createdMs > own.createdMs && priority <= own.priority);
+  if (!isOvertaken) return [];
+  return [`newer jobs have overtaken it; to limit that, set spec.starvationSeconds of queue ${own.queue}`];
+}
+
 interface Outcome {
+  /** Describes the capacity that queues keep free for starving jobs. */
+  starving: string[];
   tasks: number;
-  /** The resources used by the job's queue. */
-  used: ResourceAmounts;
-  usedByAll: ResourceAmounts;
+  /** Returns the resources that a queue's own jobs use. */
+  usedBy: (queue: Queue) => ResourceAmounts;
 }
 
 /**
  * Simulates queue admission up to the point where all preempted tasks have terminated. Returns how many of
- * the job's tasks would be admitted. Also returns the resources (CPU, memory and so on) that would be in use,
- * both in the job's queue and in all queues together.
+ * the job's tasks would be admitted. Also returns the resources (CPU, memory and so on) that would be in use.
  */
 function outcomeOf(view: QueueView, { metadata, spec }: Job): Outcome {
   const decisions = settledQueues(view);
   const own = decisions.find(({ queue }) => queue.metadata.name === spec.queue);
+  const usage = new Map(decisions.map(({ queue, status }) => [queue, status.used]));
   return {
     tasks: own?.admissions.find(({ job }) => job.metadata.uid === metadata.uid)?.admission.tasks ?? 0,
-    used: resourceAmounts(own?.status.used),
-    usedByAll: sumOf(decisions.map(({ status }) => status.used)),
+    usedBy: (queue) => resourceAmounts(usage.get(queue)),
+    starving: decisions.flatMap(({ queue, starving }) => {
+      if (!starving) return [];
+      const name = `${starving.kind.toLowerCase()} ${keyOf(starving)}`;
+      return `queue ${queue.metadata.name} keeps capacity free for ${name}, which has waited longer than starvationSeconds`;
+    }),
   };
 }
 
@@ -105,7 +142,10 @@ function largerQueues(view: QueueView, { queue, used, requests }: QueueUsage): S
   const enough = (resource: string): string =>
     formatAmount(resource, (used[resource] ?? 0) + (requests[resource] ?? 0));
   const none = Object.fromEntries(
-    Object.keys(sumOf(view.queues.map(({ spec }) => spec.guaranteed))).map((resource) => [resource, 0]),
+    Object.keys(sumOf(view.queues.map(({ spec }) => resourceAmounts(spec.guaranteed)))).map((resource) => [
+      resource,
+      0,
+    ]),
   );
   const terms = {
     limit: resourceAmounts(queue.spec.limit),
@@ -134,9 +174,8 @@ function largerQueues(view: QueueView, { queue, used, requests }: QueueUsage): S
  */
 function smallerTasks(
   view: QueueView,
-  { job, queue, used, requests }: QueueUsage & { job: Job },
+  { job, limit, used, requests }: Omit<QueueUsage, 'queue'> & { job: Job; limit: ResourceAmounts },
 ): Suggestion[] {
-  const limit = resourceAmounts(queue.spec.limit);
   return Object.entries(requests).flatMap(([resource, amount]) => {
     const left = (limit[resource] ?? 0) - (used[resource] ?? 0);
     if (left <= 0 || left >= amount) return [];
@@ -173,13 +212,10 @@ function withRequests(job: Job, smaller: Record<string, string>): Job {
 
 /**
  * Finds the resources that prevent the queue from admitting one more task. For each of them, returns a
- * message that says how much of the resource is left.
+ * message that says how much of the resource is left. `lineage` starts with the job's queue.
  */
-function fullOf(
-  view: QueueView,
-  { queue, used, requests }: QueueUsage,
-  usedByAll: ResourceAmounts,
-): string[] {
+function fullOf(tree: QueueTree, lineage: readonly QueueUsage[], usedByAll: ResourceAmounts): string[] {
+  const { requests } = lineage[0]!;
   const full = (most: ResourceAmounts, taken: ResourceAmounts, text: (all: string) => string): string[] =>
     Object.entries(requests).flatMap(([resource, amount]) => {
       const all = most[resource] ?? Number.POSITIVE_INFINITY;
@@ -190,15 +226,21 @@ function fullOf(
             `${formatAmount(resource, left)} of ${text(`${resource} ${formatAmount(resource, all)}`)} is left`,
           ];
     });
-  const shared = sumOf(view.queues.map(({ spec }) => spec.guaranteed));
+  const shared = sumOf(tree.queues.filter((one) => !tree.parentOf(one)).map((top) => tree.guaranteeOf(top)));
   return [
-    ...full(resourceAmounts(queue.spec.limit), used, (all) => `the queue's limit of ${all}`),
+    ...lineage.flatMap(({ queue, used }, level) =>
+      full(limitOf(queue), used, (all) =>
+        level === 0
+          ? `the queue's limit of ${all}`
+          : `the limit of ${all} of parent queue ${queue.metadata.name}`,
+      ),
+    ),
     ...full(shared, usedByAll, (all) => `the ${all} that all queues share`),
   ];
 }
 
-function sumOf(lists: readonly ResourceList[]): ResourceAmounts {
+function sumOf(lists: readonly ResourceAmounts[]): ResourceAmounts {
   const sum: ResourceAmounts = {};
-  for (const list of lists) addAmounts(sum, resourceAmounts(list));
+  for (const list of lists) addAmounts(sum, list);
   return sum;
 }

@@ -82,12 +82,13 @@ export interface Utilization {
  * is larger.
  */
 export function queueUtilization({ spec, status }: Pick<Queue, 'spec' | 'status'>): Utilization[] {
-  const used = resourceAmounts(status.used);
+  const total = (status.subtree ?? status).used;
+  const used = resourceAmounts(total);
   const own = resourceAmounts(spec.guaranteed);
   const limit = resourceAmounts(spec.limit);
   return [...new Set([...Object.keys(own), ...Object.keys(limit)])].map((resource) => {
     const all = limit[resource] ?? Math.max(own[resource] ?? 0, used[resource] ?? 0, 1);
-    const words = [`${status.used[resource] ?? 0} used`, `${spec.guaranteed[resource] ?? 0} guaranteed`];
+    const words = [`${total[resource] ?? 0} used`, `${spec.guaranteed[resource] ?? 0} guaranteed`];
     if (spec.limit[resource]) words.push(`limit ${spec.limit[resource]}`);
     return {
       resource,

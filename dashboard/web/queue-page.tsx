@@ -5,6 +5,7 @@ import { Loaded } from './components.tsx';
 import { queueUtilization } from './figures.ts';
 import { HistoryView } from './history/history.tsx';
 import { usePolled } from './polled.ts';
+import { addressOf } from './routing.ts';
 
 export function QueuePage({ name }: { name: string }) {
   return (
@@ -13,7 +14,17 @@ export function QueuePage({ name }: { name: string }) {
       <Loaded of={usePolled<Queue>(`/apis/gantry.dev/v1/queues/${name}`)}>
         {({ spec, status }) => (
           <>
-            <p>{`${status.admitted} tasks admitted, ${status.waiting} waiting`}</p>
+            {spec.parent && (
+              <p>
+                Parent: <a href={addressOf('queues', spec.parent)}>{spec.parent}</a>
+              </p>
+            )}
+            <p>{`${(status.subtree ?? status).admitted} tasks admitted, ${(status.subtree ?? status).waiting} waiting`}</p>
+            {status.conditions
+              ?.filter((condition) => condition.status === 'False')
+              .map(({ type, message }) => (
+                <p key={type}>{message}</p>
+              ))}
             {queueUtilization({ spec, status }).map((fullness) => (
               <div key={fullness.resource}>
                 {fullness.text}

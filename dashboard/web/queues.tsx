@@ -1,5 +1,6 @@
-/** The queues page: the usage of each queue compared with its guarantee and limit. */
+/** The queues page: the tree of queues, and the usage of each compared with its guarantee and limit. */
 import type { Queue } from '../../api/kinds/resources.ts';
+import { QueueTree } from '../../api/kinds/scheduling/queue-tree.ts';
 import { UtilizationBar } from './bars.tsx';
 import { Listed, Table } from './components.tsx';
 import { queueUtilization } from './figures.ts';
@@ -14,26 +15,34 @@ export function Queues() {
         {(items) => (
           <Table
             head={['Queue', 'Usage, guarantee and limit', 'Tasks', 'Waiting']}
-            rows={items.map(({ metadata: { name }, spec, status }) => (
-              <tr key={name}>
-                <td>
-                  <a href={addressOf('queues', name)}>{name}</a>
-                </td>
-                <td>
-                  {queueUtilization({ spec, status }).map((fullness) => (
-                    <div key={fullness.resource}>
-                      {fullness.text}
-                      <UtilizationBar of={fullness} />
-                    </div>
-                  ))}
-                </td>
-                <td class="number">{status.admitted}</td>
-                <td class="number">{status.waiting}</td>
-              </tr>
-            ))}
+            rows={new QueueTree(items)
+              .outline()
+              .map((row) => <QueueRow key={row.queue.metadata.name} {...row} />)}
           />
         )}
       </Listed>
     </>
+  );
+}
+
+function QueueRow({ queue: { metadata, spec, status }, depth }: { queue: Queue; depth: number }) {
+  const { name } = metadata;
+  const { admitted, waiting } = status.subtree ?? status;
+  return (
+    <tr>
+      <td style={{ paddingLeft: depth > 0 ? `${depth * 1.5}rem` : undefined }}>
+        <a href={addressOf('queues', name)}>{name}</a>
+      </td>
+      <td>
+        {queueUtilization({ spec, status }).map((fullness) => (
+          <div key={fullness.resource}>
+            {fullness.text}
+            <UtilizationBar of={fullness} />
+          </div>
+        ))}
+      </td>
+      <td class="number">{admitted}</td>
+      <td class="number">{waiting}</td>
+    </tr>
   );
 }

@@ -18,6 +18,9 @@ interface WhyResponse {
    */
   explanation?: Explanation;
   gpus?: { notes: string[] };
+  /** A queued job's position and estimated start, and other facts that affect its turn. */
+  position?: string;
+  notes?: string[];
   /** Changes that would let the queue admit the job. */
   ideas?: { text: string; tasks: number }[];
   /** Suggested changes that would make the task schedulable, according to a simulation of the scheduler. */
@@ -42,11 +45,21 @@ export function Why({ path }: { path: string }) {
     <section class="why">
       <h2>Why is it pending?</h2>
       <Loaded of={usePolled<WhyResponse>(path, { everyMs })}>
-        {({ message, explanation, gpus, ideas = [], counterfactuals = [], warnings = [] }) => (
+        {({
+          message,
+          explanation,
+          gpus,
+          position,
+          notes = [],
+          ideas = [],
+          counterfactuals = [],
+          warnings = [],
+        }) => (
           <>
             <p>{message ?? explanation?.message}</p>
             {explanation && !message && <Rejections of={explanation} />}
-            {gpus?.notes.map((note) => (
+            {position && <p>{position}</p>}
+            {[...notes, ...(gpus?.notes ?? [])].map((note) => (
               <p key={note}>{note}</p>
             ))}
             {ideas.length + counterfactuals.length > 0 && <h3>It would run</h3>}

@@ -5,10 +5,11 @@
  */
 import { queueLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { Queue, type Resource, Task } from '../../api/kinds/resources.ts';
+import { maxQueueDepth, QueueTree } from '../../api/kinds/scheduling/queue-tree.ts';
 import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
 import { ApiError, asApiError, hasReason } from '../../api/meta/api-error.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
-import { addAmounts, resourceAmounts, resourceList } from '../../api/meta/quantity.ts';
+import { addAmounts, type ResourceAmounts, resourceAmounts, resourceList } from '../../api/meta/quantity.ts';
 import type { Client, Draft, Write } from '../../client/client.ts';
 import { queueOf } from '../allocator/role-policy.ts';
 import type { ClusterCache } from '../master/cluster-cache.ts';
@@ -16,10 +17,10 @@ import { originOf } from '../tasks/origin.ts';
 import { createTasks } from './task-writes.ts';
 
 /**
- * The maximum number of tasks that are created in one transaction. A transaction allows 100 writes, and one
- * of them is needed to update the Queue object.
+ * The maximum number of tasks that are created in one transaction. A transaction allows 100 writes, and some
+ * of them are needed to update the Queue and its ancestors.
  */
-const tasksPerWrite = 99;
+const tasksPerWrite = 100 - maxQueueDepth;
 /**
  * Tasks are created in a transaction that also updates their Queue object. This is the maximum number of
  * attempts if that update conflicts with another write. Conflicts are rare, because other writers update the
@@ -108,35 +109,62 @@ export class QueuedTasks {
 
   async #write(name: string, drafts: readonly Draft<Task>[]): Promise<Task[]> {
     for (let tries = 1; ; tries++) {
-      const queue = await this.#client.get(Queue, { name });
-      const object = withUse(queue, drafts);
+      const lineage = withUse(await this.#treeAround(name), name, drafts);
       const writes: Write[] = [
-        { verb: 'update', resource: Queue as Resource<KubeObject>, object, subresource: 'status' },
+        ...lineage.map(
+          (object): Write => ({
+            verb: 'update',
+            resource: Queue as Resource<KubeObject>,
+            object,
+            subresource: 'status',
+          }),
+        ),
         ...drafts.map((draft): Write => ({ verb: 'create', resource: Task as Resource<KubeObject>, draft })),
       ];
       try {
-        return (await this.#client.transact(writes)).slice(1) as Task[];
+        return (await this.#client.transact(writes)).slice(lineage.length) as Task[];
       } catch (error) {
         if (!hasReason(error, 'Conflict') || tries === maxTries) throw error;
       }
     }
   }
+
+  /** Reads the queue, and all other queues if it is part of a hierarchy. */
+  async #treeAround(name: string): Promise<QueueTree> {
+    const queue = await this.#client.get(Queue, { name });
+    const isAlone = queue.spec.parent === undefined && !queue.status.subtree;
+    return new QueueTree(isAlone ? [queue] : (await this.#client.list(Queue)).items);
+  }
 }
 
 /**
- * Returns a copy of the queue with the tasks' requests added to its usage. Throws ApiError Conflict if the
- * usage would exceed the queue's limit.
+ * Returns copies of the queue, with the tasks' requests added to its usage, and of its ancestors. Each has its
+ * counter incremented, so that a concurrent admission under the same limit conflicts. Throws ApiError Conflict
+ * if the usage would exceed a limit.
  */
-function withUse(queue: Queue, drafts: readonly Draft<Task>[]): Queue {
-  const { metadata, spec, status } = queue;
-  const used = resourceAmounts(status.used);
-  for (const draft of drafts) addAmounts(used, taskRequests(draft.spec as Task['spec']));
-  const limit = resourceAmounts(spec.limit);
-  const short = Object.keys(limit).find((resource) => (used[resource] ?? 0) > limit[resource]!);
-  if (short !== undefined || metadata.deletionTimestamp !== undefined) {
-    const why =
-      short === undefined ? 'is being deleted' : `would exceed its ${short} limit of ${spec.limit[short]}`;
-    throw new ApiError('Conflict', `queue ${metadata.name} ${why}`);
-  }
-  return { ...queue, status: { ...status, used: resourceList(used), turn: (status.turn ?? 0) + 1 } };
+function withUse(tree: QueueTree, name: string, drafts: readonly Draft<Task>[]): Queue[] {
+  const queue = tree.get(name);
+  if (!queue || queue.metadata.deletionTimestamp !== undefined)
+    throw new ApiError('Conflict', `queue ${name} is being deleted`);
+  const problem = tree.problemOf(queue);
+  if (problem) throw new ApiError('Conflict', `queue ${name} admits no tasks: ${problem.message}`);
+  const added: ResourceAmounts = {};
+  for (const draft of drafts) addAmounts(added, taskRequests(draft.spec as Task['spec']));
+  return tree.lineageOf(queue).map((level) => {
+    const { metadata, spec, status } = level;
+    const [total, own, limit] = [
+      tree.subtreeUsage(level),
+      resourceAmounts(status.used),
+      resourceAmounts(spec.limit),
+    ];
+    addAmounts(total, added);
+    if (level === queue) addAmounts(own, added);
+    const short = Object.keys(limit).find((resource) => (total[resource] ?? 0) > limit[resource]!);
+    if (short !== undefined)
+      throw new ApiError(
+        'Conflict',
+        `queue ${metadata.name} would exceed its ${short} limit of ${spec.limit[short]}`,
+      );
+    return { ...level, status: { ...status, used: resourceList(own), turn: (status.turn ?? 0) + 1 } };
+  });
 }

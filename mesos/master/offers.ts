@@ -3,9 +3,12 @@
  * decides what to offer, and sends the offers to the frameworks' schedulers. Offers are not persisted: after
  * a failover, the new master makes new ones (docs/design/0014).
  */
+
 import { regionLabel } from '../../api/kinds/nodes/node-labels.ts';
-import type { Node, Reservation, Task } from '../../api/kinds/resources.ts';
+import type { Node, Queue, Reservation, Task } from '../../api/kinds/resources.ts';
+import { QueueTree } from '../../api/kinds/scheduling/queue-tree.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
+import type { ResourceAmounts } from '../../api/meta/quantity.ts';
 import { resourceAmounts } from '../../api/meta/quantity.ts';
 import type { Change } from '../../client/informer.ts';
 import type { Offer } from '../../client/mesos/messages.ts';
@@ -185,14 +188,14 @@ export class Offers {
   }
 
   #syncQueues(): void {
-    const queues = this.#options.cluster.queues.cache.list();
+    const tree = new QueueTree(this.#options.cluster.queues.cache.list());
     this.#allocator.setQueues(
-      queues.map(({ metadata, spec, status }) => ({
-        name: metadata.name,
-        weight: spec.weight,
-        guaranteed: resourceAmounts(spec.guaranteed),
-        limit: resourceAmounts(spec.limit),
-        used: resourceAmounts(status.used),
+      tree.queues.map((queue) => ({
+        name: queue.metadata.name,
+        weight: queue.spec.weight,
+        guaranteed: resourceAmounts(queue.spec.guaranteed),
+        limit: offerLimit(tree, queue),
+        used: resourceAmounts(queue.status.used),
       })),
     );
     this.#hasNewQueues = false;
@@ -201,6 +204,12 @@ export class Offers {
   #syncUsage(framework: string): void {
     for (const [role, used] of this.#use.of(framework)) this.#allocator.setUsed(framework, role, used);
   }
+}
+
+/** Returns the most that a queue's own jobs and frameworks may use, given the queues above and below it. */
+function offerLimit(tree: QueueTree, queue: Queue): ResourceAmounts {
+  if (queue.metadata.deletionTimestamp !== undefined) return resourceAmounts(queue.spec.limit);
+  return tree.problemOf(queue) ? { pods: 0 } : tree.limitLeftFor(queue);
 }
 
 function offeredNode(node: Node, cluster: ClusterCache): OfferedNode {

@@ -69,7 +69,7 @@ export async function followRun(
     firstValueFrom(stream.pipe(takeUntil(aborted(life.signal))), { defaultValue: undefined });
   void reportWaits(
     own,
-    () => (job && !tasks.hasJustStartedOne ? whyWaiting(job, tasks.live) : undefined),
+    () => (job && !tasks.hasJustStartedOne ? whyWaiting(job, tasks.live, own.clock.now()) : undefined),
     listener,
   );
   try {

@@ -1,5 +1,6 @@
 /** Decides what the state of a run's job and tasks means for its user. Pure functions. */
 import { parseRanges } from '../../api/kinds/jobs/index-ranges.ts';
+import { queuePositionText } from '../../api/kinds/jobs/queue-position.ts';
 import type { Job, Task } from '../../api/kinds/resources.ts';
 import { disruptionCondition, isTerminal, whyNotRunning } from '../../api/kinds/tasks/task-phase.ts';
 import { conditionOf, isConditionTrue } from '../../api/meta/conditions.ts';
@@ -100,7 +101,7 @@ export function outcomeOf(
 }
 
 /** Returns why no task of the job runs, or undefined if one does or the reason is not known yet. */
-export function whyWaiting(job: Job, tasks: readonly Task[]): string | undefined {
+export function whyWaiting(job: Job, tasks: readonly Task[], nowMs: number): string | undefined {
   const live = tasks.filter(({ status }) => !isTerminal(status.phase));
   if (live.some(({ status }) => status.phase === 'Running')) return undefined;
   if (job.spec.suspend) return 'the job is suspended';
@@ -109,5 +110,5 @@ export function whyWaiting(job: Job, tasks: readonly Task[]): string | undefined
   const pending = live.map(({ status }) => whyNotRunning(status)).find(Boolean);
   const admitted = conditionOf(job.status.conditions, 'Admitted');
   const queued = admitted?.status === 'False' ? admitted.message : undefined;
-  return replicaFailureOf(job) ?? pending ?? queued;
+  return replicaFailureOf(job) ?? pending ?? queuePositionText(job, nowMs) ?? queued;
 }

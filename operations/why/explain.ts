@@ -214,7 +214,7 @@ async function explainJob(
     if (pending + unknown === 0 && (!isQueued || isFinished(job))) return explanation;
     onNote?.(explanation);
   }
-  if (isQueued) return explainQueuedJob(client, job, onWarning);
+  if (isQueued) return explainQueuedJob(job, { client, clock, onWarning });
   const size = conditionOf(conditions, 'RightSized')?.message;
   if (size !== undefined) onNote?.({ type: 'TaskSize', job: key, message: size });
   if (job.spec.scale) {

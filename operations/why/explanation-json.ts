@@ -40,8 +40,8 @@ function fieldsOf(explanation: Explanation): object {
       };
     }
     case 'QueuedJob': {
-      const { job, message, ideas = [] } = explanation;
-      return { job, message, replicaFailure, ideas };
+      const { job, message, position, notes, ideas = [] } = explanation;
+      return { job, message, position, notes, replicaFailure, ideas };
     }
     default:
       return { ...explanation, type: undefined };

@@ -4,8 +4,9 @@ import { Job, Namespace, PriorityClass, Queue, Task } from '../../api/kinds/reso
 import type { Client } from '../../client/client.ts';
 import { preexistingOf } from '../../controllers/queue/applicants.ts';
 import type { QueueView } from '../../controllers/queue/decide.ts';
+import { type Clock, systemClock } from '../../lib/clock.ts';
 
-export async function readQueueView(client: Client): Promise<QueueView> {
+export async function readQueueView(client: Client, clock: Clock = systemClock): Promise<QueueView> {
   const [queues, jobs, priorityClasses, tasks, namespaces, unqueued] = await Promise.all([
     client.list(Queue),
     client.list(Job, { fieldSelector: 'spec.queue!=' }),
@@ -19,6 +20,7 @@ export async function readQueueView(client: Client): Promise<QueueView> {
     jobs: jobs.items,
     priorityClasses: priorityClasses.items,
     tasks: tasks.items,
+    nowMs: clock.now(),
     preexisting: preexistingOf(namespaces.items, (name) =>
       unqueued.items.filter(({ metadata }) => metadata.namespace === name),
     ),

@@ -54,6 +54,7 @@ import { scaleCauses, scaleShape, scaleStatusShape, scaleWarnings } from './job-
 import { defaultBackoffLimit, desiredTaskCount, isFinished, isWorkQueue, readiness } from './job-state.ts';
 import { typeCauses } from './job-types.ts';
 import { templateShape, templatesOf, updateCauses, updateShape } from './job-update.ts';
+import { noEstimateReasons, positionText, startText } from './queue-position.ts';
 import { identityCauses, identityShape } from './stable-identity.ts';
 
 export { jobNameLabel, maxJobNameLength, taskIndexLabel, templateHashLabel } from './job-labels.ts';
@@ -178,6 +179,19 @@ const admissionShape = closedObject(
   },
 );
 
+const waitingShape = closedObject(
+  {
+    position: count(
+      "The job's position among the waiting jobs of its queue, starting at 1. From 10 on, it is rounded down to one significant digit, so 200 stands for 200 to 299.",
+    ),
+    estimatedStartTime: optional(
+      time("The time at which the queue is expected to admit the job's first tasks."),
+    ),
+    reason: optional(oneOf(noEstimateReasons, 'Why there is no estimated start time.')),
+  },
+  { description: 'The position and estimated start of a job of which its queue has admitted no task.' },
+);
+
 const jobStatusShape = closedObject(
   {
     phase: optional(
@@ -229,6 +243,7 @@ const jobStatusShape = closedObject(
     stableTemplate: optional(templateShape),
     admission: optional(admissionShape),
     distributed: optional(distributedStatusShape),
+    waiting: optional(waitingShape),
     recommendation: optional(recommendationShape),
     scale: optional(scaleStatusShape),
     startTime: optional(time('The time at which the first task was created.')),
@@ -307,6 +322,20 @@ export const jobKind = defineKind<Job>({
       priority: 1,
       description: "The number of failed attempts to run the job's tasks.",
       cell: ({ status }) => status.failed ?? 0,
+    },
+    {
+      name: 'Position',
+      type: 'string',
+      priority: 1,
+      description: 'For a queued job, its position among the waiting jobs of its queue.',
+      cell: ({ status: { waiting } }) => waiting && positionText(waiting),
+    },
+    {
+      name: 'Starts',
+      type: 'string',
+      priority: 1,
+      description: 'For a queued job, when its queue is expected to admit it.',
+      cell: ({ status: { waiting } }, nowMs) => waiting && (startText(waiting, nowMs) ?? 'unknown'),
     },
     {
       name: 'Images',

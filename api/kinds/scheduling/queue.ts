@@ -5,19 +5,37 @@
  * idle, but must give them back on demand. A queue can never exceed its limit, no matter how much capacity is
  * idle.
  *
- * A deleted queue admits no more tasks. It is removed once no job in it has any tasks.
+ * Queues can form a hierarchy (queue-tree.ts). A parent's guarantee and limit cover its whole subtree.
+ *
+ * A deleted queue admits no more tasks. It is removed once no job in its subtree has any tasks.
  */
-import type { Static } from 'typebox';
+import Type, { type Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
 import { dnsLabelError } from '../../meta/names.ts';
 import { keepFinalizer } from '../../meta/object-meta.ts';
 import { type ResourceList, resourceAmounts } from '../../meta/quantity.ts';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
 import { names, queueFinalizer } from '../names.ts';
-import { closedObject, count, objectShape, optional, quantities, withDefault } from '../shapes.ts';
+import {
+  closedObject,
+  conditionsShape,
+  count,
+  objectShape,
+  optional,
+  quantities,
+  text,
+  time,
+  withDefault,
+} from '../shapes.ts';
 
 const queueSpecShape = closedObject(
   {
+    parent: optional(
+      text(
+        "The name of the parent Queue. The parent's guarantee and limit cover all queues below it, and its children get its idle capacity before other queues do. If unset, the queue is at the top level.",
+        { minLength: 1 },
+      ),
+    ),
     guaranteed: withDefault(
       quantities(
         'The resources that are guaranteed to the jobs in this queue, such as cpu: "8". The queue can exceed this amount by borrowing the unused guarantees of other queues. All queues together can use at most the sum of their guarantees, even if the cluster has more capacity.',
@@ -26,26 +44,67 @@ const queueSpecShape = closedObject(
     ),
     limit: withDefault(
       quantities(
-        'The maximum resources that the jobs in this queue may use together. If unset, there is no limit.',
+        'The maximum resources that the jobs in this queue and in all queues below it may use together. If unset, there is no limit.',
       ),
       {},
     ),
     weight: withDefault(
       count(
-        "The weight of this queue when several queues compete to borrow other queues' unused guaranteed resources. A queue with a higher weight receives a larger share.",
+        "The weight of this queue when several queues compete to borrow other queues' unused guaranteed resources. A queue with a higher weight receives a larger share than its siblings.",
         { minimum: 1, maximum: 1000 },
       ),
       1,
     ),
+    usageHalfLifeSeconds: optional(
+      count(
+        'Makes fair sharing account for past usage. The queue gets idle capacity after siblings that have borrowed less lately, and what it borrowed counts half as much after this time. If unset, the value of the parent applies. Without a value, only current usage counts.',
+        { minimum: 1 },
+      ),
+    ),
+    starvationSeconds: optional(
+      count(
+        'How long after its creation a job that does not fit can be overtaken by smaller jobs. After this time, the queue keeps capacity free for the job. If unset, the value of the parent applies. The default is 3600 for a queue that has a parent or children. In other queues, smaller jobs can by default always overtake.',
+      ),
+    ),
   },
-  { description: 'The resource guarantee, limit and weight of the queue.' },
+  { description: 'The parent, resource guarantee, limit and weight of the queue.' },
 );
+
+const borrowingShape = closedObject(
+  {
+    current: quantities('The usage beyond the guarantee. It has not changed since the time in `since`.'),
+    since: time('The time at which the amounts in `current` last changed.'),
+    average: Type.Unsafe<Record<string, number>>({
+      type: 'object',
+      additionalProperties: { type: 'number', minimum: 0 },
+      description:
+        'The exponentially weighted average of the usage beyond the guarantee, at the time in `since`. CPU is in millicores and memory in bytes.',
+    }),
+    halfLifeSeconds: count('The half-life of the average.', { minimum: 1 }),
+  },
+  {
+    description:
+      'The record of past usage for fair sharing. Set only if the queue has or inherits `usageHalfLifeSeconds`.',
+  },
+);
+
+const usageFields = {
+  used: withDefault(quantities('The total resources of the admitted tasks.'), {}),
+  admitted: withDefault(count('The number of admitted tasks.'), 0),
+  waiting: withDefault(count('The number of tasks that are waiting for admission.'), 0),
+  borrowing: optional(borrowingShape),
+};
 
 const queueStatusShape = closedObject(
   {
-    used: withDefault(quantities('The total resources of the tasks that the queue has admitted.'), {}),
-    admitted: withDefault(count('The number of admitted tasks.'), 0),
-    waiting: withDefault(count('The number of tasks that are waiting for admission.'), 0),
+    ...usageFields,
+    subtree: optional(
+      closedObject(usageFields, {
+        description:
+          "For a queue with children, the totals of the queue and all queues below it. The other fields of the status count only the queue's own jobs.",
+      }),
+    ),
+    conditions: optional(conditionsShape),
     turn: optional(
       count(
         'An internal counter that the queue controller increments each time it admits tasks. It prevents the controller from admitting tasks based on an outdated copy of the Queue.',
@@ -79,8 +138,9 @@ export const queueKind = defineKind<Queue>({
     {
       name: 'Used',
       type: 'string',
-      description: 'The total resource requests of the tasks that the queue has admitted.',
-      cell: (queue) => resourcesCell(queue.status.used),
+      description:
+        'The total resource requests of the tasks that the queue and the queues below it have admitted.',
+      cell: (queue) => resourcesCell((queue.status.subtree ?? queue.status).used),
     },
     {
       name: 'Guaranteed',
@@ -99,13 +159,13 @@ export const queueKind = defineKind<Queue>({
       type: 'integer',
       description:
         'The number of tasks that the queue has allowed to run. They are not necessarily running yet.',
-      cell: ({ status }) => status.admitted,
+      cell: ({ status }) => (status.subtree ?? status).admitted,
     },
     {
       name: 'Waiting',
       type: 'integer',
       description: 'The number of tasks that are waiting for admission.',
-      cell: ({ status }) => status.waiting,
+      cell: ({ status }) => (status.subtree ?? status).waiting,
     },
     ageColumn,
     {
@@ -114,6 +174,13 @@ export const queueKind = defineKind<Queue>({
       priority: 1,
       description: "The weight that determines the queue's share when several queues borrow idle resources.",
       cell: ({ spec }) => spec.weight,
+    },
+    {
+      name: 'Parent',
+      type: 'string',
+      priority: 1,
+      description: 'The parent of the queue in the hierarchy.',
+      cell: ({ spec }) => spec.parent,
     },
   ],
   strategy: {
@@ -141,5 +208,7 @@ function queueCauses({ spec }: Queue): Cause[] {
       field: `spec.guaranteed.${name}`,
       message: `must be less than or equal to spec.limit.${name}`,
     }));
-  return [...negative('guaranteed', guaranteed), ...negative('limit', limit), ...above];
+  const nameError = spec.parent === undefined ? undefined : dnsLabelError(spec.parent);
+  const parent = nameError === undefined ? [] : [{ field: 'spec.parent', message: nameError }];
+  return [...parent, ...negative('guaranteed', guaranteed), ...negative('limit', limit), ...above];
 }

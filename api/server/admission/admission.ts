@@ -41,6 +41,7 @@ import { admitPod } from './pod-defaults.ts';
 import { admitSecurity } from './pod-security.ts';
 import { admitPodTemplate } from './pod-templates.ts';
 import { admitPriority } from './priority-use.ts';
+import { admitQueueDeletion, admitQueueParent } from './queue-parent.ts';
 import { admitQueue } from './queue-use.ts';
 import { warnOfResourceNames } from './resource-names.ts';
 import { admitSecretUse } from './secret-use.ts';
@@ -74,6 +75,7 @@ export function admit(call: Call, object: AnyObject, old?: AnyObject): void {
     admitWorkflow(call, object, old);
     admitWorkflowSchedule(call, object, old);
     admitQueue(call, object, old);
+    admitQueueParent(call, object, old);
     admitPinnedRevisions(call, object, old);
     admitImages(call, object, old);
     admitPodTemplate(call, object, old);
@@ -134,10 +136,11 @@ const immortalNamespaces: readonly string[] = [
 /**
  * Throws ApiError Forbidden if the object is protected from deletion. Built-in namespaces are always
  * protected. The ConfigMaps that decide which credentials the cluster accepts may be deleted only by cluster
- * administrators.
+ * administrators. A Queue is protected while it has children.
  */
 export function admitDeletion(call: Call, object: AnyObject): void {
   guardCredentialRecord(call, object);
+  admitQueueDeletion(call, object);
   const [{ kind }, { name }] = [call.served, object.metadata];
   if (kindId(kind) !== kindId(names.Namespace) || !immortalNamespaces.includes(name)) return;
   throw new ApiError(

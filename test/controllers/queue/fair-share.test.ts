@@ -376,7 +376,10 @@ function expectFair(queues: readonly QueueTerms[], jobs: readonly Applicant[]): 
     expect(ledger.headroom(own, one.requests)).toBeLessThan(portion);
     for (const other of lesser) ledger.charge(own, other.requests, other.tasks);
     expect(
-      Math.min(ledger.headroomInGuarantee(own, one.requests), ledger.headroomInLimit(own, one.requests)),
+      Math.min(
+        ledger.accountOf(own).headroomInGuarantee(one.requests),
+        ledger.accountOf(own).headroom(one.requests),
+      ),
     ).toBeLessThan(portion);
   }
 }

@@ -218,7 +218,7 @@ test('a queued job is explained, with a warning for a user who may read only its
   await grantView('member', 'default');
   expect(await whyJob('default', 'web', 'admin')).toEqual([
     200,
-    { job: 'default/web', message: expect.any(String), ideas: [] },
+    { job: 'default/web', message: expect.any(String), notes: [], ideas: [] },
   ]);
   expect(await whyJob('default', 'web', 'member')).toEqual([
     200,

@@ -1,0 +1,52 @@
+/** Decides which queue gets the next portion of idle capacity, level by level from the top of the tree. */
+import type { Account } from './ledger.ts';
+
+export class Turns {
+  readonly #top: Account;
+  /** For each account, the children that may still want capacity. */
+  readonly #open = new Map<Account, Account[]>();
+  #leaves = 0;
+
+  /** Among siblings with equal shares, the one with the lowest `rankOf` goes first, and then the first one. */
+  constructor(top: Account, rankOf: (account: Account) => number) {
+    this.#top = top;
+    const open = (account: Account): void => {
+      if (account.queue) this.#leaves++;
+      else
+        this.#open.set(
+          account,
+          account.children.toSorted((left, right) => rankOf(left) - rankOf(right)),
+        );
+      account.children.forEach(open);
+    };
+    open(top);
+  }
+
+  /** The number of queues that may still want capacity. */
+  get size(): number {
+    return this.#leaves;
+  }
+
+  /** Follows the smallest share of present and past borrowing down to a leaf. `size` must not be 0. */
+  next(): Account {
+    let account = this.#top;
+    while (!account.queue) {
+      let least = Number.POSITIVE_INFINITY;
+      for (const child of this.#open.get(account)!) {
+        const share = child.borrowedShare(child.past);
+        if (share < least) [account, least] = [child, share];
+      }
+    }
+    return account;
+  }
+
+  /** Gives the leaf no more turns. */
+  close({ path }: Account): void {
+    this.#leaves--;
+    for (let at = 0; path[at] !== this.#top; at++) {
+      const siblings = this.#open.get(path[at + 1]!)!;
+      siblings.splice(siblings.indexOf(path[at]!), 1);
+      if (siblings.length > 0) return;
+    }
+  }
+}
