@@ -1,5 +1,5 @@
 /** One pass over a run: it examines the running steps, skips or starts the steps that are due, and concludes. */
-import type { Job, Workflow } from '../../api/kinds/resources.ts';
+import { EndpointSlice, type Job, Task, type Workflow } from '../../api/kinds/resources.ts';
 import { approvalDeadlineMs } from '../../api/kinds/workflows/actions.ts';
 import { expressionsOf } from '../../api/kinds/workflows/step-expressions.ts';
 import { isWorkflowFinished, jobSpecOf } from '../../api/kinds/workflows/workflow-state.ts';
@@ -22,6 +22,7 @@ import {
   decideServiceJob,
   decideSubWorkflow,
   failureOf,
+  isServicePublished,
   type StepChange,
   skipReason,
   stopped,
@@ -189,6 +190,11 @@ export class Pass {
           isStopping,
           isReady: step.status.ready === true,
           isNeeded: run.isNeeded(step),
+          isPublished: isServicePublished(
+            job,
+            this.#context.cache(Task).ownedBy(job),
+            this.#context.cache(EndpointSlice).ownedBy(job),
+          ),
         })
       : decideBatchJob(job, isStopping);
     if (!decision) return;

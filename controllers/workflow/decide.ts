@@ -1,6 +1,7 @@
 /** The decisions of the workflow controller about one step, and about the result of a run. Pure functions. */
 import { desiredTaskCount } from '../../api/kinds/jobs/job-state.ts';
-import type { Job, Workflow } from '../../api/kinds/resources.ts';
+import type { EndpointSlice, Job, Task, Workflow } from '../../api/kinds/resources.ts';
+import { taskAddress } from '../../api/kinds/tasks/task-address.ts';
 import { approvalDeadlineMs } from '../../api/kinds/workflows/actions.ts';
 import type { WorkflowStep } from '../../api/kinds/workflows/definition.ts';
 import { isUnsuccessful, isWorkflowFinished } from '../../api/kinds/workflows/workflow-state.ts';
@@ -71,9 +72,30 @@ export function decideBatchJob(job: Job, isStopping: boolean): JobDecision {
   return hasNoTasks(job) ? { change: stopped } : undefined;
 }
 
+interface ServiceState {
+  isReady: boolean;
+  isNeeded: boolean;
+  isStopping: boolean;
+  isPublished: boolean;
+}
+
+/**
+ * Returns whether the EndpointSlices, from which nodes answer DNS queries, list all tasks of a service step. They
+ * lag behind the job's status. Tasks on simulated nodes have no address, and are never listed.
+ */
+export function isServicePublished(
+  job: Job,
+  tasks: readonly Task[],
+  slices: readonly EndpointSlice[],
+): boolean {
+  if (tasks.every((task) => taskAddress(task) === undefined)) return true;
+  const ready = slices.flatMap(({ endpoints }) => endpoints.filter(({ conditions }) => conditions?.ready));
+  return new Set(ready.map(({ hostname }) => hostname)).size >= desiredTaskCount(job);
+}
+
 export function decideServiceJob(
   job: Job,
-  { isReady, isNeeded, isStopping }: { isReady: boolean; isNeeded: boolean; isStopping: boolean },
+  { isReady, isNeeded, isStopping, isPublished }: ServiceState,
 ): JobDecision {
   const failure = job.metadata.annotations?.[stoppedAnnotation];
   if (failure !== undefined && job.spec.suspend) {
@@ -83,7 +105,8 @@ export function decideServiceJob(
   }
   if (!isNeeded || (isStopping && !isReady)) return { suspend: { failure: '' } };
   if (isReady) return undefined;
-  if ((job.status.readyReplicas ?? 0) >= desiredTaskCount(job)) return { change: { ready: true } };
+  if ((job.status.readyReplicas ?? 0) >= desiredTaskCount(job) && isPublished)
+    return { change: { ready: true } };
   const { status, message } = conditionOf(job.status.conditions, 'Progressing') ?? {};
   return status === 'False' ? { suspend: { failure: message || 'it did not become ready' } } : undefined;
 }

@@ -3,12 +3,14 @@
  * whenever one of its jobs or sub-workflows changes. If anyone else writes the Workflow, or a write fails, the
  * controller loads the run again from the API server, so it never acts on a stale copy.
  */
+import { jobNameLabel, workflowLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { isFinished } from '../../api/kinds/jobs/job-state.ts';
-import { ConfigMap, Job, Workflow } from '../../api/kinds/resources.ts';
+import { ConfigMap, EndpointSlice, Job, Task, Workflow } from '../../api/kinds/resources.ts';
 import { isWorkflowFinished } from '../../api/kinds/workflows/workflow-state.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
 import {
+  type Caches,
   type ControllerDefinition,
   controller,
   type Predicate,
@@ -29,12 +31,21 @@ const affectsStep: Predicate<Job> = (change) =>
   change.object.spec.suspend === true ||
   isFinished(change.old) !== isFinished(change.object);
 
+/** Returns the key of the workflow whose service step the slice gives a DNS name, if there is one. */
+function workflowsOfSlice({ metadata: { namespace, labels } }: EndpointSlice, caches: Caches): string[] {
+  const job = labels?.[jobNameLabel] && caches.cache(Job).get(`${namespace}/${labels[jobNameLabel]}`);
+  const workflow = job && job.spec.type === 'Service' && job.metadata.labels?.[workflowLabel];
+  return workflow ? [`${namespace}/${workflow}`] : [];
+}
+
 export function workflowController(): ControllerDefinition {
   const runs = new Map<string, Run>();
   return controller(Workflow)
     .owns(Job, affectsStep)
     .owns(Workflow)
+    .watches(EndpointSlice, workflowsOfSlice)
     .reads(ConfigMap)
+    .reads(Task)
     .index(Workflow, rootWorkflowLabel, ({ metadata: { namespace, labels } }) =>
       labels?.[rootWorkflowLabel] ? [`${namespace}/${labels[rootWorkflowLabel]}`] : [],
     )

@@ -278,7 +278,11 @@ describe('services', () => {
   test('a service runs from before its first user until after its last one, also in a retry', async () => {
     await wf.create({ steps });
     expect(await wf.summary()).toContain('db Running, load Waiting');
+    await wf.addTask(await wf.activeJob('db'));
     await wf.report('db', { readyReplicas: 1 });
+    expect(await wf.summary(), 'the address does not resolve yet').toContain('db Running, load Waiting');
+    await wf.publish(await wf.activeJob('db'));
+    await wf.settle();
     await wf.complete('load');
     expect(await wf.variables('query')).toEqual({ DB: 'wf-db.default.task.cluster.local' });
     expect(await wf.terminateSuspended()).toEqual([]);
@@ -286,6 +290,7 @@ describe('services', () => {
     expect(await wf.terminateSuspended()).toEqual(['db']);
     await wf.act('retry');
     expect(await wf.summary()).toBe('Running: db Running, load Complete, query Waiting, report Waiting');
+    // This job's tasks have no address, as on simulated nodes.
     await wf.report('db', { readyReplicas: 1 });
     expect((await wf.variables('query'))['DB']).toContain((await wf.activeJob('db')).metadata.name);
     await wf.complete('query');

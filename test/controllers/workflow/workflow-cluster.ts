@@ -1,7 +1,8 @@
 /** An API server with the workflow controller. The test plays the job controller, and ends the jobs. */
-import { workflowStepLabel } from '../../../api/kinds/jobs/job-labels.ts';
-import { Job, Workflow, WorkflowTemplate } from '../../../api/kinds/resources.ts';
+import { jobNameLabel, workflowStepLabel } from '../../../api/kinds/jobs/job-labels.ts';
+import { EndpointSlice, Job, Task, Workflow, WorkflowTemplate } from '../../../api/kinds/resources.ts';
 import { actionPath, type WorkflowAction } from '../../../api/kinds/workflows/workflow-state.ts';
+import { ownerReference } from '../../../api/meta/object-meta.ts';
 import type { Client } from '../../../client/client.ts';
 import { ControllerRuntime } from '../../../client/runtime.ts';
 import { FaultyClient } from '../../../client/testing/index.ts';
@@ -119,6 +120,34 @@ export class WorkflowCluster {
   async report(step: string, status: object): Promise<void> {
     await this.setStatus(await this.activeJob(step), status);
     await this.settle();
+  }
+
+  /** Gives a service's job a task that has an address, as on a real node. */
+  async addTask(service: Job): Promise<void> {
+    const metadata = {
+      namespace,
+      name: `${service.metadata.name}-0`,
+      ownerReferences: [ownerReference(service)],
+    };
+    const task = await this.client.create(Task, { metadata, spec: service.spec.template.spec });
+    await this.client.updateStatus(Task, {
+      ...task,
+      status: { ...task.status, hostIP: '10.0.0.1' },
+    });
+    await this.settle();
+  }
+
+  /** Plays the endpoints controller: gives a service's job a DNS name with one ready address. */
+  async publish(service: Job): Promise<void> {
+    const { name } = service.metadata;
+    const metadata = {
+      namespace,
+      name,
+      labels: { [jobNameLabel]: name },
+      ownerReferences: [ownerReference(service)],
+    };
+    const endpoints = [{ addresses: ['10.0.0.1'], hostname: '0', conditions: { ready: true } }];
+    await this.client.create(EndpointSlice, { metadata, addressType: 'IPv4', endpoints, ports: [] });
   }
 
   async complete(...steps: string[]): Promise<void> {
