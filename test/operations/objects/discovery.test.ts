@@ -106,6 +106,7 @@ describe('targets', () => {
         'tasks',
         'cronjobs',
         'workflows',
+        'cronworkflows',
         'reservations',
         'frameworks',
         'deployments',
