@@ -188,6 +188,13 @@ describe('the cache', () => {
     expect(tasksOf('work')).toHaveLength(4);
   });
 
+  test('serves a step without outputs', async () => {
+    const spec = { steps: [{ name: 'work', cache: { ttlSeconds: 600 }, job: job() }] };
+    expect(await run(spec)).toMatchObject({ phase: 'Complete' });
+    expect(await run(spec, 'second')).toMatchObject({ phase: 'Complete', steps: [{ cached: true }] });
+    expect(tasksOf('work')).toHaveLength(1);
+  });
+
   test('misses for other items, another job, another namespace, a shorter TTL and a retry', async () => {
     await run(cached(['a']));
     await cluster.api.client.create(Namespace, { metadata: { name: 'other' } });
