@@ -89,6 +89,6 @@ function queuedJobText({ job, message, position, notes = [], ideas }: QueueExpla
   if (!ideas) return head;
   if (ideas.length === 0)
     return `${head}\nNone of the simulated changes would, on its own, let the queue admit more tasks.\n`;
-  const rows = ideas.map(({ text, tasks }) => [`  ${text}`, `${tasks} tasks`]);
+  const rows = ideas.map(({ text, tasks }) => [`  ${text}`, `${tasks} ${tasks === 1 ? 'task' : 'tasks'}`]);
   return `${head}\nChanges that would let the queue admit more tasks (simulated with the queue controller)\n${formatTable(rows)}`;
 }

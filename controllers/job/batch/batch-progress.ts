@@ -103,13 +103,14 @@ export function deadlineOutcome({ spec }: Job, { deadlineMs, nowMs }: Times): Ou
 function indexOutcome(job: Job, { completed, givenUp, invalidOutput }: BatchProgress): Outcome | undefined {
   if (givenUp.size === 0) return undefined;
   const example = invalidOutput === undefined ? '' : ` For example, ${invalidOutput}`;
+  const failed = `${givenUp.size} ${givenUp.size === 1 ? 'index' : 'indexes'} failed`;
   const { maxFailedIndexes } = job.spec;
   if (maxFailedIndexes !== undefined && givenUp.size > maxFailedIndexes) {
-    const message = `${givenUp.size} indexes failed; the limit is ${maxFailedIndexes}.${example}`;
+    const message = `${failed}; the limit is ${maxFailedIndexes}.${example}`;
     return { type: 'Failed', reason: 'MaxFailedIndexesExceeded', message };
   }
   const isOver = completed.size + givenUp.size >= desiredTaskCount(job);
-  const message = `${givenUp.size} indexes failed.${example}`;
+  const message = `${failed}.${example}`;
   return isOver ? { type: 'Failed', reason: 'FailedIndexes', message } : undefined;
 }
 
