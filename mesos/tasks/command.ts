@@ -1,8 +1,9 @@
 /** Converts a Mesos CommandInfo to a container's command, arguments and working directory. */
+
+import { escapeVariables } from '../../api/kinds/tasks/escape-variables.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import type { CommandInfo, ContainerInfo } from '../../client/mesos/messages.ts';
 import { sandboxPath } from '../../client/mesos/sandbox-path.ts';
-import { escapeVariables } from './escape-variables.ts';
 import { imageOf } from './image.ts';
 
 export type Run = Pick<Container, 'command' | 'args' | 'workingDir'>;

@@ -3,9 +3,10 @@
  * converts options that have an equivalent in the Mesos TaskInfo, such as `--env`. The second pass applies
  * the other options to the container spec that is built from that TaskInfo.
  */
+
+import { escapeVariables } from '../../api/kinds/tasks/escape-variables.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import type { ContainerInfo, TaskInfo } from '../../client/mesos/messages.ts';
-import { escapeVariables } from './escape-variables.ts';
 import { LaunchError } from './launch.ts';
 
 type SecurityContext = NonNullable<Container['securityContext']>;

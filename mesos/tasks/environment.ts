@@ -1,10 +1,11 @@
 /**
  * Builds a container's environment: the standard MESOS_* variables, overridden by those in its CommandInfo.
  */
+
+import { escapeVariables } from '../../api/kinds/tasks/escape-variables.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import type { EnvironmentVariable, TaskInfo } from '../../client/mesos/messages.ts';
 import { sandboxPath } from '../../client/mesos/sandbox-path.ts';
-import { escapeVariables } from './escape-variables.ts';
 import { type Launch, LaunchError } from './launch.ts';
 import type { SandboxPlace } from './sandbox.ts';
 

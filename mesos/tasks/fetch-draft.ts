@@ -3,12 +3,13 @@
  * directory. The init container uses the task's security context. It has no image, and a container without an
  * image sees the node's files.
  */
+
+import { escapeVariables } from '../../api/kinds/tasks/escape-variables.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import { formatBytes, resourceAmounts } from '../../api/meta/quantity.ts';
 import type { TaskInfo, Uri } from '../../client/mesos/messages.ts';
 import { sandboxPath } from '../../client/mesos/sandbox-path.ts';
 import { isOutboundVariable } from '../../lib/outbound/environment.ts';
-import { escapeVariables } from './escape-variables.ts';
 import { LaunchError } from './launch.ts';
 import { type SandboxPlace, sandboxMount } from './sandbox.ts';
 

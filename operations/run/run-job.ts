@@ -1,8 +1,10 @@
 /** Builds the Job that `gantry run` creates. Pure functions. */
+
 import { basename, resolve } from 'node:path';
 import type { Distributed } from '../../api/kinds/jobs/distributed.ts';
 import { formatRanges } from '../../api/kinds/jobs/index-ranges.ts';
 import type { Job } from '../../api/kinds/resources.ts';
+import { escapeVariables } from '../../api/kinds/tasks/escape-variables.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import type { DeepPartial, Draft } from '../../client/client.ts';
 
@@ -133,7 +135,7 @@ function containerOf(request: RunRequest, { upload, isRestricted }: RunSetting):
   return {
     name: containerName,
     ...(image === undefined ? {} : { image }),
-    command: command.map(unexpanded),
+    command: command.map(escapeVariables),
     ...(upload === undefined ? {} : { workingDir: workingDirectory }),
     env: variablesOf(request, isRestricted),
     resources: { requests: { ...resources }, limits: { ...resources } },
@@ -155,7 +157,7 @@ function variablesOf({ env, array }: RunRequest, isRestricted: boolean): { name:
   const variables = new Map([['PYTHONUNBUFFERED', '1']]);
   if (isRestricted) variables.set('HOME', '/tmp');
   if (array) variables.set('SLURM_ARRAY_TASK_ID', '$(GANTRY_TASK_INDEX)');
-  for (const [name, value] of env) variables.set(name, unexpanded(value));
+  for (const [name, value] of env) variables.set(name, escapeVariables(value));
   return [...variables].map(([name, value]) => ({ name, value }));
 }
 
@@ -173,11 +175,6 @@ function gpuPlacement({
     ...nodeSelector,
     affinity: { nodeAffinity: { requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms } } },
   };
-}
-
-/** Escapes text against the node's expansion of `$(NAME)` and `$$`. */
-function unexpanded(text: string): string {
-  return text.replace(/\$(?=[$(])/g, () => '$$');
 }
 
 function volumeNameOf(claims: readonly ClaimMount[], claimName: string): string {
