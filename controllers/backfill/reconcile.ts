@@ -3,6 +3,7 @@
  * Backfill and in the CronWorkflow. If the schedule or another backfill recorded a time first, the transaction
  * conflicts, so no time runs twice.
  */
+
 import { isDeepStrictEqual } from 'node:util';
 import { backfillLabel, cronWorkflowLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { isFinished } from '../../api/kinds/jobs/job-state.ts';
@@ -21,6 +22,7 @@ import {
 import { messageOf } from '../../lib/errors.ts';
 import { longestWaitMs, whenRunFinishes } from '../cron-job/act.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
+import { statusWrite } from '../writes.ts';
 import { type BackfillDecision, type BackfillRun, blocked, decideBackfill, type Obstacle } from './decide.ts';
 
 export const backfillController: ControllerDefinition = controller(Backfill)
@@ -92,8 +94,8 @@ async function startRuns(
   const { client, events } = context;
   try {
     await client.transact([
-      statusWrite(CronWorkflow, { ...cron, status: { ...cron.status, ...record } }),
-      statusWrite(Backfill, { ...backfill, status }),
+      statusWrite(CronWorkflow, cron, { ...cron.status, ...record }),
+      statusWrite(Backfill, backfill, status),
       ...start.map((run) => runWrite(backfill, cron, run)),
     ]);
   } catch (error) {
@@ -105,10 +107,6 @@ async function startRuns(
     const message = `started workflow ${name} for ${scheduledTime}`;
     events.record(backfill, { type: 'Normal', reason: 'SuccessfulCreate', message });
   }
-}
-
-function statusWrite<T extends KubeObject>(resource: Resource<T>, object: T): Write {
-  return { verb: 'update', resource: resource as Resource<KubeObject>, object, subresource: 'status' };
 }
 
 function runWrite(backfill: Backfill, cron: CronWorkflow, { name, scheduledTime }: BackfillRun): Write {

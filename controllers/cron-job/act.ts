@@ -1,4 +1,5 @@
 /** Carries out a decision for a CronJob or CronWorkflow: starts a run, writes the status, deletes old runs. */
+
 import { isDeepStrictEqual } from 'node:util';
 import { runNameAt } from '../../api/kinds/jobs/cron-schedule.ts';
 import { isFinished } from '../../api/kinds/jobs/job-state.ts';
@@ -10,6 +11,7 @@ import type { Predicate, ReconcileContext, Result } from '../../client/controlle
 import { messageOf } from '../../lib/errors.ts';
 import { isWritten } from '../ignoring-changes.ts';
 import { deleteJob } from '../job/act.ts';
+import { statusWrite } from '../writes.ts';
 import { type CronDecision, runNoun, type ScheduledJob } from './decide.ts';
 
 /**
@@ -73,10 +75,10 @@ async function start<C extends Scheduled, J extends ScheduledJob>(
 ): Promise<void> {
   const name = runNameAt(cron, scheduledMs);
   const draft = kind.draftOf(cron, scheduledMs);
-  const object = { ...cron, status: { ...cron.status, lastScheduleTime: timestamp(scheduledMs) } };
+  const status = { ...cron.status, lastScheduleTime: timestamp(scheduledMs) };
   try {
     await client.transact([
-      { verb: 'update', resource: kind.schedules as Resource<KubeObject>, object, subresource: 'status' },
+      statusWrite(kind.schedules, cron, status),
       {
         verb: 'create',
         resource: kind.runs as Resource<KubeObject>,

@@ -5,6 +5,7 @@
  * Invariant: the controller can safely stop after any write. Task names are deterministic, so a repeated
  * create fails with AlreadyExists, and deletes have a uid precondition.
  */
+
 import { orphanedWorkloads } from '../../api/kinds/jobs/orphaned-pods.ts';
 import { annotatedWorkload } from '../../api/kinds/pods/pod-owner.ts';
 import { Job, type Resource, Task } from '../../api/kinds/resources.ts';
@@ -14,6 +15,7 @@ import type { Client, DeleteParameters, Draft, Write } from '../../client/client
 import { messageOf } from '../../lib/errors.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
 import { type Events, withReplicaSetEvents } from '../workloads/owner-events.ts';
+import { statusWrite } from '../writes.ts';
 import { withIndexEnv } from './batch/index-env.ts';
 import { jobFor } from './canary.ts';
 import { createClaims, markClaimsForDeletion } from './claims.ts';
@@ -233,10 +235,9 @@ async function createReserved(
   const created = creations.slice(0, createsAtOnce - 1);
   await createClaims(job, created, client);
   const highestAttempt = Math.max(...created.map(({ attempt }) => attempt));
-  const object = { ...job, status: { ...status, highestAttempt } };
   try {
     const [written] = await client.transact([
-      { verb: 'update', resource: Job as Resource<KubeObject>, object, subresource: 'status' },
+      statusWrite(Job, job, { ...status, highestAttempt }),
       ...created.map((action) => creationOf(job, action)),
     ]);
     return { created, written: written as Job };

@@ -8,6 +8,7 @@
  * fails if one of them has changed in the meantime, for example because the Mesos task launcher has allocated
  * from it. A queue therefore never exceeds its limit.
  */
+
 import { isDeepStrictEqual } from 'node:util';
 import { frameworkLabel, queueLabel, reservationLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { concurrencyIgnoringQueue, isFinished } from '../../api/kinds/jobs/job-state.ts';
@@ -31,6 +32,7 @@ import type { Write } from '../../client/client.ts';
 import { controller, type Predicate, type ReconcileContext } from '../../client/controller.ts';
 import { byLabel } from '../../client/object-cache.ts';
 import { withoutFinalizer } from '../garbage-collector/decide.ts';
+import { statusWrite } from '../writes.ts';
 import { isOfFramework, isUnqueued, preexistingOf } from './applicants.ts';
 import { decideQueues, type QueueDecision } from './decide.ts';
 
@@ -233,8 +235,7 @@ async function write(decision: QueueDecision, { client, lineage, records }: Writ
 }
 
 function nextTurnOf(queue: Queue): Write {
-  const object = { ...queue, status: { ...queue.status, turn: (queue.status.turn ?? 0) + 1 } };
-  return { verb: 'update', resource: Queue as Resource<KubeObject>, object, subresource: 'status' };
+  return statusWrite(Queue, queue, { ...queue.status, turn: (queue.status.turn ?? 0) + 1 });
 }
 
 function patchOf({ job: { metadata, spec }, admission }: Admission): Write {
