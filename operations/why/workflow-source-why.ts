@@ -1,4 +1,5 @@
 /** Explains the objects that start workflows: WorkflowTemplates, CronWorkflows and Backfills. */
+
 import { isFinished } from '../../api/kinds/jobs/job-state.ts';
 import {
   Backfill,
@@ -16,6 +17,7 @@ import type { Clock } from '../../lib/clock.ts';
 import { humanDuration } from '../../lib/duration.ts';
 import type { NamespaceScope } from '../objects/task-name.ts';
 import { listRuns } from '../workflows/runs.ts';
+import { parameterFlag } from '../workflows/submit.ts';
 
 export interface WorkflowSourceExplanation {
   type: 'WorkflowSource';
@@ -40,7 +42,7 @@ export async function explainTemplate(
   const { name } = template.metadata;
   const runs = await listRuns(scope, { template: name });
   const required = (template.spec.parameters ?? []).filter((parameter) => parameter.default === undefined);
-  const flags = required.map((parameter) => ` -p ${parameter.name}=${parameter.type.toUpperCase()}`).join('');
+  const flags = required.map((parameter) => ` ${parameterFlag(parameter)}`).join('');
   const running = runs.filter((run) => !isFinished(run)).length;
   const state =
     runs.length === 0 ? 'has no runs' : `has ${running} running and ${runs.length - running} finished runs`;

@@ -110,13 +110,13 @@ export function stopMessage({ status: { stop } }: Workflow): string | undefined 
 }
 
 /** Ignores an object that is missing or that the user may not read, because it only adds detail. */
-function ifReadable(error: unknown): undefined {
+function undefinedIfUnreadable(error: unknown): undefined {
   if (!hasReason(error, 'NotFound', 'Forbidden')) throw error;
 }
 
 async function earlierRuns(workflow: Workflow, scope: Scope): Promise<Workflow[]> {
   const source = sourceOf(workflow);
-  const runs = (source && (await listRuns(scope, source).catch(ifReadable))) ?? [];
+  const runs = (source && (await listRuns(scope, source).catch(undefinedIfUnreadable))) ?? [];
   const completeFirst = ({ status }: Workflow): number => (status.phase === 'Complete' ? 0 : 1);
   return runs
     .filter(({ metadata, status }) => metadata.uid !== workflow.metadata.uid && status.steps?.some(isOver))
@@ -133,7 +133,7 @@ async function jobsOf(
   await Promise.all(
     steps.map(async ({ name, phase, type, child }) => {
       if (child === undefined || type === 'Workflow' || phase === 'Complete') return;
-      const job = await client.get(Job, { namespace, name: child }).catch(ifReadable);
+      const job = await client.get(Job, { namespace, name: child }).catch(undefinedIfUnreadable);
       if (job) jobs.set(name, job);
     }),
   );

@@ -36,9 +36,14 @@ function parseArguments({ metadata, spec }: WorkflowTemplate, assignments: reado
   const missing = parameters.filter(({ name, default: value }) => value === undefined && !values.has(name));
   if (missing.length > 0)
     throw new UsageError(
-      `template ${metadata.name} needs more arguments; add ${missing.map(({ name, type }) => `-p ${name}=${type.toUpperCase()}`).join(' ')}`,
+      `template ${metadata.name} needs more arguments; add ${missing.map(parameterFlag).join(' ')}`,
     );
   return Object.fromEntries(values) as Arguments;
+}
+
+/** Returns the flag that sets a parameter, with a placeholder for the value: `-p day=STRING`. */
+export function parameterFlag({ name, type }: { name: string; type: ValueType }): string {
+  return `-p ${name}=${type.toUpperCase()}`;
 }
 
 const expected: Record<Exclude<ValueType, 'string'>, string> = {
