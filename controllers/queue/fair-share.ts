@@ -81,7 +81,7 @@ class ShareAllocator {
   readonly #borrowers = new Map<QueueTerms, Applicant[]>();
   /** The free capacity that each queue keeps for its first starving job. It is charged to `#ledger`. */
   readonly #holds = new Map<QueueTerms, { job: Applicant; amounts: ResourceAmounts }>();
-  /** A ledger with only the tasks that do not end by themselves. */
+  /** A ledger with only the tasks that run until a user stops them. */
   #permanent: Ledger | undefined;
 
   constructor({ queues, jobs, leftovers = [], launched = [] }: Applications, barred: ReadonlySet<string>) {

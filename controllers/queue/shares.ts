@@ -41,7 +41,7 @@ export interface Applicant {
 export interface Leftover {
   queue: string;
   requests: ResourceAmounts;
-  /** Whether the task ends by itself, so that a starving job can wait for its capacity. */
+  /** Whether the task runs to completion, so that a starving job can wait for its capacity. */
   willEnd?: boolean;
 }
 

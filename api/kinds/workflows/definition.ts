@@ -32,7 +32,9 @@ const approvalShape = closedObject(
     ),
     groups: optional(list(text('The name of a group.'), 'The groups whose members may decide.')),
     timeoutSeconds: optional(
-      count('The number of seconds after which the step fails if nobody has decided.', { minimum: 1 }),
+      count('The number of seconds after which the step fails if no user has approved or rejected it.', {
+        minimum: 1,
+      }),
     ),
   },
   { description: 'Makes the step wait until a user approves or rejects it.' },

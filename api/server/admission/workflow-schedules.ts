@@ -26,7 +26,7 @@ export function admitWorkflowSchedule(call: Call, object: AnyObject, old?: AnyOb
   if (kind === kindId(names.Workflow) && !old) admitRun(call, object);
   const isCron = kind === kindId(names.CronWorkflow);
   if (!isCron && kind !== kindId(names.Backfill)) return;
-  // Whoever may update a schedule may suspend and resume it, as with a CronJob. The author stays the same.
+  // As with a CronJob, the permission to update is enough to suspend and resume. The author stays the same.
   if (old && isDeepStrictEqual({ ...old.spec, suspend: true }, { ...object.spec, suspend: true })) return;
   const { user, backend } = call;
   const namespace = object.metadata.namespace ?? '';

@@ -1,6 +1,6 @@
 /**
- * Tests hierarchies, past usage and positions against the real API server: what administrators are told about
- * mistakes, what tenants can see and change, and what survives a crash of the controllers.
+ * Tests hierarchies, past usage and positions against the real API server: how the server reports an
+ * administrator's mistakes, what tenants can see and change, and what survives a crash of the controllers.
  */
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { queueLabel } from '../../../api/kinds/jobs/job-labels.ts';
