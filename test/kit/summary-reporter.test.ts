@@ -42,15 +42,25 @@ it('prints each skip with its reason, and counts skips in the last line', async 
 it('fails in CI on every skip that is not optional', async () => {
   const { lines, exitCode } = await run(skips, { isCi: true });
   expect(lines.map((line) => line.split(':')[0])).toEqual([
-    'UNEXPECTED SKIP',
     'skipped',
+    'UNEXPECTED SKIP',
     'UNEXPECTED SKIP',
     '1 passed, 2 failed, 1 skipped',
   ]);
   expect(exitCode).toBe(1);
 });
 
-it('counts a failed hook as a failure, not as skips', async () => {
-  const body = `describe('broken', () => { beforeAll(() => { throw new Error('no'); }); it('a', () => {}); });`;
-  expect(await run(body, { isCi: false })).toEqual({ exitCode: 1, lines: ['0 passed, 1 failed, 0 skipped'] });
+it('names the failures after the skips, and counts a failed hook as a failure, not as skips', async () => {
+  const body = `describe('broken', () => { beforeAll(() => { throw new Error('no'); }); it('a', () => {}); });
+    it('wrong', () => { throw new Error('two\\nlines'); });
+    it.skip('forgotten', () => {});`;
+  expect(await run(body, { isCi: false })).toEqual({
+    exitCode: 1,
+    lines: [
+      'skipped: a.test.js > forgotten: no reason given; skip with needs()',
+      'FAILED: a.test.js > wrong: two lines (line 3)',
+      'FAILED: a.test.js > broken: no (line 2)',
+      '0 passed, 2 failed, 1 skipped',
+    ],
+  });
 });
