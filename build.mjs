@@ -51,6 +51,22 @@ const entries = {
   'cluster/testing': 'cluster/testing/index.ts',
 };
 
+/**
+ * The packages that the programs load from node_modules; all others are bundled. The list is saved in
+ * dist/runtime-packages.json, so that `gantry upgrade` sends only these packages to the machines.
+ */
+const runtimePackages = [
+  // These are native modules, read files from their own directory, or share objects with a package that does.
+  'classic-level',
+  'etcd3',
+  '@grpc/grpc-js',
+  'cockatiel',
+  'pino',
+  // These are large, and fastify needs them only for routes with schemas.
+  '@fastify/ajv-compiler',
+  '@fastify/fast-json-stringify-compiler',
+];
+
 /** Keeps rxjs external in gantry/rx, whose users apply the operators of their own installation to its Observables. */
 const sharedRxjs = {
   name: 'shared-rxjs',
@@ -198,20 +214,7 @@ async function buildAll(digest) {
       // The ES modules of rxjs, of which the bundle keeps only the operators in use. Its CommonJS build takes 100 ms to load.
       alias: { rxjs: './node_modules/rxjs/dist/esm/index.js' },
       plugins: [sharedRxjs],
-      // Do not bundle native modules or packages that read files from their own directory.
-      external: [
-        'classic-level',
-        'esbuild',
-        'etcd3',
-        '@grpc/*',
-        'cockatiel',
-        'pino',
-        'fast-check',
-        'vitest',
-        // These are large, and fastify needs them only for routes with schemas.
-        '@fastify/ajv-compiler',
-        '@fastify/fast-json-stringify-compiler',
-      ],
+      external: [...runtimePackages, 'esbuild', 'fast-check', 'vitest'],
       // Bundled CommonJS dependencies expect `require`.
       banner: {
         js: "import { createRequire as gantryRequire } from 'node:module'; const require = gantryRequire(import.meta.url);",
@@ -232,6 +235,7 @@ async function buildAll(digest) {
     for (const page of ['index.html', 'shell.html'])
       copyFileSync(`dashboard/web/${page}`, `${draft}/web/${page}`);
     keepOldChunks(draft);
+    writeFileSync(`${draft}/runtime-packages.json`, JSON.stringify(runtimePackages));
     writeFileSync(`${draft}/.built`, digest);
     replaceDirectory(draft, 'dist');
   } finally {

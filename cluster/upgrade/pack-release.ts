@@ -14,8 +14,7 @@ type PackageLocations = Map<string, string>;
  * Writes the release archive of `directory` to `file`. Throws ApiError BadRequest if a dependency is missing.
  */
 export async function packRelease(directory: string, file: string): Promise<void> {
-  const places: PackageLocations = new Map();
-  await findPackages(directory, places);
+  const places = await findPackages(directory);
   // A source checkout keeps the JavaScript chunks of earlier builds, because running processes may still need
   // them. The .npmignore file lists those chunks. Exclude them from the archive.
   const leftovers = join(directory, 'dist/chunks/.npmignore');
@@ -33,23 +32,41 @@ export async function packRelease(directory: string, file: string): Promise<void
   if (exitCode !== 0) throw new ApiError('BadRequest', `${directory} cannot be packed: ${stderr.trim()}`);
 }
 
-/**
- * Finds the transitive runtime dependencies of the package in `directory`, and adds their locations to
- * `places`. Skips dependencies inside another package's node_modules directory, because they are packed
- * together with that package.
- */
-async function findPackages(directory: string, places: PackageLocations): Promise<void> {
+/** Returns the packages that the build loads at run time. Earlier builds have no list, and get all dependencies. */
+async function runtimePackagesOf(directory: string): Promise<string[]> {
+  const list = join(directory, 'dist/runtime-packages.json');
+  return existsSync(list)
+    ? (JSON.parse(await readFile(list, 'utf8')) as string[])
+    : dependenciesOf(directory);
+}
+
+async function dependenciesOf(directory: string): Promise<string[]> {
   const { dependencies = {} } = JSON.parse(await readFile(join(directory, 'package.json'), 'utf8')) as {
     dependencies?: Record<string, string>;
   };
-  for (const name of Object.keys(dependencies)) {
-    const at = resolvePackage(name, directory);
-    if (at === undefined)
-      throw new ApiError('BadRequest', `package ${name} is not installed for ${directory}: run npm ci there`);
-    if (places.has(name) || isInside(at, places)) continue;
-    places.set(name, at);
-    await findPackages(join(at, 'node_modules', name), places);
+  return Object.keys(dependencies);
+}
+
+/**
+ * Finds the runtime packages of the build and their transitive dependencies. Omits a package inside another
+ * package's node_modules directory, because it is packed together with that package.
+ */
+async function findPackages(build: string): Promise<PackageLocations> {
+  const places: PackageLocations = new Map();
+  const directories = new Set([build]);
+  for (const directory of directories) {
+    for (const name of await (directory === build ? runtimePackagesOf(build) : dependenciesOf(directory))) {
+      const at = resolvePackage(name, directory);
+      if (at === undefined)
+        throw new ApiError(
+          'BadRequest',
+          `package ${name} is not installed for ${directory}: run npm ci there`,
+        );
+      if (!places.has(name) && !isInside(at, places)) places.set(name, at);
+      directories.add(join(at, 'node_modules', name));
+    }
   }
+  return places;
 }
 
 /** Returns the nearest ancestor directory whose node_modules contains the package, as Node.js resolves it. */
