@@ -57,7 +57,7 @@ export default defineConfig({
           ...seeded,
         },
       },
-      { test: { name: 'e2e', include: filesOf('e2e'), ...waiting } },
+      { test: { name: 'e2e', include: filesOf('e2e'), ...waiting, isolate: false } },
     ],
   },
 });

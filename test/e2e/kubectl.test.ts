@@ -5,7 +5,7 @@ import { LocalCluster } from './local-cluster.ts';
 describe('the newest kubectl on a running cluster', () => {
   const cluster = new LocalCluster('kubectl');
   beforeAll(async () => {
-    await cluster.up();
+    await cluster.up('--nodes', '1');
   });
   afterAll(() => cluster.remove());
 

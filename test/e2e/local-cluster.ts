@@ -11,13 +11,12 @@ import type { ComponentsRecord } from '../../cluster/supervisor.ts';
 import { isProbing } from '../kit/eventually.ts';
 import { Lines } from '../kit/lines.ts';
 import { scratchPath } from '../kit/scratch-path.ts';
+import { builtCommand } from './built-command.ts';
 import { commandInProcess } from './command-in-process.ts';
 
 const root = resolve(import.meta.dirname, '../..');
 
 const timeoutMs = 120_000;
-/** Node.js 20 otherwise spends 60 ms parsing its bundled CAs, even if a connection trusts only the cluster's CA. */
-const skipBundledCas = '--use-openssl-ca';
 
 /**
  * To save CPU time, the most frequent commands run in the test process: those that change or wait for
@@ -44,7 +43,6 @@ export class LocalCluster {
   readonly #scratch = scratchPath('gantry-e2e-');
   #hasScratch = false;
   readonly #alwaysStartsProgram: boolean;
-  #isBuilt = false;
 
   /** Set `alwaysStartsProgram` if the test is about the built CLI itself; see `runsInProcess`. */
   constructor(name: string, { alwaysStartsProgram = false } = {}) {
@@ -90,14 +88,9 @@ export class LocalCluster {
   async gantry(args: string[], options?: Options): Promise<CommandResult> {
     if (!options && !this.#alwaysStartsProgram && runsInProcess(args))
       return commandInProcess(args, { env: this.environment, timeoutMs });
-    // The `gantry` script rebuilds if a source has changed. Checking that once saves a sixth of each later command.
-    const [command, ...rest] = this.#isBuilt
-      ? ([process.execPath, skipBundledCas, join(root, 'dist/cli/main.js'), ...args] as const)
-      : ([join(root, 'gantry'), ...args] as const);
+    const [command, ...rest] = builtCommand(...args);
     const settings = { cwd: root, reject: false, timeout: timeoutMs, env: this.environment, ...options };
-    const result = outcome(await execa(command, rest, settings));
-    this.#isBuilt = true;
-    return result;
+    return outcome(await execa(command, rest, settings));
   }
 
   /** Starts a long-running command and returns its output lines. */

@@ -9,11 +9,12 @@ import { execa, type ResultPromise } from 'execa';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { codeBlocksIn } from '../docs/manual.ts';
 import { eventually } from '../kit/eventually.ts';
-import { restoreOutboundVariables } from '../kit/outbound-variables.ts';
+import { hideOutboundVariables, restoreOutboundVariables } from '../kit/outbound-variables.ts';
 import { root, textOf } from '../structure/source-tree.ts';
 import { LocalCluster } from './local-cluster.ts';
 
-restoreOutboundVariables();
+beforeAll(restoreOutboundVariables);
+afterAll(hideOutboundVariables);
 
 const scratch = mkdtempSync(join(tmpdir(), 'gantry-package-'));
 const folder = (name: string): string => {
@@ -77,7 +78,7 @@ describe.each([
     install: async () => [join(await projectWithPackage(), 'node_modules/.bin/gantry')],
   },
   {
-    way: 'a tarball for everybody (-g)',
+    way: 'a tarball for all users (-g)',
     install: async (project: string) => {
       await npm(project, 'install', '-g', '--prefix', project, archive);
       return [join(project, 'bin/gantry')];
@@ -105,7 +106,7 @@ describe.each([
     cpSync(join(root, 'manifests/quickstart.yaml'), join(project, 'quickstart.yaml'));
     const { stdout } = await execa(
       command,
-      [...args, 'up', '--name', cluster.name, '-f', 'quickstart.yaml'],
+      [...args, 'up', '--name', cluster.name, '--nodes', '1', '-f', 'quickstart.yaml'],
       {
         cwd: project,
         env: { ...cluster.environment, HOME: process.env['HOME'] },

@@ -13,11 +13,11 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join, resolve } from 'node:path';
+import { join } from 'node:path';
 import { execa } from 'execa';
+import { builtCommand } from './built-command.ts';
 import type { CommandResult } from './local-cluster.ts';
 
-const root = resolve(import.meta.dirname, '../..');
 /** A range reserved for documentation (RFC 5737), so it conflicts with no real address. */
 const subnet = '198.51.100';
 /** The IPv6 range reserved for documentation (RFC 3849). */
@@ -76,7 +76,7 @@ export class SeparateMachine {
   }
 
   async tryGantry(...args: string[]): Promise<CommandResult> {
-    const words = this.#inside(join(root, 'gantry'), ...args);
+    const words = this.#inside(...builtCommand(...args));
     const env = {
       HOME: this.directory,
       KUBECONFIG: join(this.directory, 'kubeconfig'),

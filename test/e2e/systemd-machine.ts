@@ -28,7 +28,7 @@ echo '{"startedAtMs":'$(date +%s)'000,"paths":[]}' > /run/gantry-private-files.j
 cd /run/units
 for target in ${targets}; do echo '[Unit]' > $target.target; done
 cp /lib/systemd/system/systemd-journald.service /lib/systemd/system/systemd-journald*.socket .
-printf '[Service]\\nExecStart=/bin/sh ${scratch}/run-commands.sh\\n' > commands.service
+printf '[Service]\\nExecStart=/bin/bash ${scratch}/run-commands.sh\\n' > commands.service
 echo 'Requires=systemd-journald.socket systemd-journald.service commands.service' >> test.target
 ip link set lo up
 ip link add eth0 type veth peer name other
@@ -41,9 +41,11 @@ exec env SYSTEMD_UNIT_PATH=/run/units:/etc/systemd/system /lib/systemd/systemd -
 const commandLoop = (directory: string): string => `
 export PATH=${dirname(process.execPath)}:$PATH HOME=/run/home KUBECONFIG=/run/home/kubeconfig
 cd ${directory}
+# A read that times out replaces sleep, because starting a process is expensive in the guest.
+mkfifo /run/silent
 n=0
 while :; do
-  until [ -e $n.sh ]; do sleep 0.2; done
+  until [ -e $n.sh ]; do read -t 0.2 <> /run/silent; done
   sh $n.sh > $n.out 2>&1
   echo $? > exit; mv exit $n.exit
   n=$((n + 1))

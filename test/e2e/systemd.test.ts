@@ -6,27 +6,19 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { eventually } from '../kit/eventually.ts';
 import { needs, program } from '../kit/prerequisites.ts';
 import { scratchPath } from '../kit/scratch-path.ts';
+import { builtCommand } from './built-command.ts';
 import { copyBuildAs } from './renamed-build.ts';
 import { SystemdMachine } from './systemd-machine.ts';
-
-const gantry = resolve(import.meta.dirname, '../../gantry');
 
 describe('a machine with systemd', needs(program('systemctl'), program('linux.uml')), () => {
   const scratch = scratchPath('gantry-test-systemd-');
   let machine: SystemdMachine;
+  const gantry = (...args: string[]): Promise<string> => machine.run(...builtCommand(...args));
   beforeAll(async () => {
     mkdirSync(scratch, { mode: 0o700 });
     machine = new SystemdMachine(scratch);
-    await machine.run(gantry, 'server', '--node-name', 's1');
-    await machine.run(
-      gantry,
-      'apply',
-      '-f',
-      resolve('manifests/quickstart.yaml'),
-      '--wait',
-      '--timeout',
-      '60s',
-    );
+    await gantry('server', '--node-name', 's1');
+    await gantry('apply', '-f', resolve('manifests/quickstart.yaml'), '--wait', '--timeout', '60s');
   });
   afterAll(async () => {
     await machine?.powerOff();
@@ -37,13 +29,13 @@ describe('a machine with systemd', needs(program('systemctl'), program('linux.um
     machine.run('systemctl', 'show', 'gantry', '--value', '--property', name);
   // While the components start on the guest's only core, the API server can be too slow for the client.
   const whenResponding = (...args: string[]): Promise<string> =>
-    eventually('the server responds', () => machine.run(gantry, ...args));
+    eventually('the server responds', () => gantry(...args));
   const tasks = async (): Promise<string[]> =>
     [...(await whenResponding('get', 'tasks', '-o', 'json')).matchAll(/"pid": \d+/g)].map(([pid]) => pid);
   const isHealthy = (): Promise<unknown> =>
     eventually('the node is ready', async () => {
-      const wait = ['wait', 'node/s1', '--for=condition=Ready', '--timeout=1s'];
-      return (await machine.try(gantry, ...wait)) === 0;
+      const wait = ['wait', 'node/s1', '--for=condition=Ready', '--timeout=20s'];
+      return (await machine.try(...builtCommand(...wait))) === 0;
     });
 
   it('has a unit that starts at boot and logs to the journal', async () => {
@@ -76,7 +68,7 @@ describe('a machine with systemd', needs(program('systemctl'), program('linux.um
 
   it('runs the new build after an upgrade', async () => {
     const before = await tasks();
-    await machine.run(gantry, 'upgrade', '--to', copyBuildAs('ccccccc', scratch));
+    await gantry('upgrade', '--to', copyBuildAs('ccccccc', scratch));
     expect(await property('ExecStart')).toContain('+ccccccc/dist/cluster/machines/main.js');
     expect(await property('ActiveState')).toBe('active');
     expect(await tasks()).toEqual(before);
@@ -86,7 +78,7 @@ describe('a machine with systemd', needs(program('systemctl'), program('linux.um
   });
 
   it('removes the unit when the machine leaves', async () => {
-    await machine.run(gantry, 'leave', '--force', '--timeout', '1s');
+    await gantry('leave', '--force', '--timeout', '1s');
     expect(await property('LoadState')).toBe('not-found');
     expect(await machine.try('pgrep', '-f', 'dist/(api|controllers|scheduler|nodeagent|cluster)/')).toBe(1);
   });

@@ -1,0 +1,111 @@
+/** Tests DaemonSets, Deployments, StatefulSets and batch/v1 Jobs with kubectl, on one real cluster. */
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { eventually, patience } from '../kit/eventually.ts';
+import { LocalCluster } from './local-cluster.ts';
+
+const cluster = new LocalCluster('workloads');
+beforeAll(() => cluster.up('--nodes', '2'));
+afterAll(() => cluster.remove());
+
+const kubectl = async (command: string): Promise<string> => {
+  const { exitCode, stdout, stderr } = await cluster.kubectl(...command.split(' '));
+  if (exitCode !== 0) throw new Error(`kubectl ${command}: ${stdout}${stderr}`);
+  return stdout;
+};
+
+// These tests come first, so that the drain has no other pods to evict. They leave n2 cordoned.
+describe('on every node', () => {
+  beforeAll(() => cluster.succeed('apply', '-f', 'manifests/19-daemon-set.yaml'));
+
+  const nodes = async (): Promise<string[]> =>
+    (await kubectl('get pods -l app=lighthouse -o jsonpath={.items[*].spec.nodeName}')).split(' ').sort();
+
+  it('a DaemonSet runs a pod on every node, rolls out and survives a drain', async () => {
+    await kubectl('rollout status ds/lighthouse --timeout=60s');
+    expect(await nodes()).toEqual(['n1', 'n2']);
+    await kubectl('set env ds/lighthouse LAMP=on');
+    await kubectl('rollout status ds/lighthouse --timeout=60s');
+    await kubectl('drain n2 --ignore-daemonsets --timeout=60s');
+    expect((await cluster.succeed('drain', 'n2')).stdout).toMatch(
+      /^node\/n2 drained; tasks of PerNode jobs remain: default\/lighthouse-\d-\d$/m,
+    );
+    // The old pods take a second to terminate.
+    await expect.poll(nodes, patience).toEqual(['n1', 'n2']);
+  });
+
+  it('kubectl debug gives a pod the processes and files of a node, even a cordoned one', async () => {
+    await kubectl('cordon n2');
+    const debug = `debug node/n2 --image=busybox --image-pull-policy=Never --profile=general -- ls /host${process.cwd()} /proc/${process.pid}/stat`;
+    await expect(kubectl(debug)).rejects.toThrow('spec.hostPID: must not be true');
+    const [pod] = /node-debugger-\S+/.exec(await kubectl(`-n kube-system ${debug}`)) ?? [];
+    await kubectl(`-n kube-system wait pod/${pod} --for=jsonpath={.status.phase}=Succeeded --timeout=60s`);
+    expect(await kubectl(`-n kube-system logs ${pod}`)).toContain('package.json');
+  });
+});
+
+describe('rollouts', () => {
+  beforeAll(() => cluster.succeed('apply', '-f', 'manifests/17-deployment.yaml'));
+
+  const page = async (): Promise<string> =>
+    (await cluster.succeed('exec', 'deploy/bakery', '--', 'wget', '-q', '-O', '-', 'http://127.0.0.1:8080'))
+      .stdout;
+
+  it('a Deployment rolls out and records its revisions', async () => {
+    expect(await kubectl('rollout status deploy/bakery --timeout=60s')).toContain('successfully rolled out');
+    expect(await page()).toBe('wheat');
+    await kubectl('set env deploy/bakery BREAD=rye');
+    await kubectl('rollout status deploy/bakery --timeout=60s');
+    expect(await page()).toBe('rye');
+    expect(await kubectl('rollout history deploy/bakery')).toMatch(/^1 .*\n2 /m);
+  });
+
+  it('a revision that never becomes ready leaves the old pods running and can be rolled back', async () => {
+    const containers = [{ name: 'httpd', image: 'missing', imagePullPolicy: 'Never' }];
+    await kubectl(
+      `patch deploy/bakery -p ${JSON.stringify({ spec: { template: { spec: { containers } } } })}`,
+    );
+    const { exitCode } = await cluster.kubectl('rollout', 'status', 'deploy/bakery', '--timeout=4s');
+    expect(exitCode).toBe(1);
+    expect(await kubectl('get deploy bakery -o jsonpath={.status.availableReplicas}')).toBe('2');
+    expect((await cluster.succeed('why', 'deploy/bakery')).stdout).toContain('bakery-');
+    await kubectl('rollout undo deploy/bakery --to-revision=2');
+    await kubectl('rollout status deploy/bakery --timeout=60s');
+    expect(await page()).toBe('rye');
+  });
+
+  it('a StatefulSet pod keeps its name and data, even across a failed rollout', async () => {
+    await cluster.succeed('apply', '-f', 'manifests/18-stateful-set.yaml');
+    const isDone = (): Promise<string> => kubectl('rollout status sts/diary --timeout=60s');
+    await isDone();
+    const peer = 'exec diary-0 -- wget -qO- http://diary-2.diary:8080/pages';
+    expect(await kubectl(peer)).toBe('diary-2 writes');
+    const containers = [{ name: 'httpd', image: 'missing', imagePullPolicy: 'Never' }];
+    await kubectl(`patch sts/diary -p ${JSON.stringify({ spec: { template: { spec: { containers } } } })}`);
+    await kubectl('wait pod/diary-2 --for=jsonpath={.spec.containers[0].image}=missing --timeout=60s');
+    expect((await cluster.kubectl('rollout', 'status', 'sts/diary', '--timeout=2s')).exitCode).toBe(1);
+    expect(await kubectl('get sts diary -o jsonpath={.status.readyReplicas}')).toBe('2');
+    await kubectl('rollout undo sts/diary');
+    await isDone();
+    expect(await kubectl(peer)).toBe('diary-2 writes\ndiary-2 writes');
+  });
+});
+
+describe('batch', () => {
+  it('a Job passes each pod its index, and their logs remain after completion', async () => {
+    await kubectl('apply -f manifests/20-kubernetes-jobs.yaml');
+    await kubectl('wait job/harvest --for=condition=Complete --timeout=60s');
+    expect(await kubectl('get job harvest')).toMatch(/^harvest +Complete +3\/3 /m);
+    const logs = await kubectl('logs -l job-name=harvest --prefix=false');
+    expect(logs.trim().split('\n').sort()).toEqual([0, 1, 2].map((row) => `harvest-${row} has row ${row}`));
+    expect(await kubectl('logs job/harvest')).toContain('has row');
+  });
+
+  it('a Job can be created manually from a CronJob', async () => {
+    await kubectl('create job now --from=cronjob/weeding');
+    await kubectl('wait job/now --for=condition=Complete --timeout=60s');
+    expect(await kubectl('logs job/now')).toBe('done');
+    await kubectl('delete job now');
+    const pods = () => kubectl('get pods -l job-name=now -o name');
+    await eventually('its pods go with it', async () => (await pods()) === '');
+  });
+});
