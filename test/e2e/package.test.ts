@@ -23,7 +23,9 @@ const folder = (name: string): string => {
   return path;
 };
 const npmFlags = ['--no-audit', '--no-fund', '--loglevel=error', '--prefer-offline'];
-const npm = (cwd: string, ...args: string[]) => execa('npm', [...args, ...npmFlags], { cwd });
+// Linux shares the CPU among sessions, and every component of a cluster has its own. In the one session of all test
+// processes, npm gets so little that an installation can reach its timeout.
+const npm = (cwd: string, ...args: string[]) => execa('npm', [...args, ...npmFlags], { cwd, detached: true });
 
 let archive = '';
 const build = (): number => statSync(join(root, 'dist')).ino;
