@@ -19,6 +19,7 @@ import {
 import { defaultPriorityClassName, effectivePriority } from '../../api/kinds/scheduling/priority-bands.ts';
 import { averageBorrowed } from '../../api/kinds/scheduling/queue-borrowing.ts';
 import { limitOf, type QueueTree } from '../../api/kinds/scheduling/queue-tree.ts';
+import { totalUsage } from '../../api/kinds/scheduling/queue-usage.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
 import { controllerOf } from '../../api/meta/object-meta.ts';
@@ -43,7 +44,7 @@ export function termsOf(queue: Queue, tree: QueueTree, nowMs: number): QueueTerm
         ? undefined
         : {
             own: averageBorrowed(status.borrowing, nowMs),
-            subtree: averageBorrowed((status.subtree ?? status).borrowing, nowMs),
+            subtree: averageBorrowed(totalUsage(status).borrowing, nowMs),
           },
   };
 }

@@ -24,6 +24,7 @@ import {
   Task,
 } from '../../api/kinds/resources.ts';
 import { maxQueueDepth, QueueTree } from '../../api/kinds/scheduling/queue-tree.ts';
+import { totalUsage } from '../../api/kinds/scheduling/queue-usage.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
@@ -195,7 +196,7 @@ function isChange({ job, admission }: Admission): boolean {
 /** Returns whether a queue that is being deleted has no tasks left, so that its finalizer can be removed. */
 function isOver({ queue: { metadata }, status }: QueueDecision): boolean {
   const isHeld = metadata.finalizers?.includes(queueFinalizer) === true;
-  const { used } = status.subtree ?? status;
+  const { used } = totalUsage(status);
   return metadata.deletionTimestamp !== undefined && isHeld && Object.keys(used).length === 0;
 }
 

@@ -5,6 +5,7 @@
 import type { Job, Queue } from '../../api/kinds/resources.ts';
 import { borrowingText } from '../../api/kinds/scheduling/queue-borrowing.ts';
 import { limitOf, QueueTree } from '../../api/kinds/scheduling/queue-tree.ts';
+import { totalUsage } from '../../api/kinds/scheduling/queue-usage.ts';
 import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
 import { addAmounts, formatAmount, type ResourceAmounts, resourceAmounts } from '../../api/meta/quantity.ts';
@@ -78,7 +79,7 @@ export function whyWaiting(view: QueueView, job: Job): WhyWaiting {
 }
 
 function pastUsageOf({ metadata, status }: Queue, nowMs: number): string[] {
-  const { borrowing } = status.subtree ?? status;
+  const { borrowing } = totalUsage(status);
   return borrowing ? [`queue ${metadata.name} has lately borrowed ${borrowingText(borrowing, nowMs)}`] : [];
 }
 

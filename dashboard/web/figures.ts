@@ -2,6 +2,7 @@
 
 import { sumAllocatedResources } from '../../api/kinds/reservations/allocated-resources.ts';
 import type { Job, Node, Queue, Task } from '../../api/kinds/resources.ts';
+import { totalUsage } from '../../api/kinds/scheduling/queue-usage.ts';
 import { expectedNodeUsage, schedulableCapacity } from '../../api/kinds/scheduling/reclaimed-resources.ts';
 import { whyNotRunning } from '../../api/kinds/tasks/task-phase.ts';
 import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
@@ -82,7 +83,7 @@ export interface Utilization {
  * is larger.
  */
 export function queueUtilization({ spec, status }: Pick<Queue, 'spec' | 'status'>): Utilization[] {
-  const total = (status.subtree ?? status).used;
+  const total = totalUsage(status).used;
   const used = resourceAmounts(total);
   const own = resourceAmounts(spec.guaranteed);
   const limit = resourceAmounts(spec.limit);

@@ -1,5 +1,6 @@
 /** The page of a queue: its usage compared with its guarantee and limit, and its history. */
 import type { Queue } from '../../api/kinds/resources.ts';
+import { totalUsage } from '../../api/kinds/scheduling/queue-usage.ts';
 import { UtilizationBar } from './bars.tsx';
 import { Loaded } from './components.tsx';
 import { queueUtilization } from './figures.ts';
@@ -19,7 +20,7 @@ export function QueuePage({ name }: { name: string }) {
                 Parent: <a href={addressOf('queues', spec.parent)}>{spec.parent}</a>
               </p>
             )}
-            <p>{`${(status.subtree ?? status).admitted} tasks admitted, ${(status.subtree ?? status).waiting} waiting`}</p>
+            <p>{`${totalUsage(status).admitted} tasks admitted, ${totalUsage(status).waiting} waiting`}</p>
             {status.conditions
               ?.filter((condition) => condition.status === 'False')
               .map(({ type, message }) => (

@@ -1,6 +1,7 @@
 /** The queues page: the tree of queues, and the usage of each compared with its guarantee and limit. */
 import type { Queue } from '../../api/kinds/resources.ts';
 import { QueueTree } from '../../api/kinds/scheduling/queue-tree.ts';
+import { totalUsage } from '../../api/kinds/scheduling/queue-usage.ts';
 import { UtilizationBar } from './bars.tsx';
 import { Listed, Table } from './components.tsx';
 import { queueUtilization } from './figures.ts';
@@ -27,7 +28,7 @@ export function Queues() {
 
 function QueueRow({ queue: { metadata, spec, status }, depth }: { queue: Queue; depth: number }) {
   const { name } = metadata;
-  const { admitted, waiting } = status.subtree ?? status;
+  const { admitted, waiting } = totalUsage(status);
   return (
     <tr>
       <td style={{ paddingLeft: depth > 0 ? `${depth * 1.5}rem` : undefined }}>

@@ -27,6 +27,7 @@ import {
   time,
   withDefault,
 } from '../shapes.ts';
+import { totalUsage } from './queue-usage.ts';
 
 const queueSpecShape = closedObject(
   {
@@ -140,7 +141,7 @@ export const queueKind = defineKind<Queue>({
       type: 'string',
       description:
         'The total resource requests of the tasks that the queue and the queues below it have admitted.',
-      cell: (queue) => resourcesCell((queue.status.subtree ?? queue.status).used),
+      cell: (queue) => resourcesCell(totalUsage(queue.status).used),
     },
     {
       name: 'Guaranteed',
@@ -159,13 +160,13 @@ export const queueKind = defineKind<Queue>({
       type: 'integer',
       description:
         'The number of tasks that the queue has allowed to run. They are not necessarily running yet.',
-      cell: ({ status }) => (status.subtree ?? status).admitted,
+      cell: ({ status }) => totalUsage(status).admitted,
     },
     {
       name: 'Waiting',
       type: 'integer',
       description: 'The number of tasks that are waiting for admission.',
-      cell: ({ status }) => (status.subtree ?? status).waiting,
+      cell: ({ status }) => totalUsage(status).waiting,
     },
     ageColumn,
     {

@@ -10,6 +10,8 @@
  *   nominated. The capacity is free only after the node agents confirm that the victims have stopped. A later
  *   plan without evictions then binds the task.
  */
+
+import { groupBy } from '../../../lib/group-by.ts';
 import { names } from '../../kinds/names.ts';
 import { asApiError } from '../../meta/api-error.ts';
 import { mapConcurrently } from '../transactions/concurrency.ts';
@@ -122,11 +124,5 @@ async function evictForEach(backend: BindBackend, { binds }: Plan, outcomes: Out
 }
 
 function groupedByNode(binds: readonly BindRequest[]): Map<string, BindRequest[]> {
-  const byNode = new Map<string, BindRequest[]>();
-  for (const bind of binds) {
-    const list = byNode.get(bind.node);
-    if (list) list.push(bind);
-    else byNode.set(bind.node, [bind]);
-  }
-  return byNode;
+  return groupBy(binds, ({ node }) => node);
 }
