@@ -7,7 +7,7 @@
  * children in the same way as in step 3, preempting borrowers outside its subtree.
  * 3. The remaining capacity goes, in small portions, to the queue that has borrowed the least (weighted
  * Dominant Resource Fairness, level by level; see turns.ts). Past usage affects only this order, never the
- * choice of a victim.
+ * choice of a victim (victims.ts).
  * 4. A job that is still waiting preempts lower-priority jobs in its own queue, following the usual
  * preemption rules, unless that would start an endless cycle of preemptions (preemption-cycles.ts).
  *
@@ -26,6 +26,7 @@ import { type Account, Ledger, type QueueTerms } from './ledger.ts';
 import { preemptorsInCycle } from './preemption-cycles.ts';
 import type { Applicant, Applications, Leftover, Shares } from './shares.ts';
 import { Turns } from './turns.ts';
+import { type Claim, type Victim, VictimSelector } from './victims.ts';
 
 /**
  * Spare capacity is granted to a job in steps of 1% of its desired task count, instead of one task at a time.
@@ -49,18 +50,6 @@ interface Grant {
   count: number;
 }
 
-interface Victim {
-  queue: QueueTerms;
-  job: Applicant;
-}
-
-/** A request for more tasks within the guarantee of an account. */
-interface Claim extends Grant {
-  queue: QueueTerms;
-  /** The account of the job's queue, or of one of its ancestors. */
-  claimant: Account;
-}
-
 class ShareAllocator {
   readonly #queues: readonly QueueTerms[];
   readonly #jobs = new Map<string, Applicant[]>();
@@ -77,8 +66,10 @@ class ShareAllocator {
   readonly #grants: Grant[] = [];
   readonly #preemptors = new Set<string>();
   readonly #barred: ReadonlySet<string>;
-  /** Caches each queue's jobs that have admitted tasks, while one account claims its guarantee. */
-  readonly #borrowers = new Map<QueueTerms, Applicant[]>();
+  readonly #victims = new VictimSelector(
+    (queue) => this.#jobsOf(queue),
+    (job) => this.#countOf(job),
+  );
   /** The free capacity that each queue keeps for its first starving job. It is charged to `#ledger`. */
   readonly #holds = new Map<QueueTerms, { job: Applicant; amounts: ResourceAmounts }>();
   /** A ledger with only the tasks that run until a user stops them. */
@@ -140,7 +131,7 @@ class ShareAllocator {
 
   #giveGuaranteed(queue: QueueTerms): void {
     const claimant = this.#ledger.accountOf(queue);
-    this.#borrowers.clear();
+    this.#victims.clearCache();
     for (const job of this.#jobsOf(queue)) {
       this.#claim({ queue, job, claimant, count: job.wanted - this.#countOf(job) });
       if (this.#isStarving(queue, job)) return;
@@ -158,7 +149,7 @@ class ShareAllocator {
     // order changes, so the same claim would preempt again and again.
     if (possible < count && before.length > 0 && this.#queues.some(({ parent, past }) => parent ?? past)) {
       for (const old of before.reverse()) this.#set(old.queue, old.job, old.count);
-      this.#borrowers.clear();
+      this.#victims.clearCache();
       return this.#claim({ ...claim, count: possible });
     }
     if (before.length > 0 && !claimant.queue) this.#preemptors.add(job.uid);
@@ -184,24 +175,6 @@ class ShareAllocator {
     return this.#countOf(job) + count < job.minMember ? 0 : count;
   }
 
-  /** Returns the queue's jobs that have admitted tasks, in queue order. */
-  #jobsWithTasks(queue: QueueTerms): Applicant[] {
-    return this.#jobsOf(queue).filter((job) => this.#countOf(job) > 0);
-  }
-
-  /**
-   * Picks the job from which to preempt a task, in order to free one of `resources`. `jobs` is sorted by
-   * descending priority and then oldest first, so the search from the end finds the newest job with the
-   * lowest priority. Skips jobs that have no admitted tasks or request none of the resources.
-   *
-   * As a side effect, removes jobs without admitted tasks from the end of `jobs`. This speeds up later calls,
-   * since this method runs once per preempted task.
-   */
-  #lastOf(jobs: Applicant[], resources: readonly string[]): Applicant | undefined {
-    while (jobs.length > 0 && this.#countOf(jobs.at(-1)!) === 0) jobs.pop();
-    return jobs.findLast((job) => this.#countOf(job) > 0 && requestsAny(job, resources));
-  }
-
   /**
    * Preempts borrowers, one task or one whole gang at a time, until the claim fits within the limit of each
    * account above the claimant or no borrower is left. Returns the earlier task counts of the victims.
@@ -215,7 +188,7 @@ class ShareAllocator {
         const short = Object.keys(job.requests).filter(
           (name) => account.headroom({ [name]: job.requests[name]! }) < count,
         );
-        const victim = this.#victimIn(account, short, claim);
+        const victim = this.#victims.victimIn(account, short, claim);
         if (!victim) break;
         before.push({ ...victim, count: this.#countOf(victim.job) });
         this.#takeFrom(victim.queue, victim.job);
@@ -224,52 +197,11 @@ class ShareAllocator {
     return before;
   }
 
-  /**
-   * Finds a job below `account` that has borrowed one of `resources`. Outside the claimant's own branch, every
-   * account on the way to the job must be above its guarantee.
-   *
-   * The claimant's branch comes first if the claim would put it above its guarantee, and otherwise last. The
-   * others are in the order of how much they have borrowed. Within a queue, the victim is the job that is last
-   * in admission order.
-   */
-  #victimIn(account: Account, resources: readonly string[], claim: Claim): Victim | undefined {
-    const { queue, children } = account;
-    if (resources.length === 0 || account === claim.claimant) return undefined;
-    if (queue) return this.#anyVictimIn(account, resources);
-    const own = children.find((child) => claim.claimant.path.includes(child));
-    const exceeded = resources.filter(
-      (name) => own && own.excessOf(name) + claim.job.requests[name]! * claim.count > 0,
-    );
-    let victim = own && this.#victimIn(own, exceeded, claim);
-    const others = children
-      .map((child) => ({ child, share: child.borrowedShare() }))
-      .filter(({ child }) => child !== own)
-      .sort((left, right) => right.share - left.share);
-    for (const { child } of others) {
-      if (victim) break;
-      const borrowed = resources.filter((name) => child.excessOf(name) > 0);
-      victim = this.#victimIn(child, borrowed, claim);
-    }
-    if (own) return victim ?? this.#victimIn(own, resources, claim);
-    // The children's guarantees do not protect what exceeds the guarantee of their parent.
-    const overcommitted = resources.filter((name) => account.isOvercommitted(name));
-    return victim ?? this.#anyVictimIn(account, overcommitted);
-  }
-
-  /** Finds a job below `account` that requests one of `resources`, regardless of guarantees. */
-  #anyVictimIn({ queue, children }: Account, resources: readonly string[]): Victim | undefined {
-    if (resources.length === 0) return undefined;
-    if (!queue) return children.map((child) => this.#anyVictimIn(child, resources)).findLast(Boolean);
-    if (!this.#borrowers.has(queue)) this.#borrowers.set(queue, this.#jobsWithTasks(queue));
-    const job = this.#lastOf(this.#borrowers.get(queue)!, resources);
-    return job && { queue, job };
-  }
-
   /** Divides a parent's unused guarantee, or for the root all idle capacity, among the queues below it. */
   #divide(top: Account): void {
     const turns = new Turns(top, (account) => this.#starvingSinceMs(account));
     const served = new Map<QueueTerms, number>();
-    this.#borrowers.clear();
+    this.#victims.clearCache();
     while (turns.size > 0) {
       const leaf = turns.next();
       const queue = leaf.queue!;
@@ -373,7 +305,7 @@ class ShareAllocator {
       if (!last || last.priority >= job.priority) return;
       const limit = victimLimit(job);
       if (last.priority >= limit) continue;
-      const lowerPriority = this.#jobsWithTasks(queue).filter(({ priority }) => priority < limit);
+      const lowerPriority = this.#victims.jobsWithTasks(queue).filter(({ priority }) => priority < limit);
       while (this.#countOf(job) < job.wanted) {
         const portion = Math.max(1, job.minMember - this.#countOf(job));
         if (!this.#freeCapacity(queue, { job, portion, lowerPriority })) break;
@@ -396,7 +328,7 @@ class ShareAllocator {
     for (;;) {
       const short = this.#ledger.shortOf(queue, job.requests, portion);
       if (short.length === 0) return true;
-      const victim = this.#lastOf(lowerPriority, short);
+      const victim = this.#victims.lastOf(lowerPriority, short);
       if (!victim) break;
       if (!before.has(victim)) before.set(victim, this.#countOf(victim));
       this.#takeFrom(queue, victim);
@@ -459,10 +391,6 @@ function chargeAll(ledger: Ledger, queues: readonly QueueTerms[], tasks: readonl
   const terms = new Map(queues.map((queue) => [queue.name, queue]));
   for (const { queue, requests } of tasks)
     if (terms.has(queue)) ledger.charge(terms.get(queue)!, requests, 1);
-}
-
-function requestsAny({ requests }: Applicant, resources: readonly string[]): boolean {
-  return resources.some((resource) => (requests[resource] ?? 0) > 0);
 }
 
 export function byQueueOrder(left: Applicant, right: Applicant): number {
