@@ -190,11 +190,12 @@ export class Pass {
           isStopping,
           isReady: step.status.ready === true,
           isNeeded: run.isNeeded(step),
-          isPublished: isServicePublished(
-            job,
-            this.#context.cache(Task).ownedBy(job),
-            this.#context.cache(EndpointSlice).ownedBy(job),
-          ),
+          isPublished: () =>
+            isServicePublished(
+              job,
+              this.#context.cache(Task).ownedBy(job),
+              this.#context.cache(EndpointSlice).ownedBy(job),
+            ),
         })
       : decideBatchJob(job, isStopping);
     if (!decision) return;

@@ -76,7 +76,8 @@ interface ServiceState {
   isReady: boolean;
   isNeeded: boolean;
   isStopping: boolean;
-  isPublished: boolean;
+  /** Reads all tasks and EndpointSlices of the job, so it is called only when the step could become ready. */
+  isPublished: () => boolean;
 }
 
 /**
@@ -105,7 +106,7 @@ export function decideServiceJob(
   }
   if (!isNeeded || (isStopping && !isReady)) return { suspend: { failure: '' } };
   if (isReady) return undefined;
-  if ((job.status.readyReplicas ?? 0) >= desiredTaskCount(job) && isPublished)
+  if ((job.status.readyReplicas ?? 0) >= desiredTaskCount(job) && isPublished())
     return { change: { ready: true } };
   const { status, message } = conditionOf(job.status.conditions, 'Progressing') ?? {};
   return status === 'False' ? { suspend: { failure: message || 'it did not become ready' } } : undefined;

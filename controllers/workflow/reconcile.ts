@@ -3,7 +3,7 @@
  * whenever one of its jobs or sub-workflows changes. If anyone else writes the Workflow, or a write fails, the
  * controller loads the run again from the API server, so it never acts on a stale copy.
  */
-import { jobNameLabel, workflowLabel } from '../../api/kinds/jobs/job-labels.ts';
+import { jobNameLabel, workflowLabel, workflowStepLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { isFinished } from '../../api/kinds/jobs/job-state.ts';
 import { ConfigMap, EndpointSlice, Job, Task, Workflow } from '../../api/kinds/resources.ts';
 import { isWorkflowFinished } from '../../api/kinds/workflows/workflow-state.ts';
@@ -31,11 +31,18 @@ const affectsStep: Predicate<Job> = (change) =>
   change.object.spec.suspend === true ||
   isFinished(change.old) !== isFinished(change.object);
 
-/** Returns the key of the workflow whose service step the slice gives a DNS name, if there is one. */
-function workflowsOfSlice({ metadata: { namespace, labels } }: EndpointSlice, caches: Caches): string[] {
+/** Returns the key of the workflow whose service step may be waiting for the slice, if there is one. */
+function workflowsOfSlice(
+  { metadata: { namespace, labels } }: EndpointSlice,
+  caches: Caches,
+  runs: ReadonlyMap<string, Run>,
+): string[] {
   const job = labels?.[jobNameLabel] && caches.cache(Job).get(`${namespace}/${labels[jobNameLabel]}`);
   const workflow = job && job.spec.type === 'Service' && job.metadata.labels?.[workflowLabel];
-  return workflow ? [`${namespace}/${workflow}`] : [];
+  if (!workflow) return [];
+  const key = `${namespace}/${workflow}`;
+  const step = runs.get(key)?.steps.get(job.metadata.labels?.[workflowStepLabel] ?? '');
+  return step?.status.ready ? [] : [key];
 }
 
 export function workflowController(): ControllerDefinition {
@@ -43,7 +50,7 @@ export function workflowController(): ControllerDefinition {
   return controller(Workflow)
     .owns(Job, affectsStep)
     .owns(Workflow)
-    .watches(EndpointSlice, workflowsOfSlice)
+    .watches(EndpointSlice, (slice, caches) => workflowsOfSlice(slice, caches, runs))
     .reads(ConfigMap)
     .reads(Task)
     .index(Workflow, rootWorkflowLabel, ({ metadata: { namespace, labels } }) =>
