@@ -84,6 +84,14 @@ export const unsetDiffersFromEmpty = <S extends TSchema>(schema: S): S => ({
 /** Returns the schema of an optional boolean field for which unset and `false` mean different things. */
 export const choice = (description: string) => unsetDiffersFromEmpty(flag(description));
 
+/** A schema key for advice that the API server appends when a value has the wrong type or is not in the enum. */
+export const errorHint = Symbol('advice on an invalid value');
+
+export const withErrorHint = <S extends TSchema>(schema: S, hint: string): S => ({
+  ...schema,
+  [errorHint]: hint,
+});
+
 /** Returns the schema of a string enum. */
 export const oneOf = <const W extends readonly string[]>(words: W, description: string) =>
   Type.Unsafe<W[number]>(Type.String({ enum: [...words], description }));

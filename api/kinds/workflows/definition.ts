@@ -4,7 +4,18 @@
  */
 import Type, { type Static } from 'typebox';
 import { jobSpecShape } from '../jobs/job.ts';
-import { closedObject, count, flag, list, oneOf, optional, stringMap, text, withDefault } from '../shapes.ts';
+import {
+  closedObject,
+  count,
+  flag,
+  list,
+  oneOf,
+  optional,
+  text,
+  withDefault,
+  withErrorHint,
+} from '../shapes.ts';
+import { expression, expressionMap } from './expression-shapes.ts';
 import { artifactStoreShape, stepDataFields } from './step-data.ts';
 import { valueTypes } from './values.ts';
 
@@ -43,7 +54,7 @@ const approvalShape = closedObject(
 const callShape = closedObject(
   {
     template: text('The name of a WorkflowTemplate in the same namespace.', { minLength: 1 }),
-    arguments: optional(stringMap("A CEL expression for each of the template's parameters, by name.")),
+    arguments: optional(expressionMap("A CEL expression for each of the template's parameters, by name.")),
   },
   { description: 'Makes the step run another workflow, whose outputs become the outputs of the step.' },
 );
@@ -58,15 +69,20 @@ export const stepShape = closedObject({
     ),
   ),
   when: withDefault(
-    oneOf(
-      ['Succeeded', 'Ended', 'Failed'],
-      'Which results of the steps in `after` let this step run. Succeeded: none failed, and at least one completed. Ended: any results, which is useful for cleanup steps. Failed: at least one failed.',
+    withErrorHint(
+      oneOf(
+        ['Succeeded', 'Ended', 'Failed'],
+        'Which results of the steps in `after` let this step run. Succeeded: none failed, and at least one completed. Ended: any results, which is useful for cleanup steps. Failed: at least one failed.',
+      ),
+      'to run the step on a condition, put a CEL expression in the field "if"',
     ),
     'Succeeded',
   ),
-  if: optional(text('A CEL expression. If it is false, the step is skipped.', { minLength: 1 })),
+  if: optional(expression('A CEL expression. If it is false, the step is skipped.', 'false')),
   env: optional(
-    stringMap("Environment variables for all containers of the step's job. Each value is a CEL expression."),
+    expressionMap(
+      "Environment variables for all containers of the step's job. Each value is a CEL expression.",
+    ),
   ),
   ...stepDataFields,
   allowFailure: optional(
@@ -109,7 +125,9 @@ export const definitionFields = {
     ),
   ),
   outputs: optional(
-    stringMap('The results of the workflow, by name. Each value is a CEL expression, evaluated on success.'),
+    expressionMap(
+      'The results of the workflow, by name. Each value is a CEL expression, evaluated on success.',
+    ),
   ),
   artifactStore: optional(artifactStoreShape),
   parallelism: optional(

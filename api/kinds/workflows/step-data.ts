@@ -3,6 +3,7 @@ import type { Static } from 'typebox';
 import { bucketFields } from '../bucket.ts';
 import { closedObject, count, flag, list, oneOf, optional, text } from '../shapes.ts';
 import { outputsShape } from '../tasks/task-outputs.ts';
+import { expression } from './expression-shapes.ts';
 
 const artifactName = (description: string) =>
   text(description, { pattern: '^[A-Za-z0-9][A-Za-z0-9_-]*$', maxLength: 63 });
@@ -15,9 +16,9 @@ const artifactsShape = closedObject(
           step: text('The earlier step that produced the artifact.'),
           name: artifactName('The name of the artifact in that step.'),
           index: optional(
-            text(
+            expression(
               'For an artifact of a step with forEach, a CEL expression for the index of one item. If unset, the directory has a subdirectory for each item, named 0, 1 and so on.',
-              { minLength: 1 },
+              '0',
             ),
           ),
           path: text('The absolute path of the read-only directory in the containers.'),
@@ -47,9 +48,9 @@ export const stepDataFields = {
     ),
   ),
   forEach: optional(
-    text(
+    expression(
       'A CEL expression for a list; write a fixed list in quotes, as in "[1, 2]". The job runs one task for each item, and env can use `item` and `index`. Each output becomes a list in the order of the items.',
-      { minLength: 1 },
+      '[1, 2]',
     ),
   ),
   artifacts: optional(artifactsShape),

@@ -5,7 +5,7 @@
 
 import type { ErrorObject } from 'ajv';
 import type { AnyKind } from '../../kinds/define-kind.ts';
-import { sharePattern } from '../../kinds/shapes.ts';
+import { errorHint, sharePattern } from '../../kinds/shapes.ts';
 import { ApiError, type Cause } from '../../meta/api-error.ts';
 import { fieldPath, valueAt } from '../../meta/field-path.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
@@ -44,7 +44,7 @@ function causeOf(error: ErrorObject): Cause {
     const allowed = (error.params['allowedValues'] as unknown[]).map((value) => JSON.stringify(value));
     return {
       field,
-      message: `Unsupported value: ${shown(error.data)}: supported values: ${allowed.join(', ')}`,
+      message: `Unsupported value: ${shown(error.data)}: supported values: ${allowed.join(', ')}${hintOf(error)}`,
       reason: 'FieldValueNotSupported',
     };
   }
@@ -54,9 +54,14 @@ function causeOf(error: ErrorObject): Cause {
       : `Invalid value: ${shown(error.data)}`;
   return {
     field,
-    message: `${subject}: ${ruleOf(error)}`,
+    message: `${subject}: ${ruleOf(error)}${hintOf(error)}`,
     reason: 'FieldValueInvalid',
   };
+}
+
+function hintOf({ keyword, parentSchema }: ErrorObject): string {
+  const hint = (parentSchema as { [errorHint]?: string } | undefined)?.[errorHint];
+  return hint !== undefined && (keyword === 'type' || keyword === 'enum') ? `; ${hint}` : '';
 }
 
 const typeNames: Record<string, string> = {

@@ -247,3 +247,12 @@ test('5,000 steps can be applied, changed and completed, and too large a workflo
     'share job specs through jobTemplates',
   );
 }, 60_000);
+
+test.each([
+  [{ forEach: [1, 2] }, "must be a string; write the CEL expression in quotes, as in '[1, 2]'"],
+  [{ if: true }, 'write the CEL expression in quotes'],
+  [{ env: { COUNT: 3 } }, 'write the CEL expression in quotes'],
+  [{ when: 'parameters.count > 1' }, 'put a CEL expression in the field "if"'],
+])('the error for a step with %j shows the right form', async (fields, hint) => {
+  expect(await stepRefusal(fields)).toContain(hint);
+});
