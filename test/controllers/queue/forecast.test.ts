@@ -71,6 +71,35 @@ describe('the estimated start', () => {
     expect(shown(model, model.submit(1, { queue: 'lost' }))).toContain('has no valid parent');
   });
 
+  it('accounts for a small job that overtakes many large ones', () => {
+    const model = limited(2);
+    for (const seconds of [100, 900]) model.submit(seconds, { ...q, deadlineSeconds: seconds });
+    repeat(12, () => model.submit(600, { ...q, size: 2, deadlineSeconds: 600 }));
+    model.submit(60, { ...q, deadlineSeconds: 60 });
+    expectExactEstimates(model);
+  });
+
+  it('accounts for a job that keeps its capacity from one task to the next', () => {
+    const model = new QueueModel([
+      queueOf('p', { limit: { cpu: '1' } }),
+      queueOf('a', { parent: 'p' }),
+      queueOf('b', { parent: 'p' }),
+    ]);
+    const { job: array } = model.submit(600, { queue: 'b', deadlineSeconds: 600 });
+    array.spec.completions = 5;
+    model.admit();
+    const waiting = model.submit(60, { queue: 'a' });
+    expect(shown(model, waiting)).toBe('position 1 in queue a, estimated start in 50m');
+    array.status.succeeded = 1;
+    expect(model.admit()).toBe(0);
+  });
+
+  it('is missing if it would be too late for a timestamp', () => {
+    const model = limited(1);
+    model.submit(1, { ...q, deadlineSeconds: 2 ** 31 - 1 }).job.spec.completions = 5000;
+    expect(shown(model, model.submit(1, q))).toContain('no estimated start (too much work');
+  });
+
   it('accounts for weights and past usage in a hierarchy', () => {
     const model = new QueueModel([
       queueOf('p', { limit: { cpu: '2' }, usageHalfLifeSeconds: 900 }),
