@@ -17,9 +17,10 @@ import {
   stepSummaries,
 } from '../../api/kinds/workflows/step-summaries.ts';
 import { type Colour, coloured, printable } from '../../lib/terminal/output.ts';
-import { fitted, formatTable } from '../../lib/terminal/table.ts';
+import { displayWidth, fitted, formatTable } from '../../lib/terminal/table.ts';
 import type { TerminalSize } from '../../lib/terminal/terminal.ts';
-import { durationText, oneLine } from './step-text.ts';
+import type { FanOutProgress } from '../../operations/workflows/fan-out-progress.ts';
+import { durationText, oneLine, progressText } from './step-text.ts';
 
 const marks: Record<StepSummary['phase'], [mark: string, colour: Colour]> = {
   Waiting: ['○', 'grey'],
@@ -35,12 +36,13 @@ interface GraphOptions extends TerminalSize {
   nowMs: number;
   /** The arguments that name the workflow in a suggested command. */
   target: string;
+  progress?: FanOutProgress;
 }
 
 /** Returns lines that fit the terminal, and are safe to write to it. A large workflow is drawn without edges. */
 export function graphLines(
   workflow: Workflow,
-  { columns, rows, colours, nowMs, target }: GraphOptions,
+  { columns, rows, colours, nowMs, target, progress }: GraphOptions,
 ): string[] {
   const steps = stepSummaries(workflow);
   const shown = notableSteps(steps, Math.max(1, rows - 4));
@@ -53,7 +55,7 @@ export function graphLines(
       `${edges?.[at] ?? marks[step.phase][0]} ${step.name}`,
       step.phase,
       durationText(step, nowMs),
-      printable(oneLine(messageOf(step)), { isTerminal: true }),
+      printable(oneLine(messageOf(step)) || progressText(step, progress), { isTerminal: true }),
     ]),
   );
   const cut = (line: string): string => fitted(line, columns - 1);
@@ -66,6 +68,18 @@ export function graphLines(
     ...(shown.length < steps.length ? [cut(`and ${steps.length - shown.length} more steps`)] : []),
     ...(approval ? [cut(`approve with: gantry approve ${target}${stepFlag}`)] : []),
   ];
+}
+
+/**
+ * Returns the text that replaces the lines `drawn`, which end above the cursor, with `lines`. A terminal that has
+ * narrowed to `columns` since has wrapped the old lines, so each can take several rows.
+ */
+export function redrawText(drawn: readonly string[], lines: readonly string[], columns: number): string {
+  const rows = drawn.reduce((sum, line) => sum + Math.max(1, Math.ceil(displayWidth(line) / columns)), 0);
+  const up = rows === 0 ? '' : `\r\u001b[${rows}A`;
+  // Rows that are only overwritten can stay marked as wrapped, and would be joined when the terminal widens.
+  const erase = rows > drawn.length ? '\u001b[J' : '';
+  return `${up}${erase}${lines.map((line) => `${line}\u001b[K\n`).join('')}\u001b[J`;
 }
 
 /** Returns the graph's part of each row, or undefined if it is too wide. */

@@ -6,13 +6,16 @@ import { isOver, isWorkflowFinished } from '../../api/kinds/workflows/workflow-s
 import { conditionOf } from '../../api/meta/conditions.ts';
 import { sleep } from '../../lib/clock.ts';
 import { styled } from '../../lib/terminal/output.ts';
+import { type FanOutProgress, fanOutProgress } from '../../operations/workflows/fan-out-progress.ts';
 import type { CommandContext } from '../command.ts';
 import { exitCodes } from '../output/failure.ts';
-import { graphLines } from './graph.ts';
-import { durationText, oneLine } from './step-text.ts';
+import { graphLines, redrawText } from './graph.ts';
+import { durationText, oneLine, progressText } from './step-text.ts';
 
 interface View {
-  show(workflow: Workflow): void;
+  /** How often the view needs the progress of fan-outs. */
+  progressMs: number;
+  show(workflow: Workflow, progress: FanOutProgress): void;
   close(): Promise<void>;
 }
 
@@ -30,12 +33,21 @@ export async function watchWorkflow(context: CommandContext, workflow: Workflow)
       ? liveGraph(context, workflow, target)
       : plainLines(context, target);
   let last = workflow;
+  let progress: FanOutProgress = new Map();
+  const ended = new AbortController();
+  const polling = repeatUntil({ clock: context.clock, signal: ended.signal }, view.progressMs, async () => {
+    // The watch must also work during an outage, and for a user who may not list jobs.
+    progress = await fanOutProgress({ client, signal: ended.signal }, last).catch(() => progress);
+    view.show(last, progress);
+  });
   try {
     await workflowStates({ ...context, client }, workflow).forEach((state) => {
       last = state;
-      view.show(state);
+      view.show(state, progress);
     });
   } finally {
+    ended.abort();
+    await polling;
     await view.close();
   }
   if (!isWorkflowFinished(last)) {
@@ -53,48 +65,66 @@ export async function watchWorkflow(context: CommandContext, workflow: Workflow)
   return exitCodes.failed;
 }
 
-/** Prints a line when a step starts, ends, or cannot start. */
+/** Calls `act` after each interval, until the signal aborts. */
+async function repeatUntil(
+  { clock, signal }: Pick<CommandContext, 'clock' | 'signal'>,
+  intervalMs: number,
+  act: () => void | Promise<void>,
+): Promise<void> {
+  for (;;) {
+    await sleep(clock, intervalMs, signal);
+    if (signal.aborted) return;
+    await act();
+  }
+}
+
+/** Prints a line when a step starts, progresses, ends, or cannot start. */
 function plainLines({ io, clock }: CommandContext, target: string): View {
   const printed = new Map<string, string>();
-  const show = (workflow: Workflow): void => {
+  const show = (workflow: Workflow, progress: FanOutProgress): void => {
     const steps = stepSummaries(workflow);
     const messageOf = stepMessages(workflow, steps);
     for (const step of steps) {
       if (step.phase === 'Waiting' && !step.message) continue;
       const duration = isOver(step) ? durationText(step, clock.now()) : '';
       const next = awaitsApproval(step) && `run: gantry approve ${target} --step ${step.name}`;
-      const details = [oneLine(messageOf(step)), next].filter(Boolean).join('; ');
+      const details = [oneLine(messageOf(step)), progressText(step, progress), next]
+        .filter(Boolean)
+        .join('; ');
       const line = `step ${step.name}: ${step.phase}${duration && ` after ${duration}`}${details && `: ${details}`}\n`;
       if (printed.get(step.name) !== line) io.out(line);
       printed.set(step.name, line);
     }
   };
-  return { show, close: async () => {} };
+  return { progressMs: 10_000, show, close: async () => {} };
 }
 
 /** Redraws on a timer, so that durations advance and a burst of changes costs one frame. */
 function liveGraph({ io, clock, terminal }: CommandContext, first: Workflow, target: string): View {
   const closed = new AbortController();
   let workflow = first;
+  let progress: FanOutProgress = new Map();
   let drawn: string[] = [];
   const draw = (): void => {
     const { columns, rows } = terminal.size();
     // A pseudo-terminal whose size was never set reports zero.
     const size = { columns: columns || 80, rows: rows || 24 };
-    const lines = graphLines(workflow, { ...size, colours: io.colours, nowMs: clock.now(), target });
+    const lines = graphLines(workflow, {
+      ...size,
+      colours: io.colours,
+      nowMs: clock.now(),
+      target,
+      progress,
+    });
     if (lines.join('\n') === drawn.join('\n')) return;
-    const up = drawn.length === 0 ? '' : `\r\u001b[${drawn.length}A`;
-    styled<'out'>(io).out(`${up}${lines.map((line) => `${line}\u001b[K\n`).join('')}\u001b[J`);
+    styled<'out'>(io).out(redrawText(drawn, lines, size.columns));
     drawn = lines;
   };
-  const drawing = (async (): Promise<void> => {
-    while (!closed.signal.aborted) {
-      await sleep(clock, redrawMs, closed.signal);
-      draw();
-    }
-  })();
+  const drawing = repeatUntil({ clock, signal: closed.signal }, redrawMs, draw).then(draw);
   return {
-    show(state) {
+    progressMs: 1000,
+    show(state, items) {
+      progress = items;
       workflow = state;
     },
     close() {

@@ -72,7 +72,7 @@ const wide =
  * Returns the width of text in terminal columns. Color codes count as zero, and East Asian wide characters
  * and emoji as two.
  */
-function displayWidth(text: string): number {
+export function displayWidth(text: string): number {
   if (/^[\x20-\x7e]*$/.test(text)) return text.length;
   let width = 0;
   for (const character of text.replace(colourCodes, '')) width += wide.test(character) ? 2 : 1;

@@ -1,7 +1,7 @@
 /** Tests the commands for workflows against the real API server and workflow controller. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { jobNameLabel } from '../../../api/kinds/jobs/job-labels.ts';
-import { Task, Workflow } from '../../../api/kinds/resources.ts';
+import { Job, Task, Workflow } from '../../../api/kinds/resources.ts';
 import { job, namespace, type WorkflowLine, workflowLine } from './workflow-line.ts';
 
 let line: WorkflowLine;
@@ -174,4 +174,19 @@ test('why and describe stay short for 5,000 steps', async () => {
   expect(why).toContain('and 4970 more steps (4970 waiting)');
   expect(why).toContain('critical path: s0 -> s1 -> s2 -> s3 -> (4992 more) -> s4996');
   expect((await printed('describe workflow/long')).split('\n').length).toBeLessThan(70);
+});
+
+test('--watch prints the progress of a fan-out', async () => {
+  await line.createTemplate('train', { steps: [{ name: 'fit', forEach: '[1, 2, 3]', job }] });
+  const interrupt = new AbortController();
+  const progress = 'step fit: Running: 1/3 items complete, 2 running\n';
+  const watched = line.gantry('submit train --watch', {
+    signal: interrupt.signal,
+    onOut: (out) => out.includes(progress) && interrupt.abort(),
+  });
+  await line.cluster.until(async () => (await line.runningJobs()).length > 0);
+  const [name = ''] = await line.runningJobs();
+  const patch = { type: 'merge', body: { status: { succeeded: 1, running: 2 } } } as const;
+  await line.cluster.client.patch(Job, { namespace, name }, patch, { subresource: 'status' });
+  expect(await watched).toMatchObject({ code: 130, out: expect.stringContaining(progress) });
 });
