@@ -9,10 +9,11 @@ import type { ClusterConfig } from '../client/access/cluster-config.ts';
 import { kubeconfigPaths } from '../client/access/kubeconfig-paths.ts';
 import { clusterNames } from '../cluster/cluster-names.ts';
 import type { Clock } from '../lib/clock.ts';
-import { coloured, type Output, printable, styled } from '../lib/terminal/output.ts';
+import type { Output } from '../lib/terminal/output.ts';
 import type { Terminal } from '../lib/terminal/terminal.ts';
 import { UsageError } from '../lib/usage-error.ts';
 import type { CommandContext } from './command.ts';
+import { printServerWarning } from './output/server-warning.ts';
 import type { ClusterAddress, GlobalOptions, Session } from './session.ts';
 import { clientVersion } from './version.ts';
 
@@ -70,7 +71,7 @@ async function sessionWith(
   ]);
   const client = connect(config, {
     userAgent: `gantry/${clientVersion}`,
-    onWarning: (text) => warn(context.io, text),
+    onWarning: (text) => printServerWarning(context.io, text),
   });
   const discovery = new Discovery(client, context.clock, discoveryFile);
   return {
@@ -118,10 +119,6 @@ function contextOf({ context, name }: GlobalOptions, env: CliEnvironment['env'])
   if (context !== undefined)
     throw new UsageError('--name and --context are mutually exclusive: both select a cluster');
   return clusterNames(name, { home: homedir(), gantryHome: env['GANTRY_HOME'] || undefined }).contextName;
-}
-
-function warn(io: Output, text: string): void {
-  styled(io).err(`${coloured('Warning:', 'yellow', io)} ${printable(text, { isTerminal: true })}\n`);
 }
 
 /** Returns the path of the discovery cache. Each server has its own. */

@@ -14,6 +14,7 @@ import { shownName } from '../../operations/objects/resource-names.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
 import { followJob } from '../jobs/follow-job.ts';
 import { dryRunSuffix, parseDryRun, type WriteOptions, writeParameters } from '../manifests/dry-run.ts';
+import { manifestClient } from '../manifests/manifest-client.ts';
 import { type FileOptions, readManifests } from '../manifests/manifest-files.ts';
 import { reportedInWaves } from '../manifests/reported-in-waves.ts';
 import { eachReported, type PrintResult, severalReported } from '../output/failure.ts';
@@ -37,7 +38,7 @@ export const apply: CommandFunction<ApplyOptions> = async (context, _args, optio
   const format = parseOutputFormat(options.output);
   const timeoutMs = parseTimeout(options.timeout);
   const applied: Fetched[] = [];
-  const { client } = session;
+  const client = manifestClient(session, wanted, context.io);
   const settings = settingsOf(options);
   // The objects of a transaction cannot depend on each other, so its dry run needs no special handling.
   const serverDryRun = dryRun === 'server' && !options.atomic && new ServerDryRun(client, settings);

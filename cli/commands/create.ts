@@ -11,6 +11,7 @@ import type { Fetched } from '../../operations/objects/object-source.ts';
 import { shownName, shownType } from '../../operations/objects/resource-names.ts';
 import type { CommandFunction } from '../command.ts';
 import { dryRunSuffix, parseDryRun, writeParameters } from '../manifests/dry-run.ts';
+import { manifestClient } from '../manifests/manifest-client.ts';
 import { readManifests } from '../manifests/manifest-files.ts';
 import { reportedInWaves } from '../manifests/reported-in-waves.ts';
 import type { PrintResult } from '../output/failure.ts';
@@ -19,8 +20,9 @@ import type { ApplyOptions } from './apply.ts';
 
 export const create: CommandFunction<ApplyOptions> = async (context, _args, options) => {
   const manifests = await readManifests(context, options);
-  const { client, ...session } = await context.session();
-  const wanted = await desiredObjects(manifests, { client, ...session }, options);
+  const session = await context.session();
+  const wanted = await desiredObjects(manifests, session, options);
+  const client = manifestClient(session, wanted, context.io);
   const dryRun = parseDryRun(options.dryRun);
   const format = parseOutputFormat(options.output);
   const made: Fetched[] = [];

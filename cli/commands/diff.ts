@@ -17,6 +17,7 @@ import type { CommandContext, CommandFunction } from '../command.ts';
 import { parsePastTime } from '../history/parse-time.ts';
 import { pastRevision } from '../history/past-revision.ts';
 import { writeParameters } from '../manifests/dry-run.ts';
+import { manifestClient } from '../manifests/manifest-client.ts';
 import { type FileOptions, readManifests } from '../manifests/manifest-files.ts';
 import { exitCodes, reportFailure } from '../output/failure.ts';
 import type { GlobalOptions, Session } from '../session.ts';
@@ -67,11 +68,16 @@ async function diffManifests(
 ): Promise<boolean> {
   const wanted = await desiredObjects(await readManifests(context, options), session, options);
   const parameters = writeParameters({ dryRun: 'server' }, applyManager);
-  const dryRun = new ServerDryRun(session.client, { parameters, clientDryRun: false });
+  const dryRun = new ServerDryRun(manifestClient(session, wanted, context.io), {
+    parameters,
+    clientDryRun: false,
+  });
   let differs = false;
   for (const one of wanted) {
     const { resource } = one;
-    const { before, object: after } = await dryRun.apply(one);
+    const { before, object: after, warning, isUnvalidated } = await dryRun.apply(one);
+    if (warning && isUnvalidated)
+      context.io.err(`Warning: ${shownName(resource, after.metadata.name)}: ${warning}\n`);
     differs = printDifferences(context, session, { resource, before, after }) || differs;
   }
   return differs;

@@ -12,6 +12,7 @@ import { desiredObjects } from '../../operations/apply/manifest-objects.ts';
 import { type LossOptions, planLoss } from '../../operations/plan/loss-plan.ts';
 import { type PlannedTask, planManifest } from '../../operations/plan/manifest-plan.ts';
 import type { CommandFunction } from '../command.ts';
+import { manifestClient } from '../manifests/manifest-client.ts';
 import { type FileOptions, readManifests } from '../manifests/manifest-files.ts';
 import { jsonText, printWarnings, wantsJson } from '../output/report.ts';
 import { lossPlanData, lossPlanText } from './loss-report.ts';
@@ -51,7 +52,7 @@ export const plan: CommandFunction<PlanOptions> = async (context, args, options)
   const manifests = await readManifests(context, options);
   const session = await context.session();
   const wanted = await desiredObjects(manifests, session, options);
-  const { client } = session;
+  const client = manifestClient(session, wanted, io);
   const result = await planManifest({ client, clock, wanted, profile, onWarning: printWarnings(io) });
   io.out(json ? jsonText(manifestPlanData(result)) : manifestPlanText(result));
   return result.placementPlanned && (result.queued > 0 || result.tasks.some(isPending)) ? exitCodePending : 0;

@@ -8,7 +8,7 @@ import { hasReason } from '../../api/meta/api-error.ts';
 import { type AnyObject, type KubeObject, keyOf } from '../../api/meta/object-meta.ts';
 import type { Client, Write, WriteParameters } from '../../client/client.ts';
 import { UsageError } from '../../lib/usage-error.ts';
-import { isUnchanged } from '../objects/unchanged.ts';
+import { isUnchanged, wouldBeUnchanged } from '../objects/unchanged.ts';
 import type { DesiredObject } from './manifest-objects.ts';
 import { omitAutoscaledReplicas } from './scaled-replicas.ts';
 import {
@@ -19,7 +19,7 @@ import {
   serverSideFallback,
   takeOver,
 } from './server-side-apply.ts';
-import { templatesNamedIn } from './template-names.ts';
+import { storedDefinition, templatesUsedBy } from './template-names.ts';
 import {
   lastAppliedAnnotation,
   lastAppliedOf,
@@ -40,6 +40,8 @@ export interface Applied {
   before?: AnyObject;
   object: AnyObject;
   warning?: string;
+  /** Set if the API server could not validate the object in a dry run. `warning` says why. */
+  isUnvalidated?: true;
 }
 
 /** The planned action for one object. If `write` is unset, the object needs no change. */
@@ -73,7 +75,7 @@ export async function applyTogether(
     try {
       const steps: Step[] = [];
       for (const wanted of group) steps.push(await decideStep(client, wanted, settings.serverSide));
-      requireStoredTemplates(steps);
+      await requireStoredTemplates(client, steps);
       return settings.clientDryRun ? steps : await executeSteps(client, steps, settings.parameters);
     } catch (error) {
       if (attempt === maxTries || !hasReason(error, 'Conflict', 'AlreadyExists')) throw error;
@@ -82,14 +84,18 @@ export async function applyTogether(
 }
 
 /** The API server checks the objects of a transaction separately, so a Workflow would run the old template. */
-function requireStoredTemplates(steps: readonly Step[]): void {
+async function requireStoredTemplates(client: Client, steps: readonly Step[]): Promise<void> {
   const isWritten = ({ write }: Step, { kind, group }: Resource<KubeObject>): boolean =>
     write?.resource.kind === kind && write.resource.group === group;
   const templates = steps.filter((step) => isWritten(step, WorkflowTemplate));
+  if (templates.length === 0) return;
   const keys = new Set(templates.map(({ object }) => keyOf(object)));
   for (const { object } of steps.filter((step) => isWritten(step, Workflow) && !step.before)) {
     const { namespace, name } = object.metadata;
-    const used = templatesNamedIn(object.spec ?? {}).find((one) => keys.has(`${namespace}/${one}`));
+    const reached = await templatesUsedBy(object.spec ?? {}, (one) =>
+      storedDefinition(client, { namespace, name: one }),
+    );
+    const used = [...reached.keys()].find((one) => keys.has(`${namespace}/${one}`));
     if (used !== undefined)
       throw new UsageError(
         `Workflow "${name}" cannot be created in the same transaction that writes its WorkflowTemplate "${used}"; apply the template first, or omit --atomic`,
@@ -148,8 +154,8 @@ async function executeSteps(
     if (!step.write) return step;
     const object = answers.next().value as AnyObject;
     const { before, write } = step;
-    const isSame =
-      !parameters.dryRun && before && write.verb === 'patch' && isUnchanged(before, object, write.patch);
+    const isNoOp = parameters.dryRun ? wouldBeUnchanged : isUnchanged;
+    const isSame = before && write.verb === 'patch' && isNoOp(before, object, write.patch);
     return { ...step, object, verb: isSame ? 'unchanged' : step.verb };
   });
 }

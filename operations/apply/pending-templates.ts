@@ -1,19 +1,20 @@
 /**
  * Lets a dry run check a Workflow or CronWorkflow against a WorkflowTemplate that earlier objects of the same
  * manifests create or change. A dry run stores nothing, so the API server does not know that template. The
- * server is therefore sent the template's steps in place of its name.
+ * server is therefore sent the template's steps in place of its name. That is not possible for a template that a
+ * step calls, so the client checks those calls itself.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { Workflow, WorkflowTemplate } from '../../api/kinds/resources.ts';
-import type { WorkflowDefinition } from '../../api/kinds/workflows/definition.ts';
+import type { NamedDefinition, WorkflowDefinition } from '../../api/kinds/workflows/definition.ts';
 import type { WorkflowSpec } from '../../api/kinds/workflows/workflow.ts';
-import { hasReason } from '../../api/meta/api-error.ts';
+import { definitionOf, templateNotFound, templatePath } from '../../api/kinds/workflows/workflow-state.ts';
+import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
-import { isJsonObject } from '../../lib/json.ts';
 import { type Applied, applyTogether } from './apply-objects.ts';
 import type { DesiredObject } from './manifest-objects.ts';
-import { templatesNamedIn } from './template-names.ts';
+import { storedDefinition, templatesUsedBy, type UsedTemplates, workflowSpecOf } from './template-names.ts';
 import { lastAppliedAnnotation, withLastApplied } from './three-way-merge.ts';
 
 export class PendingTemplates {
@@ -29,27 +30,42 @@ export class PendingTemplates {
   async dryRun(wanted: DesiredObject, send: (wanted: DesiredObject) => Promise<Applied>): Promise<Applied> {
     const { object } = wanted;
     const spec = workflowSpecOf(object);
-    if (!spec || this.#usedBy(object, spec).length === 0) return this.#note(await send(wanted));
+    if (!spec || this.#definitions.size === 0) return this.#note(await send(wanted));
+    const { namespace } = object.metadata;
+    const pending = (name?: string) => this.#definitions.get(`${namespace}/${name}`);
+    const used = await templatesUsedBy(
+      spec,
+      async (name) => pending(name) ?? storedDefinition(this.#client, { namespace, name }),
+    );
+    if (![...used.keys()].some(pending)) return send(wanted);
     const [planned] = await applyTogether(this.#client, [wanted], { parameters: {}, clientDryRun: true });
     const isWorkflow = object.kind === Workflow.kind;
     // A Workflow keeps the templates that it was created with.
     if (isWorkflow && planned!.before) return send(wanted);
     const { template: name, ...overrides } = spec;
     // The server must still see, and refuse, a spec that has both a template and steps.
-    const own = spec.steps ? undefined : this.#definitions.get(`${object.metadata.namespace}/${name}`);
+    const own = spec.steps ? undefined : pending(name);
     const inlined = own ? { ...own, ...overrides } : spec;
-    const called = this.#usedBy(object, inlined).find((used) => own || used !== name);
-    const status = isWorkflow ? { status: { templates: own ? [{ name, spec: own }] : [] } } : {};
+    const calls = await templatesUsedBy(inlined, async (one) => used.get(one));
+    const called = [...calls.keys()].find((one) => pending(one) && (own || one !== name));
+    const status = isWorkflow ? { status: { templates: existing(used) } } : {};
+    let checked: Applied;
     try {
-      const checked = await send({ ...wanted, object: withWorkflowSpec(object, inlined) });
-      if (!own) return checked;
-      return { ...checked, verb: planned!.verb, object: { ...asWritten(checked.object, object), ...status } };
+      checked = await send({ ...wanted, object: withWorkflowSpec(object, inlined) });
     } catch (error) {
       // The steps of a sub-workflow cannot take the place of the step that calls it.
       if (called === undefined || !hasReason(error, 'Invalid')) throw error;
       const warning = `was not validated, because it calls WorkflowTemplate "${called}", which these manifests create or change`;
-      return { ...planned!, object: { ...planned!.object, spec: object.spec!, ...status }, warning };
+      return {
+        ...planned!,
+        object: { ...planned!.object, spec: object.spec!, ...status },
+        warning,
+        isUnvalidated: true,
+      };
     }
+    if (called !== undefined && !checked.isUnvalidated) await checkCalls(checked.object, used);
+    if (!own) return { ...checked, object: { ...checked.object, ...status } };
+    return { ...checked, verb: planned!.verb, object: { ...asWritten(checked.object, object), ...status } };
   }
 
   #note(applied: Applied): Applied {
@@ -59,16 +75,28 @@ export class PendingTemplates {
       this.#definitions.set(`${metadata.namespace}/${metadata.name}`, spec as WorkflowDefinition);
     return applied;
   }
-
-  #usedBy({ metadata }: AnyObject, spec: WorkflowSpec): string[] {
-    return templatesNamedIn(spec).filter((name) => this.#definitions.has(`${metadata.namespace}/${name}`));
-  }
 }
 
-function workflowSpecOf({ apiVersion, kind, spec }: AnyObject): WorkflowSpec | undefined {
-  if (apiVersion !== Workflow.apiVersion) return undefined;
-  const found = kind === Workflow.kind ? spec : spec?.['workflowSpec'];
-  return isJsonObject(found) ? found : undefined;
+function existing(used: UsedTemplates): NamedDefinition[] {
+  return [...used].flatMap(([name, spec]) => (spec ? [{ name, spec }] : []));
+}
+
+/** Repeats the API server's checks of calls with the new templates. Throws ApiError Invalid. */
+async function checkCalls(accepted: AnyObject, used: UsedTemplates): Promise<void> {
+  const { callCauses } = await import('../../api/kinds/workflows/definition-rules.ts');
+  const isWorkflow = accepted.kind === Workflow.kind;
+  const missing = [...used.keys()].filter((name) => !used.get(name));
+  // The API server accepts a CronWorkflow before its templates exist.
+  if (missing.length > 0 && !isWorkflow) return;
+  const path = isWorkflow ? 'spec' : 'spec.workflowSpec';
+  const templates = existing(used);
+  const causes = [
+    ...missing.map((name) => ({ field: path, message: templateNotFound(name) })),
+    ...callCauses(definitionOf({ spec: workflowSpecOf(accepted)! }), path, templates),
+    ...templates.flatMap(({ name, spec }) => callCauses(spec, templatePath(name), templates)),
+  ];
+  if (causes.length > 0)
+    throw new ApiError('Invalid', 'a step does not match the template that it calls', { causes });
 }
 
 function withWorkflowSpec(object: AnyObject, workflowSpec: WorkflowSpec): AnyObject {

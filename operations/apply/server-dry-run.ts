@@ -37,7 +37,11 @@ export class ServerDryRun {
     if (!applied.before && wanted.resource.kind === Namespace.kind)
       this.#newNamespaces.add(applied.object.metadata.name);
     if (missing === undefined) return applied;
-    return { ...applied, warning: `was not validated, because its ${missing} does not exist yet` };
+    return {
+      ...applied,
+      isUnvalidated: true,
+      warning: `was not validated, because its ${missing} does not exist yet`,
+    };
   }
 
   #missingFor({ resource, object }: DesiredObject): 'kind' | 'namespace' | undefined {

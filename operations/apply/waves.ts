@@ -4,7 +4,7 @@
  * classes, roles, service accounts, LimitRanges, ResourceQuotas and WorkflowTemplates. An object of one of these
  * kinds is written before the objects of other kinds that follow it in the list. So are ConfigMaps and Secrets,
  * because a task that starts before they are written gets their old content, or has to start again.
- * Queues are written one at a time, because a Queue can be the parent of the next.
+ * Queues and WorkflowTemplates are written one at a time, because each can refer to the one before it.
  */
 
 import type { ObjectKey } from '../../client/client.ts';
@@ -30,7 +30,7 @@ export function wavesOf<T>(items: readonly T[], placeOf: (item: T) => Placed): T
     const begins =
       !last ||
       seen.has(id) ||
-      (resource.group === 'gantry.dev' && resource.kind === 'Queue') ||
+      (resource.group === 'gantry.dev' && ['Queue', 'WorkflowTemplate'].includes(resource.kind)) ||
       (hasConfig && !isConfig(resource)) ||
       (!isSame(last, resource) && (isFoundation(last) || isFoundation(resource)));
     if (begins) {

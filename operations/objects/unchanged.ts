@@ -12,6 +12,12 @@ export function isUnchanged(before: KubeObject, after: KubeObject, patch: Patch)
   return !mayTouchStatus(patch) && isDeepStrictEqual(apartFromStatus(before), apartFromStatus(after));
 }
 
+/** Like `isUnchanged`, for the result of a dry run, which keeps its resourceVersion even if it differs. */
+export function wouldBeUnchanged(before: KubeObject, after: KubeObject, patch: Patch): boolean {
+  if (mayTouchStatus(patch)) return isDeepStrictEqual(before, after);
+  return isDeepStrictEqual(apartFromStatus(before), apartFromStatus(after));
+}
+
 /**
  * Returns whether the patch could modify the object's status. If not, the caller can attribute any status
  * change to a concurrent update, such as one by a controller.

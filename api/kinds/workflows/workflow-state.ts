@@ -33,6 +33,16 @@ export function stepsIn(
   ];
 }
 
+/** Returns the path under which errors name the fields of a template that an object uses. */
+export function templatePath(name: string): string {
+  return `workflowtemplate/${name}: spec`;
+}
+
+/** A warning has no reason, so the CLI recognizes this one by its text. */
+export function templateNotFound(name: string): string {
+  return `WorkflowTemplate "${name}" not found in this namespace`;
+}
+
 /** Returns the spec of the job that a step runs, or undefined for an approval or a sub-workflow. */
 export function jobSpecOf(
   { jobTemplates }: Pick<WorkflowDefinition, 'jobTemplates'>,

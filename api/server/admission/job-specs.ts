@@ -5,10 +5,9 @@
 import { names } from '../../kinds/names.ts';
 import type { BatchCronJob, CronJob, CronWorkflow, Job, Workflow } from '../../kinds/resources.ts';
 import type { TaskSpec } from '../../kinds/tasks/task.ts';
-import { jobSpecsIn } from '../../kinds/workflows/workflow-state.ts';
+import { jobSpecsIn, templatePath } from '../../kinds/workflows/workflow-state.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { kindId } from '../objects/keys.ts';
-import { templatePath } from './workflow-templates.ts';
 
 export interface JobSpec {
   spec: Job['spec'];

@@ -9,7 +9,13 @@ import type { NamedDefinition, WorkflowDefinition } from '../../kinds/workflows/
 import { callCauses } from '../../kinds/workflows/definition-rules.ts';
 import { argumentCauses } from '../../kinds/workflows/values.ts';
 import type { WorkflowSpec } from '../../kinds/workflows/workflow.ts';
-import { definitionOf, stepsIn, stepsOf } from '../../kinds/workflows/workflow-state.ts';
+import {
+  definitionOf,
+  stepsIn,
+  stepsOf,
+  templateNotFound,
+  templatePath,
+} from '../../kinds/workflows/workflow-state.ts';
 import { ApiError, type Cause, causeIf } from '../../meta/api-error.ts';
 import { type AnyObject, controllerOf } from '../../meta/object-meta.ts';
 import { maxValueBytes } from '../../store/store.ts';
@@ -91,7 +97,7 @@ export function resolveTemplates(
       return { templates: [], causes: causeIf(path, `may use at most ${maxTemplates} templates`) };
     const found = find(name);
     if (found) templates.push({ name, spec: found });
-    else causes.push({ field, message: `WorkflowTemplate "${name}" not found in this namespace` });
+    else causes.push({ field, message: templateNotFound(name) });
     addCalls(found ?? {}, templatePath(name));
   }
   const own = templates.find(({ name }) => name === spec.template)?.spec;
@@ -101,11 +107,6 @@ export function resolveTemplates(
     ...templates.flatMap((template) => callCauses(template.spec, templatePath(template.name), templates)),
   );
   return { templates, causes };
-}
-
-/** Returns the path under which errors name the fields of a template that an object uses. */
-export function templatePath(name: string): string {
-  return `workflowtemplate/${name}: spec`;
 }
 
 function warnOfCalls(call: Call, { metadata, spec }: WorkflowTemplate): void {

@@ -88,3 +88,46 @@ test('a dry run warns of the objects that the server could not validate', async 
   expect(err).toContain('workflow/run: was not validated, because it calls WorkflowTemplate "new"');
   expect(err).toContain('configmap/settings: was not validated, because its namespace does not exist yet');
 });
+
+const calling = (name: string, called: string, parameter: string) =>
+  object('WorkflowTemplate', name, {
+    steps: [{ name: 'call', workflow: { template: called, arguments: { [parameter]: '"1"' } } }],
+  });
+
+test('a dry run reports an object as unchanged if it lacks only defaults', async () => {
+  await gantry('apply', template('same', 'day'));
+  expect((await gantry('apply --dry-run=server', template('same', 'day'))).out).toContain('unchanged');
+  expect((await gantry('apply --dry-run=server', template('same', 'week'))).out).toContain('configured');
+});
+
+test('a dry run finds a changed template behind an unchanged one', async () => {
+  await gantry('apply', template('inner', 'day'), calling('outer', 'inner', 'day'));
+  const run = workflow({ template: 'outer' });
+  for (const command of ['apply --dry-run=server', 'diff', 'plan', 'apply'])
+    expect((await gantry(command, template('inner', 'week'), run)).err).toMatch(
+      /workflowtemplate\/outer: spec.steps\[0\].workflow.arguments.day.*unknown parameter/,
+    );
+  // The stored templates now disagree, and this manifest repairs them.
+  const repair = [template('inner', 'day'), run];
+  expect((await gantry('apply --dry-run=server', ...repair)).code).toBe(0);
+  expect((await gantry('diff', ...repair)).err).toContain('because it calls WorkflowTemplate "inner"');
+  expect((await gantry('apply --atomic', ...repair)).err).toContain('apply the template first');
+});
+
+test('a dry run accepts a compatible change behind a recursive template', async () => {
+  const steps = ['loop', 'leaf'].map((name) => ({ name, workflow: { template: name } }));
+  const leaf = (name: string) => object('WorkflowTemplate', 'leaf', { steps: [{ name, job }] });
+  await gantry('apply', leaf('old'), object('WorkflowTemplate', 'loop', { steps }));
+  const { out } = await gantry('apply --dry-run=server -o json', leaf('new'), workflow({ template: 'loop' }));
+  expect(JSON.parse(out).items[1].status.templates).toMatchObject([
+    { name: 'loop' },
+    { name: 'leaf', spec: { steps: [{ name: 'new' }] } },
+  ]);
+});
+
+test('only a template that the manifests lack is reported as not found', async () => {
+  const elsewhere = { ...template('absent', 'day'), metadata: { namespace: 'kube-system', name: 'absent' } };
+  const objects = [calling('a', 'b', 'day'), template('b', 'day'), calling('c', 'absent', 'day'), elsewhere];
+  for (const command of ['apply --dry-run=server', 'create --dry-run=server', 'diff', 'plan', 'apply'])
+    expect((await gantry(command, ...objects)).err.match(/"\w+" not found/g)).toEqual(['"absent" not found']);
+});
