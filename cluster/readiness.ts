@@ -6,7 +6,8 @@ import { type Job, Job as JobResource, type Node, Node as NodeResource } from '.
 import { ApiError, asApiError } from '../api/meta/api-error.ts';
 import { conditionOf, isConditionTrue } from '../api/meta/conditions.ts';
 import type { Client } from '../client/client.ts';
-import { type Clock, sleep } from '../lib/clock.ts';
+import type { Clock } from '../lib/clock.ts';
+import { pollPause } from '../lib/poll-pause.ts';
 import type { SupervisedHome } from './component.ts';
 import { listensOn } from './host/ports.ts';
 import { isAlive } from './host/process-identity.ts';
@@ -142,6 +143,7 @@ export async function waitForJobs(
     applied.filter((line) => line.startsWith(prefix)).map((line) => line.slice(prefix.length)),
   );
   const deadline = clock.monotonicMs() + timeoutMs;
+  const pause = pollPause(clock, 50);
   while (waiting.size > 0) {
     const isTooLate = clock.monotonicMs() > deadline;
     try {
@@ -159,7 +161,7 @@ export async function waitForJobs(
         `timed out after ${timeoutMs / 1000} s waiting for these jobs to become available: ${names}; see 'gantry describe job ${[...waiting][0]}'`,
       );
     }
-    await sleep(clock, 50);
+    await pause();
   }
 }
 
@@ -187,7 +189,8 @@ export async function waitFor(
 ): Promise<void> {
   const deadline = clock.monotonicMs() + timeoutMs;
   const before = await readComponents(home);
-  for (let late: string | undefined = part, problem = 'is not ready'; ; await sleep(clock, 40)) {
+  const pause = pollPause(clock, 40);
+  for (let late: string | undefined = part, problem = 'is not ready'; ; await pause()) {
     try {
       late = await check();
       if (late === undefined) return;

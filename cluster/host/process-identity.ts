@@ -5,7 +5,8 @@
 // Use node:child_process instead of the execa library, because this module must run its command
 // synchronously. execa is loaded lazily, and a lazy import is asynchronous.
 import { execFileSync } from 'node:child_process';
-import { type Clock, sleep } from '../../lib/clock.ts';
+import type { Clock } from '../../lib/clock.ts';
+import { pollPause } from '../../lib/poll-pause.ts';
 import { procStatSync } from '../../lib/proc-stat.ts';
 
 export interface ProcessIdentity {
@@ -64,9 +65,10 @@ export async function terminate(identity: ProcessIdentity, graceMs: number, cloc
 
 async function waitUntilGone(identity: ProcessIdentity, timeoutMs: number, clock: Clock): Promise<boolean> {
   const deadline = clock.monotonicMs() + timeoutMs;
+  const pause = pollPause(clock, 20);
   while (isAlive(identity)) {
     if (clock.monotonicMs() > deadline) return false;
-    await sleep(clock, 20);
+    await pause();
   }
   return true;
 }

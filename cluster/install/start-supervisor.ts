@@ -7,8 +7,9 @@ import { existsSync, openSync } from 'node:fs';
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { execa } from 'execa';
-import { type Clock, sleep } from '../../lib/clock.ts';
+import type { Clock } from '../../lib/clock.ts';
 import { outputTo } from '../../lib/output-to.ts';
+import { pollPause } from '../../lib/poll-pause.ts';
 import type { Installation } from '../component.ts';
 import { isAlive, signal } from '../host/process-identity.ts';
 import { stopComponents } from '../stop-components.ts';
@@ -75,7 +76,8 @@ export async function replaceSupervisor(home: MachineHome, clock: Clock): Promis
     await execa('systemctl', ['daemon-reload']);
   }
   signal(supervisor, 'SIGUSR2');
-  while (isAlive(supervisor)) await sleep(clock, pollMs);
+  const pause = pollPause(clock, pollMs);
+  while (isAlive(supervisor)) await pause();
   await startMachine(home, { installation, clock });
 }
 
@@ -101,7 +103,8 @@ async function startInBackground(home: MachineHome, { installation, clock }: Sta
   child.unref();
   const isStarting = async (): Promise<boolean> =>
     child.pid !== undefined && child.exitCode === null && (await supervisorOf(home)) !== child.pid;
-  while (await isStarting()) await sleep(clock, pollMs);
+  const pause = pollPause(clock, pollMs);
+  while (await isStarting()) await pause();
 }
 
 async function supervisorOf(home: MachineHome): Promise<number | undefined> {

@@ -11,9 +11,10 @@ import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
 import { mergeContext } from '../../client/access/kubeconfig-file.ts';
 import type { Client } from '../../client/client.ts';
 import { connect } from '../../client/http-client.ts';
-import { type Clock, sleep } from '../../lib/clock.ts';
+import type { Clock } from '../../lib/clock.ts';
 import type { Environment } from '../../lib/outbound/environment.ts';
 import { outputTo } from '../../lib/output-to.ts';
+import { pollPause } from '../../lib/poll-pause.ts';
 import { parseDuration } from '../../lib/terminal/age.ts';
 import { rootlessProblem } from '../../nodeagent/runtime/rootless-container.ts';
 import { createSimulatedNodes } from '../../nodeagent/simulated/simulated-nodes.ts';
@@ -219,12 +220,13 @@ async function startSupervisor({ home, root, clock }: UpContext): Promise<void> 
     cwd: '/',
   });
   child.unref();
+  const pause = pollPause(clock, 10);
   while (
     child.pid !== undefined &&
     child.exitCode === null &&
     (await readComponents(home)).supervisor?.pid !== child.pid
   )
-    await sleep(clock, 10);
+    await pause();
 }
 
 /**

@@ -15,8 +15,9 @@ import { formatMebibytes } from '../../api/meta/quantity.ts';
 import type { Client } from '../../client/client.ts';
 import { readBody } from '../../client/transport/bounded-body.ts';
 import type { requestNode } from '../../client/transport/node-request.ts';
-import { type Clock, sleep } from '../../lib/clock.ts';
+import type { Clock } from '../../lib/clock.ts';
 import { InFlightLimit } from '../../lib/in-flight-limit.ts';
+import { pollPause } from '../../lib/poll-pause.ts';
 import { type ReleaseOutcome, releasesIn, takeRelease } from '../../nodeagent/release-requests.ts';
 import type { DirectoryFlags } from '../install/machine-home.ts';
 import { type MachineHome, readMachine } from '../install/machine-home.ts';
@@ -151,8 +152,9 @@ async function upgradeNode(
   const body = createReadStream(archive);
   (await requestAgent(node, { method: 'PUT', path, length: size, body })).resume();
   const untilMs = clock.monotonicMs() + outcomeTimeoutMs;
+  const pause = pollPause(clock, pollMs);
   for (;;) {
-    await sleep(clock, pollMs);
+    await pause();
     const outcome = await outcomeOn(node, requestAgent);
     if (outcome?.version === version && outcome.state !== 'trying')
       return report(node.metadata.name, outcome, output);

@@ -1,7 +1,7 @@
 /** Tests a cluster machine on which systemd runs Gantry's unit, as on most real machines. */
 
-import { mkdirSync, rmSync } from 'node:fs';
-import { resolve } from 'node:path';
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { eventually } from '../kit/eventually.ts';
 import { needs, program } from '../kit/prerequisites.ts';
@@ -10,6 +10,20 @@ import { builtCommand } from './built-command.ts';
 import { copyBuildAs } from './renamed-build.ts';
 import { SystemdMachine } from './systemd-machine.ts';
 
+/** Starting a process takes 50 ms of the guest's only core, so these tasks start none. */
+const idleJob = {
+  apiVersion: 'gantry.dev/v1',
+  kind: 'Job',
+  metadata: { name: 'idle' },
+  spec: {
+    type: 'Service',
+    replicas: 3,
+    template: {
+      spec: { terminationGracePeriodSeconds: 1, containers: [{ name: 'main', command: ['sleep', '3600'] }] },
+    },
+  },
+};
+
 describe('a machine with systemd', needs(program('systemctl'), program('linux.uml')), () => {
   const scratch = scratchPath('gantry-test-systemd-');
   let machine: SystemdMachine;
@@ -17,8 +31,10 @@ describe('a machine with systemd', needs(program('systemctl'), program('linux.um
   beforeAll(async () => {
     mkdirSync(scratch, { mode: 0o700 });
     machine = new SystemdMachine(scratch);
-    await gantry('server', '--node-name', 's1');
-    await gantry('apply', '-f', resolve('manifests/quickstart.yaml'), '--wait', '--timeout', '60s');
+    await gantry('server', '--node-name', 's1', '--wait', '180s');
+    const manifest = join(scratch, 'job.json');
+    writeFileSync(manifest, JSON.stringify(idleJob));
+    await gantry('apply', '-f', manifest, '--wait', '--timeout', '60s');
   });
   afterAll(async () => {
     await machine?.powerOff();
@@ -34,6 +50,8 @@ describe('a machine with systemd', needs(program('systemctl'), program('linux.um
     [...(await whenResponding('get', 'tasks', '-o', 'json')).matchAll(/"pid": \d+/g)].map(([pid]) => pid);
   const isHealthy = (): Promise<unknown> =>
     eventually('the node is ready', async () => {
+      // A command that fails would take CPU time from the components that are starting.
+      await machine.run('bash', '-c', ': < /dev/tcp/127.0.0.1/6443');
       const wait = ['wait', 'node/s1', '--for=condition=Ready', '--timeout=20s'];
       return (await machine.try(...builtCommand(...wait))) === 0;
     });
@@ -72,6 +90,9 @@ describe('a machine with systemd', needs(program('systemctl'), program('linux.um
     expect(await property('ExecStart')).toContain('+ccccccc/dist/cluster/machines/main.js');
     expect(await property('ActiveState')).toBe('active');
     expect(await tasks()).toEqual(before);
+  });
+
+  it('keeps the new build when the unit restarts', async () => {
     await machine.run('systemctl', 'restart', 'gantry');
     await isHealthy();
     expect(await whenResponding('version')).toContain('.ccccccc');
