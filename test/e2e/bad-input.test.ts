@@ -23,7 +23,7 @@ function batch(name: string, container: object, spec: object = {}): string {
 
 describe('bad input on a running cluster', () => {
   const cluster = new LocalCluster('bad', { alwaysStartsProgram: true });
-  beforeAll(() => cluster.up('--etcd', '--nodes', '1'));
+  beforeAll(() => cluster.up('--etcd'));
   afterAll(() => cluster.remove());
 
   const apply = (manifest: string) => cluster.gantry(['apply', '-f', '-'], { input: manifest });
