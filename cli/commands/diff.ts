@@ -75,8 +75,9 @@ async function diffManifests(
   let differs = false;
   for (const one of wanted) {
     const { resource } = one;
-    const { before, object: after, warning, isUnvalidated } = await dryRun.apply(one);
-    if (warning && isUnvalidated)
+    const { before, object: after, warning, unvalidatedFor } = await dryRun.apply(one);
+    // Objects in a new namespace or of a new kind are ordinary in a diff, and need no warning.
+    if (unvalidatedFor === 'template')
       context.io.err(`Warning: ${shownName(resource, after.metadata.name)}: ${warning}\n`);
     differs = printDifferences(context, session, { resource, before, after }) || differs;
   }

@@ -40,8 +40,8 @@ export interface Applied {
   before?: AnyObject;
   object: AnyObject;
   warning?: string;
-  /** Set if the API server could not validate the object in a dry run. `warning` says why. */
-  isUnvalidated?: true;
+  /** What the API server lacked to validate the object in a dry run. `warning` explains it. */
+  unvalidatedFor?: 'kind' | 'namespace' | 'template';
 }
 
 /** The planned action for one object. If `write` is unset, the object needs no change. */

@@ -60,10 +60,10 @@ export class PendingTemplates {
         ...planned!,
         object: { ...planned!.object, spec: object.spec!, ...status },
         warning,
-        isUnvalidated: true,
+        unvalidatedFor: 'template',
       };
     }
-    if (called !== undefined && !checked.isUnvalidated) await checkCalls(checked.object, used);
+    if (called !== undefined && !checked.unvalidatedFor) await checkCalls(checked.object, used);
     if (!own) return { ...checked, object: { ...checked.object, ...status } };
     return { ...checked, verb: planned!.verb, object: { ...asWritten(checked.object, object), ...status } };
   }

@@ -39,7 +39,7 @@ export class ServerDryRun {
     if (missing === undefined) return applied;
     return {
       ...applied,
-      isUnvalidated: true,
+      unvalidatedFor: missing,
       warning: `was not validated, because its ${missing} does not exist yet`,
     };
   }
