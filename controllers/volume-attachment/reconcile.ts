@@ -22,7 +22,7 @@ import {
 import { sharedAttachmentId } from '../../api/kinds/storage/shared-storage.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { claimKeysOf } from '../../api/kinds/tasks/task-references.ts';
-import { hasReason } from '../../api/meta/api-error.ts';
+import { undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
 import type { Write } from '../../client/client.ts';
 import {
@@ -146,15 +146,17 @@ async function detach(name: string, context: ReconcileContext): Promise<Result |
   const attachments = cache(VolumeAttachment).by(attachedNodeIndex, name);
   const cached = cache(Node).get(name);
   if (attachments.length === 0 && !cached?.status.volumesAttached?.length) return undefined;
-  const node = cached ?? (await liveNode(name, context));
-  const { detach, attached } = decideDetach(
-    node,
-    attachments.map((attachment) => {
-      const [volume] = volumesOf(attachment, context);
-      const isNeeded = !!volume && usersOf(volume, context).some(({ spec }) => spec.nodeName === name);
-      return { attachment, volume: volume && uniqueNameOf(volume), isNeeded };
-    }),
-  );
+  const node = cached ?? (await client.get(Node, { name }).catch(undefinedIfNotFound));
+  const all = attachments.map((attachment) => {
+    const [volume] = volumesOf(attachment, context);
+    const isNeeded = !!volume && usersOf(volume, context).some(({ spec }) => spec.nodeName === name);
+    return { attachment, volume: volume && uniqueNameOf(volume), isNeeded };
+  });
+  const { detach, attached } = decideDetach(node, all);
+  // After a detachment, the cache can have the new Node and the old attachment. The volume must not be listed again.
+  const added = attached.filter((volume) => node && !listedVolumes(node).includes(volume));
+  for (const { attachment, volume } of all)
+    if (volume && added.includes(volume) && !(await isCurrent(attachment, context))) return undefined;
   const writes = detach.map(
     ({ metadata: { name, uid, resourceVersion } }): Write => ({
       verb: 'delete',
@@ -173,13 +175,10 @@ async function detach(name: string, context: ReconcileContext): Promise<Result |
   return { requeueAfterMs: 0 };
 }
 
-async function liveNode(name: string, { client }: ReconcileContext): Promise<Node | undefined> {
-  try {
-    return await client.get(Node, { name });
-  } catch (error) {
-    if (hasReason(error, 'NotFound')) return undefined;
-    throw error;
-  }
+/** Returns whether the cached attachment is up to date. If it is not, its watch event triggers a reconcile. */
+async function isCurrent({ metadata }: VolumeAttachment, { client }: ReconcileContext): Promise<boolean> {
+  const live = await client.get(VolumeAttachment, { name: metadata.name }).catch(undefinedIfNotFound);
+  return live?.metadata.resourceVersion === metadata.resourceVersion;
 }
 
 function attachedIdOf(volume: PersistentVolume): CsiVolumeId | undefined {

@@ -94,6 +94,39 @@ it('does not detach a volume that its node reports as in use just before the wri
   await untilOn('n1');
 });
 
+it('does not list a detaching volume again while the cache still has its old attachment', async () => {
+  await mountOnFirstNode();
+  await cluster.plane.stopControllers();
+  await cluster.plane.end('one');
+  await cluster.setNodeStatus('n1', { volumesInUse: null });
+  const transactions: unknown[] = [];
+  let hasReadLive = false;
+  cluster.startControllers((client) => {
+    const replaced: Partial<Client> = {
+      async *watch(resource, parameters) {
+        for await (const event of client.watch(resource, parameters))
+          if (resource.kind !== VolumeAttachment.kind || event.type !== 'MODIFIED') yield event;
+      },
+      async get(resource, key) {
+        const object = await client.get(resource, key);
+        hasReadLive ||= resource.kind === VolumeAttachment.kind && transactions.length > 0;
+        return object;
+      },
+      transact(writes) {
+        transactions.push(writes);
+        return client.transact(writes);
+      },
+    };
+    return new Proxy(client, {
+      get: (target, name: keyof Client) => replaced[name] ?? target[name]?.bind(target),
+    });
+  });
+  await eventually('the controller has seen the new Node', () => hasReadLive || transactions.length > 1);
+  await cluster.plane.stopControllers();
+  expect(transactions).toHaveLength(1);
+  expect(await listedOn('n1')).toEqual([]);
+});
+
 it('detaches a volume that is in use from a deleted node', async () => {
   await mountOnFirstNode();
   await cluster.client.delete(Node, { name: 'n1' });
