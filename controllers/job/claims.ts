@@ -16,7 +16,7 @@ import { storageBytes } from '../../api/kinds/storage/volume-size.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { type KubeObject, type OwnerReference, ownerReference } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
-import type { ReconcileContext } from '../../client/controller.ts';
+import type { ReconcileContext, Result } from '../../client/controller.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { ignoringChanges, isApiRejection, isWritten } from '../ignoring-changes.ts';
 import type { Events } from '../workloads/owner-events.ts';
@@ -80,17 +80,21 @@ export async function markClaimsForDeletion(job: Job, task: Task, client: Client
   }
 }
 
+/** A change of a claim does not trigger its job, so the job retries a claim that has changed or is not bound yet. */
+const afterChange: Result = { requeueAfterMs: 1000 };
+const afterRefusal: Result = { requeueAfterMs: 30_000 };
+
 /**
- * Raises the requests of the job's bound claims to the size in their templates. Returns false if a claim must be
- * tried again, because it is not bound yet or its expansion was refused.
+ * Raises the requests of the job's bound claims to the size in their templates. Returns when to try again, or
+ * undefined if all claims have their size.
  */
 export async function expandClaims(
   job: Job,
   { cache, client, events }: Pick<ReconcileContext, 'cache' | 'client'> & { events: Events },
-): Promise<boolean> {
+): Promise<Result | undefined> {
   const { namespace } = job.metadata;
   const first = firstIndex(job);
-  let isDone = true;
+  let retry: Result | undefined;
   for (const { metadata, spec } of job.spec.identity?.volumeClaimTemplates ?? []) {
     const { requests } = spec.resources;
     for (let index = first; index < first + desiredTaskCount(job); index++) {
@@ -109,16 +113,16 @@ export async function expandClaims(
       const expand = () =>
         client.update(PersistentVolumeClaim, { ...claim, spec: { ...claim.spec, resources } });
       try {
-        if (claim.status.phase !== 'Bound' || !(await isWritten(expand))) isDone = false;
+        if (claim.status.phase !== 'Bound' || !(await isWritten(expand))) retry ??= afterChange;
       } catch (error) {
         if (!isApiRejection(error)) throw error;
         const message = `cannot expand claim ${name} to ${requests['storage']}: ${messageOf(error)}`;
         events.record(job, { type: 'Warning', reason: 'VolumeResizeFailed', message });
-        isDone = false;
+        retry = afterRefusal;
       }
     }
   }
-  return isDone;
+  return retry;
 }
 
 /**

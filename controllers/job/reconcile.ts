@@ -40,8 +40,6 @@ import { ReconcilePacer } from './reconcile-pacer.ts';
 import { withFailure } from './status.ts';
 
 const followAgainMs = 30_000;
-/** How soon the controller tries again to raise a claim to the size in its template. */
-const expandAgainMs = 30_000;
 
 export function jobController(): ControllerDefinition {
   const pacer = new ReconcilePacer();
@@ -107,8 +105,7 @@ export async function reconcileJob(
   if (!decided) return undefined;
   if (isQuiet) await saveOutputsOrReport({ job, tasks }, context);
   await syncClaimOwners(job, context);
-  const areExpanded = await expandClaims(job, { ...context, events: withOwnerEvents(context.events, job) });
-  const retry = areExpanded ? undefined : { requeueAfterMs: expandAgainMs };
+  const retry = await expandClaims(job, { ...context, events: withOwnerEvents(context.events, job) });
   const result = sooner(await conclude(decided, context, pacer), retry);
   if (decided.error) throw decided.error;
   const isNoOp = !isQuiet && decided.decision.actions.length === 0;
