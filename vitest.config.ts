@@ -33,11 +33,17 @@ const waiting = {
 };
 
 /**
+ * Makes V8 optimize a function later, which saves about 10% of the tests' CPU time. Later versions of Node.js
+ * do not have this flag.
+ */
+const optimizeLater = process.versions.node.startsWith('20.') ? ['--interrupt-budget=1000000'] : [];
+
+/**
  * Settings that speed up the tests. Test files share a process, because reloading the modules for each file
  * would add about 50% to the test time. `--max-semi-space-size` gives V8 more memory for short-lived objects,
  * so that it collects garbage less often.
  */
-const sharedProcess = { isolate: false, execArgv: ['--max-semi-space-size=64'] };
+const sharedProcess = { isolate: false, execArgv: ['--max-semi-space-size=64', ...optimizeLater] };
 
 const seeded = { setupFiles: ['test/kit/property-seed.ts'] };
 
@@ -57,7 +63,7 @@ export default defineConfig({
           ...seeded,
         },
       },
-      { test: { name: 'e2e', include: filesOf('e2e'), ...waiting, isolate: false } },
+      { test: { name: 'e2e', include: filesOf('e2e'), ...waiting, isolate: false, execArgv: optimizeLater } },
     ],
   },
 });
