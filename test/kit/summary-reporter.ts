@@ -23,9 +23,7 @@ export class SummaryReporter implements Reporter {
     // Vitest also calls a test skipped when `-t` leaves it out, or when its `beforeAll` fails.
     const pattern = this.#vitest.config.testNamePattern;
     const skipped = inState('skipped').filter(
-      (test) =>
-        !isInBrokenSuite(test) &&
-        (!pattern || pattern.test(test.fullName.replaceAll(' > ', ' '))),
+      (test) => !isInBrokenSuite(test) && (!pattern || pattern.test(test.fullName.replaceAll(' > ', ' '))),
     );
     const unexpected = process.env['CI'] ? skipped.filter((test) => !unmetOf(test).isOptional) : [];
     if (unexpected.length > 0) process.exitCode = 1;
