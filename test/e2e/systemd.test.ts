@@ -19,7 +19,11 @@ const idleJob = {
     type: 'Service',
     replicas: 3,
     template: {
-      spec: { terminationGracePeriodSeconds: 1, containers: [{ name: 'main', command: ['sleep', '3600'] }] },
+      spec: {
+        terminationGracePeriodSeconds: 1,
+        tolerations: [{ key: 'gantry.dev/unconfined', operator: 'Exists' }],
+        containers: [{ name: 'main', command: ['sleep', '3600'] }],
+      },
     },
   },
 };
