@@ -57,7 +57,7 @@ const pollMs = 500;
  * How long to wait for a machine to report the result of its upgrade. This is longer than a machine needs to
  * try the new build and then roll back (upgrade-machine.ts).
  */
-const outcomeTimeoutMs = 180_000;
+const outcomeTimeoutMs = 240_000;
 
 export async function upgradeCluster(flags: UpgradeFlags, context: UpgradeContext): Promise<number> {
   const { output, own } = context;

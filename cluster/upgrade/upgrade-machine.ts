@@ -26,7 +26,8 @@ import { ComponentFailure, waitFor } from '../readiness.ts';
 import { readComponents } from '../supervisor.ts';
 import { versionOf } from './release.ts';
 
-const timeoutMs = 60_000;
+/** Long enough for a slow machine with one core. A component that crashes fails the upgrade without this wait. */
+const timeoutMs = 120_000;
 /** All components must run this long without a restart for the upgrade to count as successful. */
 const steadyMs = 3_000;
 

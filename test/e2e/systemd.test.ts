@@ -53,12 +53,16 @@ describe('a machine with systemd', needs(program('systemctl'), program('linux.um
   const tasks = async (): Promise<string[]> =>
     [...(await whenResponding('get', 'tasks', '-o', 'json')).matchAll(/"pid": \d+/g)].map(([pid]) => pid);
   const isHealthy = (): Promise<unknown> =>
-    eventually('the node is ready', async () => {
-      // A command that fails would take CPU time from the components that are starting.
-      await machine.run('bash', '-c', ': < /dev/tcp/127.0.0.1/6443');
-      const wait = ['wait', 'node/s1', '--for=condition=Ready', '--timeout=20s'];
-      return (await machine.try(...builtCommand(...wait))) === 0;
-    });
+    eventually(
+      'the node is ready',
+      async () => {
+        // A command that fails would take CPU time from the components that are starting.
+        await machine.run('bash', '-c', ': < /dev/tcp/127.0.0.1/6443');
+        const wait = ['wait', 'node/s1', '--for=condition=Ready', '--timeout=20s'];
+        return (await machine.try(...builtCommand(...wait))) === 0;
+      },
+      180_000,
+    );
 
   it('has a unit that starts at boot and logs to the journal', async () => {
     expect(await property('UnitFileState')).toBe('enabled');
