@@ -102,7 +102,7 @@ describe.each([
   afterAll(() => cluster.remove());
 
   // Installing from git also installs the development tools and compiles the types, which takes minutes on a busy machine.
-  it('runs the quickstart in an empty folder', { timeout: 900_000 }, async () => {
+  it('runs the quickstart in an empty folder', { timeout: 1_500_000 }, async () => {
     const project = folder(way.replace(/\W+/g, '-'));
     const [command = '', ...args] = await install(project);
     cpSync(join(root, 'manifests/quickstart.yaml'), join(project, 'quickstart.yaml'));

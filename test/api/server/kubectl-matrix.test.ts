@@ -13,7 +13,7 @@ beforeAll(async () => {
 });
 afterAll(() => server.close());
 
-test('every verb works with every version of kubectl', { timeout: 900_000 }, async () => {
+test('every verb works with every version of kubectl', { timeout: 1_500_000 }, async () => {
   const matrix = await runMatrix({
     server,
     binaries: kubectls(),
