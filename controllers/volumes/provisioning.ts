@@ -35,7 +35,7 @@ export function decideProvisioning(
   if (selected === undefined && volumeBindingMode === 'WaitForFirstConsumer') return [waitsForTask];
   if (!storageClass || (provisioner !== localProvisioner && !isExternalProvisioner(provisioner)))
     return selected === undefined
-      ? [noProvisionerEvent(claim)]
+      ? [noProvisionerEvent(claim, storageClass)]
       : deselect(`no available PersistentVolume that node ${selected} can mount matches the claim`);
   if (selected !== undefined && !selectedNode) return deselect(`node ${selected} does not exist`);
   const builtIn = builtInProvisioners.get(provisioner);
@@ -82,12 +82,13 @@ const waitsForTask: ProvisioningAction = {
   message: 'waiting for first consumer to be created before binding',
 };
 
-function noProvisionerEvent({ spec }: PersistentVolumeClaim): ProvisioningAction {
+function noProvisionerEvent({ spec }: PersistentVolumeClaim, storageClass: StorageClass | undefined): ProvisioningAction {
   const hint =
     spec.storageClassName === sharedClassName
       ? "; an administrator adds the class with 'gantry storage enable'"
       : '';
   const named = JSON.stringify(spec.storageClassName ?? '');
-  const message = `storage class ${named} does not provision volumes, and no available PersistentVolume of that class matches the size, access modes and selector of this claim${hint}`;
+const problem = spec.storageClassName && !storageClass ? 'does not exist' : 'does not provision volumes';
+  const message = `storage class ${named} ${problem}, and no available PersistentVolume of that class matches the size, access modes and selector of this claim${hint}`;
   return { do: 'tell', type: 'Normal', reason: 'FailedBinding', message };
 }

@@ -150,8 +150,9 @@ describe('a task with claims', () => {
     ['not found', undefined],
     [
       'is unbound: no PersistentVolume matches it, and no StorageClass provisions one',
-      { storageClassName: 'fast' },
+      { storageClassName: '' },
     ],
+['is unbound: StorageClass "fast" does not exist', { storageClassName: 'fast' }],
     [
       'requests ReadWriteMany or ReadOnlyMany, which local volumes do not support',
       { accessModes: ['ReadWriteMany' as const] },
