@@ -82,13 +82,16 @@ const waitsForTask: ProvisioningAction = {
   message: 'waiting for first consumer to be created before binding',
 };
 
-function noProvisionerEvent({ spec }: PersistentVolumeClaim, storageClass: StorageClass | undefined): ProvisioningAction {
+function noProvisionerEvent(
+  { spec }: PersistentVolumeClaim,
+  storageClass: StorageClass | undefined,
+): ProvisioningAction {
   const hint =
     spec.storageClassName === sharedClassName
       ? "; an administrator adds the class with 'gantry storage enable'"
       : '';
   const named = JSON.stringify(spec.storageClassName ?? '');
-const problem = spec.storageClassName && !storageClass ? 'does not exist' : 'does not provision volumes';
+  const problem = spec.storageClassName && !storageClass ? 'does not exist' : 'does not provision volumes';
   const message = `storage class ${named} ${problem}, and no available PersistentVolume of that class matches the size, access modes and selector of this claim${hint}`;
   return { do: 'tell', type: 'Normal', reason: 'FailedBinding', message };
 }

@@ -18,6 +18,7 @@ import type { Runtime } from '../runtime/runtime.ts';
 import { allDone } from './all-done.ts';
 import { stopForNewImage } from './image-change.ts';
 import { LifecycleHooks } from './lifecycle-hooks.ts';
+import { PortCheck } from './port-check.ts';
 import { Resizer } from './resize.ts';
 import { SandboxCheck } from './sandbox-check.ts';
 import { stopOf } from './task-order.ts';
@@ -47,6 +48,7 @@ export class RunningContainers {
   readonly #hooks: LifecycleHooks;
   readonly #resizer: Resizer;
   readonly #sandbox: SandboxCheck;
+  readonly #ports: PortCheck;
   readonly #outputs: OutputFiles;
 
   constructor(record: TaskRecord, options: RunningContainersOptions) {
@@ -76,6 +78,7 @@ export class RunningContainers {
     this.#resizer = new Resizer(record, { node, runtime, save, onEvent, nowMs: () => clock.now() });
     this.#outputs = new OutputFiles(record, { node, runtime, clock, logger });
     this.#sandbox = new SandboxCheck(record, { node, save, onEvent, clock });
+    this.#ports = new PortCheck(record, { node, save, clock });
     this.#hooks = new LifecycleHooks({ runtime, place, variablesOf, clock, onEnd: wake });
   }
 
@@ -93,6 +96,7 @@ export class RunningContainers {
     await this.#resizer.sync();
     this.#probes.follow(this.#record);
     this.#outputs.follow();
+    await this.#ports.sync();
   }
 
   async stop(): Promise<void> {

@@ -4,7 +4,7 @@ import type { TaskStatus } from '../../api/kinds/tasks/task.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 
 /** Status fields that the agent clears when they no longer apply. */
-const removable = ['reason', 'message', 'pending', 'finishTime'] as const;
+const removable = ['reason', 'message', 'pending', 'finishTime', 'listeningPorts'] as const;
 
 /**
  * Returns the patch that changes a task's status from `known` to `wanted`. Returns undefined if the status on

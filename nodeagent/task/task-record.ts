@@ -34,6 +34,8 @@ export interface Termination {
   isInterruption?: true;
   /** The probe whose failure made the agent stop the container. */
   failedProbe?: FatalProbe;
+  /** The highest memory usage of a container that was OOMKilled, if the kernel reports it. */
+  peakMemoryBytes?: number | undefined;
 }
 
 export type ContainerLife =
@@ -169,6 +171,7 @@ export interface TaskRecord {
   /** The task's address in the other IP family, on a dual-stack network. */
   secondAddress?: string;
   containers: ContainerRecord[];
+  listeningPorts?: Task['status']['listeningPorts'];
   /** The machine's boot ID when the agent last managed this task, used to detect reboots. */
   bootId?: string;
   /**

@@ -13,7 +13,7 @@ import { messageOf } from '../../lib/errors.ts';
 import type { InFlightLimit } from '../../lib/in-flight-limit.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
-import { removeTaskCgroup } from '../hooks/cgroup.ts';
+import { removeTaskCgroup, taskCgroup } from '../hooks/cgroup.ts';
 import { imageOwner } from '../hooks/image.ts';
 import { volumeImageOwner } from '../hooks/image-volumes.ts';
 import type { ImagePuller } from '../images/image-puller.ts';
@@ -261,7 +261,12 @@ export class TaskRunner {
       if (container.life.state === 'starting') await this.#begin.setRunning(container, cid, state.pid);
     } else if (state.status === 'exited') {
       const termination = exited(cid, state);
-      if (termination.exitCode !== 0) await this.#context.node.devices?.checkAfterFailure(this.record);
+      const { node } = this.#context;
+      if (state.oomKilled)
+        termination.peakMemoryBytes = node.cgroups?.details(
+          `${taskCgroup(node, this.record)}/${cid}`,
+        ).peakBytes;
+      if (termination.exitCode !== 0) await node.devices?.checkAfterFailure(this.record);
       await this.#end.settle(container, termination);
     } else if (container.life.state === 'starting') {
       const message = 'the node agent restarted while the container was being created';

@@ -13,6 +13,7 @@ import {
   withCondition,
 } from '../../api/meta/conditions.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
+import { formatRoundedBytes } from '../../api/meta/quantity.ts';
 import { type Addresses, allAddresses } from '../network/ip-family.ts';
 import { mountStatus } from '../volumes/mount-modes.ts';
 import { qosClass } from './limits.ts';
@@ -50,6 +51,7 @@ export function taskStatus(record: TaskRecord, node: Addresses, nowMs: number): 
     qosClass: qosClass(task.spec),
     ...hostStatus(node),
     addresses: allAddresses(record.address === undefined ? node : record),
+    ...(phase === 'Running' && record.listeningPorts ? { listeningPorts: record.listeningPorts } : {}),
     startTime: timestamp(startedAtMs),
     ...(allContainersTerminated(record) ? { finishTime: timestamp(finishedAtMs) } : {}),
     ...(generation === undefined ? {} : { observedGeneration: generation }),
@@ -185,6 +187,7 @@ function containerStatus(record: TaskRecord, container: ContainerRecord): Contai
     state: stateOf(container),
     ...(last ? { lastState: { terminated: terminated(last) } } : {}),
     ...(ended?.failedProbe ? { failedProbe: ended.failedProbe } : {}),
+    ...(ended?.peakMemoryBytes ? { peakMemory: formatRoundedBytes(ended.peakMemoryBytes) } : {}),
     ...(running && container.cpus !== undefined ? { cpus: container.cpus } : {}),
     ...(spec.resources.requests ? { allocatedResources: spec.resources.requests } : {}),
     ...(running?.resources ? { resources: running.resources } : {}),

@@ -152,7 +152,7 @@ describe('a task with claims', () => {
       'is unbound: no PersistentVolume matches it, and no StorageClass provisions one',
       { storageClassName: '' },
     ],
-['is unbound: StorageClass "fast" does not exist', { storageClassName: 'fast' }],
+    ['is unbound: StorageClass "fast" does not exist', { storageClassName: 'fast' }],
     [
       'requests ReadWriteMany or ReadOnlyMany, which local volumes do not support',
       { accessModes: ['ReadWriteMany' as const] },

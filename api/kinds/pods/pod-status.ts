@@ -7,7 +7,15 @@ import { isDeepStrictEqual } from 'node:util';
 type Json = Record<string, unknown>;
 
 /** The Task status fields that have no equivalent in a Pod. */
-const hiddenFields = ['pending', 'finishTime', 'usage', 'addresses', 'executorStatus', 'outputs'];
+const hiddenFields = [
+  'pending',
+  'finishTime',
+  'usage',
+  'addresses',
+  'executorStatus',
+  'outputs',
+  'listeningPorts',
+];
 
 const statusLists = ['containerStatuses', 'initContainerStatuses', 'ephemeralContainerStatuses'];
 
@@ -38,7 +46,7 @@ function mapped(status: Json, field: string, change: (item: Json) => Json): Json
  * Kubernetes clients rely on them.
  */
 function podContainerStatus(
-  { pid: _pid, failedProbe: _probe, state, ...status }: Json,
+  { pid: _pid, failedProbe: _probe, peakMemory: _peak, state, ...status }: Json,
   { initContainerStatuses }: Json,
 ): Json {
   const isInitialised = ((initContainerStatuses ?? []) as Json[]).every(({ ready }) => ready);
@@ -118,16 +126,17 @@ const isEmpty = (value: unknown): boolean =>
 const derivedFields: ReadonlySet<string> = new Set(['podIP', 'podIPs', 'hostIPs', 'nominatedNodeName']);
 
 /**
- * Prevents a status update through the Pod API from erasing a container's `pid` and `failedProbe`. Only Tasks
- * have these fields, so a client that writes a Pod never sends them. Returns the new container status with
- * both fields copied from the stored container statuses (`before`).
+ * Prevents a status update through the Pod API from erasing a container's `pid`, `failedProbe` and
+ * `peakMemory`. Only Tasks have these fields, so a client that writes a Pod never sends them. Returns the new
+ * container status with them copied from the stored container statuses (`before`).
  */
 function withTaskOnlyFields(status: Json, before: unknown): Json {
   const known = Array.isArray(before) ? before.find(({ name }: Json) => name === status['name']) : undefined;
-  const { pid, failedProbe } = known ?? {};
+  const { pid, failedProbe, peakMemory } = known ?? {};
   return {
     ...status,
     ...(pid === undefined ? {} : { pid }),
     ...(failedProbe === undefined ? {} : { failedProbe }),
+    ...(peakMemory === undefined ? {} : { peakMemory }),
   };
 }

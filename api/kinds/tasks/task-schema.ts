@@ -239,6 +239,11 @@ const containerStatusShape = closedObject(
         "The probe whose failure caused the container's last termination. Unset if it was not terminated because of a probe.",
       ),
     ),
+    peakMemory: optional(
+      text(
+        "The container's highest memory usage before its last termination, such as 64Mi. Set only if it was OOMKilled.",
+      ),
+    ),
     resources: optional(resourcesShape),
     allocatedResources: optional(
       quantities('The resource requests that are allocated to the container on the node.'),
@@ -389,6 +394,17 @@ export const taskStatusShape = closedObject(
         {
           maxItems: 2,
         },
+      ),
+    ),
+    listeningPorts: optional(
+      list(
+        closedObject({
+          port: count('The port number.'),
+          loopbackOnly: optional(
+            flag('Whether the port is open only on a loopback address, such as 127.0.0.1.'),
+          ),
+        }),
+        'The TCP ports on which the task listens. The node agent checks about once a minute, and more often after a start. Unset if there are none, or if the agent cannot list them all.',
       ),
     ),
     startTime: optional(time('The time at which the node agent accepted the task.')),

@@ -172,8 +172,8 @@ export class ClaimTable {
     if (selected !== undefined) return { problem: 'is being provisioned for the task of another scheduler' };
     const more = unsupportedClaimReason(claim);
     if (more !== undefined) return { problem: more };
-if (!storageClass && spec.storageClassName)
-return { problem: `is unbound: StorageClass "${spec.storageClassName}" does not exist` };
+    if (!storageClass && spec.storageClassName)
+      return { problem: `is unbound: StorageClass "${spec.storageClassName}" does not exist` };
     if (storageClass?.provisioner !== localProvisioner)
       return { problem: 'is unbound: no PersistentVolume matches it, and no StorageClass provisions one' };
     if (spec.accessModes.some((mode) => mode === 'ReadWriteMany' || mode === 'ReadOnlyMany'))

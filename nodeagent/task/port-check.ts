@@ -1,0 +1,58 @@
+/** Keeps a task's record of its listening ports up to date. The task's sync loop calls it. */
+import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
+import type { Clock } from '../../lib/clock.ts';
+import { readIfExists } from '../cgroup/cgroup-files.ts';
+import { taskCgroup } from '../hooks/cgroup.ts';
+import type { NodeFacts } from '../node/node-facts.ts';
+import { listeningPortsOf } from '../stats/listening-ports.ts';
+import { isReady, type TaskRecord } from './task-record.ts';
+
+interface PortCheckOptions {
+  node: NodeFacts;
+  clock: Clock;
+  save: () => Promise<void>;
+}
+
+/** A container needs time to open its ports. The delay also keeps the check off the path of a task's start. */
+const minAgeMs = 5000;
+const maxIntervalMs = 60_000;
+
+export class PortCheck {
+  readonly #record: TaskRecord;
+  readonly #options: PortCheckOptions;
+  #dueMs = 0;
+  #checkedState = '';
+
+  constructor(record: TaskRecord, options: PortCheckOptions) {
+    this.#record = record;
+    this.#options = options;
+  }
+
+  async sync(): Promise<void> {
+    const record = this.#record;
+    const { node, clock } = this.#options;
+    const { cgroups } = node;
+    if (!cgroups || record.stop) return;
+    const running = record.containers.flatMap(({ life }) => (life.state === 'running' ? [life] : []));
+    const ageMs = clock.now() - Math.max(...running.map(({ startedAtMs }) => startedAtMs));
+    if (running.length === 0 || ageMs < minAgeMs) return this.#store(undefined);
+    const state = `${running.map(({ cid }) => cid)} ${record.containers.map(isReady)}`;
+    if (state === this.#checkedState && clock.monotonicMs() < this.#dueMs) return;
+    this.#checkedState = state;
+    this.#dueMs = clock.monotonicMs() + Math.min(maxIntervalMs, ageMs / 10);
+    const pids = running.flatMap(({ cid, pid }) => {
+      const file = join(cgroups.directory(`${taskCgroup(node, record)}/${cid}`), 'cgroup.procs');
+      const members = readIfExists(file).split('\n').filter(Boolean).map(Number);
+      return members.length > 0 ? [pid, ...members] : [];
+    });
+    const { hostNetwork = true } = record.task.spec;
+    await this.#store(await listeningPortsOf([...new Set(pids)], { hostNetwork }));
+  }
+
+  async #store(ports: TaskRecord['listeningPorts']): Promise<void> {
+    if (isDeepStrictEqual(ports, this.#record.listeningPorts)) return;
+    this.#record.listeningPorts = ports;
+    await this.#options.save();
+  }
+}
