@@ -115,5 +115,12 @@ function jobCauses({ jobTemplate }: CronJob['spec']): Cause[] {
   const at = 'spec.jobTemplate';
   if (jobTemplate.spec.type !== 'Batch')
     return [{ field: `${at}.spec.type`, message: 'must be Batch, because other job types never finish' }];
+  if (jobTemplate.spec.after)
+    return [
+      {
+        field: `${at}.spec.after`,
+        message: 'may not be set in a CronJob; use a CronWorkflow to run steps in order on a schedule',
+      },
+    ];
   return validateJob(jobTemplate).map((cause) => ({ ...cause, field: `${at}.${cause.field}` }));
 }

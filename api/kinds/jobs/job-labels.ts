@@ -39,6 +39,11 @@ export const followedAnnotation = 'gantry.dev/followed-settings';
  */
 export const orphanedAnnotation = 'gantry.dev/orphaned';
 
+/** Annotation on a Batch job: `gantry apply` replaces the job if it has changed or failed. */
+export const rerunAnnotation = 'gantry.dev/rerun';
+/** The only value of `rerunAnnotation`. */
+export const rerunOnChange = 'on-change';
+
 /** Annotation on the jobs of a CronJob, their tasks, and the runs of a CronWorkflow: the scheduled time. */
 export const scheduledAtAnnotation = 'gantry.dev/scheduled-at';
 

@@ -4,7 +4,7 @@
  */
 
 import { resolveCount } from '../../../lib/percent.ts';
-import { type Condition, isConditionTrue } from '../../meta/conditions.ts';
+import { type Condition, conditionOf, isConditionTrue } from '../../meta/conditions.ts';
 import type { Gang } from '../tasks/gang.ts';
 
 interface DesiredCounts {
@@ -18,6 +18,7 @@ interface DesiredCounts {
 
 interface BudgetSpec extends DesiredCounts {
   suspend?: boolean;
+  after?: readonly object[];
   queue?: string;
   distributed?: object;
   disruption?: { maxUnavailable: number | string };
@@ -116,6 +117,20 @@ export function readiness(job: {
   return `${job.spec.type === 'Batch' ? succeeded : readyReplicas}/${desiredTaskCount(job)}`;
 }
 
+/** The condition that reports whether a job with `spec.after` may run its current template. */
+export const dependenciesCondition = 'DependenciesMet';
+
+/** Returns the DependenciesMet condition if it reports that the job is waiting. */
+export function dependencyWait({ status }: { status: { conditions?: Condition[] } }): Condition | undefined {
+  const condition = conditionOf(status.conditions, dependenciesCondition);
+  return condition?.status === 'False' ? condition : undefined;
+}
+
+/** Returns whether `spec.after` has never let the job start, so that it has no version to run. */
+export function awaitsFirstRelease({ spec, status }: WithProgress): boolean {
+  return (spec.after?.length ?? 0) > 0 && status.released === undefined;
+}
+
 /** Returns whether the job is Complete or Failed. A finished job starts no more tasks. */
 export function isFinished({ status }: { status: { conditions?: Condition[] } }): boolean {
   return isConditionTrue(status.conditions, 'Complete') || isConditionTrue(status.conditions, 'Failed');
@@ -154,7 +169,7 @@ export function progressSeconds({
 
 interface WithProgress {
   spec: BudgetSpec;
-  status: DecidedCounts & { succeeded?: number; admission?: { tasks: number } };
+  status: DecidedCounts & { succeeded?: number; admission?: { tasks: number }; released?: object };
 }
 
 /**

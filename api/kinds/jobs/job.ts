@@ -43,11 +43,14 @@ import { policyFields } from './batch-policies.ts';
 import { policyCauses } from './batch-policy-rules.ts';
 import { withClaims } from './claim-names.ts';
 import { distributedCauses, distributedShape, distributedStatusShape } from './distributed.ts';
+import { afterCauses, afterShape, releasedShape } from './job-after.ts';
 import { jobDataCauses, jobDataFields } from './job-data.ts';
 import {
   jobNameLabel,
   maxJobNameLength,
   promotedTemplateAnnotation,
+  rerunAnnotation,
+  rerunOnChange,
   reservationLabel,
 } from './job-labels.ts';
 import { scaleCauses, scaleShape, scaleStatusShape, scaleWarnings } from './job-scale.ts';
@@ -134,6 +137,7 @@ export const jobSpecShape = closedObject(
     ),
     ...policyFields,
     ...jobDataFields,
+    after: optional(afterShape),
     suspend: optional(flag('If true, running tasks are stopped and no new ones are started.')),
     priorityClassName: optional(
       text("The PriorityClass of the job's tasks. A priorityClassName in the template takes precedence."),
@@ -241,6 +245,7 @@ const jobStatusShape = closedObject(
      * (`type: Service`).
      */
     stableTemplate: optional(templateShape),
+    released: optional(releasedShape),
     admission: optional(admissionShape),
     distributed: optional(distributedStatusShape),
     waiting: optional(waitingShape),
@@ -365,7 +370,11 @@ export const jobKind = defineKind<Job>({
       if (old && !isDeepStrictEqual(job.spec.template, old.spec.template))
         delete job.metadata.annotations?.[promotedTemplateAnnotation];
     },
-    validate: validateJob,
+    validate: (job, old) => [
+      ...validateJob(job, old),
+      ...afterCauses(job.spec, job.metadata.name),
+      ...rerunCauses(job),
+    ],
     warnings: ({ spec }) => jobWarnings(spec, 'spec'),
   },
 });
@@ -420,6 +429,16 @@ export function validateJob(job: WithSpec, old?: WithSpec): Cause[] {
   ];
 }
 
+function rerunCauses({ metadata, spec }: Job): Cause[] {
+  const value = metadata.annotations?.[rerunAnnotation];
+  if (value === undefined) return [];
+  const field = `metadata.annotations[${rerunAnnotation}]`;
+  if (value !== rerunOnChange) return [{ field, message: `must be "${rerunOnChange}", not "${value}"` }];
+  return spec.type === 'Batch'
+    ? []
+    : [{ field, message: `may be set only on a Batch job; a ${spec.type} job is updated in place` }];
+}
+
 function labelCauses(labels: Record<string, string> = {}, path: string): Cause[] {
   return Object.entries(labels).flatMap(([key, value]): Cause[] => {
     const problem =
@@ -453,7 +472,7 @@ function changeCauses({ spec }: WithSpec, { spec: old }: WithSpec): Cause[] {
     forbid('spec.runPolicy', 'cannot be changed to or from AtMostOnce; create a new job instead');
   if (old.type !== spec.type) forbid('spec.type', 'field is immutable');
   if (spec.type !== 'Batch') return causes;
-  const ofBatch = 'field is immutable in a Batch job; create a new job instead';
+  const ofBatch = `field is immutable in a Batch job; create a new job instead, or use 'gantry apply' with the annotation "${rerunAnnotation}: ${rerunOnChange}" to run this one again`;
   if (spec.completionMode !== old.completionMode) forbid('spec.completionMode', ofBatch);
   if (!isDeepStrictEqual(spec.distributed, old.distributed)) forbid('spec.distributed', ofBatch);
   if (spec.completions !== old.completions && (spec.completionMode !== 'Indexed' || spec.distributed))

@@ -165,6 +165,14 @@ function envCauses(step: WorkflowStep, job: StepJobSpec | undefined, at: string)
 
 function jobCauses(job: StepJobSpec, at: string): Cause[] {
   if (job.type === 'PerNode') return [{ field: `${at}.type`, message: 'must be Batch or Service' }];
+  if (job.after)
+    return [
+      {
+        field: `${at}.after`,
+        message:
+          "may not be set in the job of a step; list the earlier steps in the step's own `after` field",
+      },
+    ];
   if (job.ttlSecondsAfterFinished !== undefined)
     return [
       {
