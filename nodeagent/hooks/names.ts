@@ -1,6 +1,7 @@
 /**
- * Generates the container's /etc/hosts, /etc/hostname and /etc/resolv.conf on every start. The writes are
- * synchronous, because queueing for the thread pool costs more than writing such small files.
+ * Generates the container's /etc/hosts, /etc/hostname and /etc/resolv.conf on every start, and its /etc/passwd
+ * and /etc/group if it has no image. The writes are synchronous, because queueing for the thread pool costs
+ * more than writing such small files.
  */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -11,6 +12,7 @@ import { hostsFile } from '../dns/hosts-file.ts';
 import { parseResolvConf, type ResolvConf, resolvConfText, taskResolvConf } from '../dns/resolv-conf.ts';
 import { kubernetesZone } from '../dns/zone.ts';
 import { allAddresses } from '../network/ip-family.ts';
+import { type AccountFiles, accountFilesFor } from '../runtime/account-files.ts';
 import { containerDirectory, taskDirectory } from '../volumes/task-directory.ts';
 import { isPlainProcess, type Start, type StartHook } from './hook.ts';
 
@@ -24,7 +26,7 @@ export const namesHook: StartHook = async (start) => {
   const directory = join(containerDirectory(taskDirectory(node, record.uid), cid), 'names');
   mkdirSync(directory, { recursive: true, mode: 0o711 });
   const mounts = spec.mounts ?? [];
-  for (const [name, text] of Object.entries(filesOf(start))) {
+  for (const [name, text] of Object.entries({ ...filesOf(start), ...accountsOf(start) })) {
     const destination = `/etc/${name}`;
     // Do not generate this file if the task mounts its own volume at the same path.
     if (mounts.some((mount) => mount.destination === destination)) continue;
@@ -35,6 +37,11 @@ export const namesHook: StartHook = async (start) => {
   spec.mounts = mounts;
   return undefined;
 };
+
+function accountsOf({ root, spec: { user, security, mounts = [] } }: Start): Partial<AccountFiles> {
+  if (!user || root.from !== 'host' || mounts.some(({ destination }) => destination === '/etc')) return {};
+  return accountFilesFor(user, security?.groups ?? []);
+}
 
 function filesOf({ node, record, members }: Start): Record<string, string> {
   const { metadata, spec } = record.task;

@@ -8,6 +8,7 @@ import { chmodSync, lstatSync, mkdirSync, symlinkSync, writeFileSync } from 'nod
 import { chown, mkdir, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { runStartCommand } from '../../start-command.ts';
+import { defaultAccountFiles } from '../account-files.ts';
 import type { BindMount, ContainerRoot, UserRange } from '../runtime.ts';
 import { sharesMounts } from './config-json.ts';
 import { type MappedMount, mountMapped } from './id-mapping.ts';
@@ -123,10 +124,6 @@ async function mountOverlay(image: string, { bundle, mounts, userRange }: Rootfs
 
 const skeletonDirectories = ['usr', 'etc', 'proc', 'sys', 'dev', 'var', 'run', 'root', 'home'];
 const mergedDirectories = ['bin', 'sbin', 'lib', 'lib32', 'lib64'];
-const accounts = {
-  passwd: 'root:x:0:0:root:/root:/bin/sh\nnobody:x:65534:65534:nobody:/:/bin/false\n',
-  group: 'root:x:0:\nnogroup:x:65534:\n',
-};
 
 /**
  * Creates the empty root directory tree for a container that has no image. The file system calls are
@@ -142,6 +139,7 @@ export function makeSkeleton(root: string): string {
   for (const name of mergedDirectories) {
     if (lstatSync(`/usr/${name}`, { throwIfNoEntry: false })) symlinkSync(`usr/${name}`, join(root, name));
   }
-  for (const [name, text] of Object.entries(accounts)) writeFileSync(join(root, 'etc', name), text);
+  for (const [name, text] of Object.entries(defaultAccountFiles))
+    writeFileSync(join(root, 'etc', name), text);
   return root;
 }

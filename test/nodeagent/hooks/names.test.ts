@@ -52,3 +52,27 @@ it('a container does not start if its fully qualified hostname is too long for t
   const { refusal } = await start({ setHostnameAsFQDN: true, subdomain: 'a'.repeat(40) });
   expect(refusal?.message).toContain('at most 64 are allowed');
 });
+
+async function accountFiles(from: string, uid: number, mounts: object[] = []): Promise<string[]> {
+  const node = { volumeDirectory, cgroups: {}, address: '10.0.0.1' };
+  const spec = { user: { uid, gid: 71 }, security: { groups: [0, 71, 2000] }, mounts: [...mounts] };
+  const started = { node, record: record(), cid: 'c', root: { from }, spec } as unknown as Start;
+  await namesHook(started);
+  return (started.spec.mounts ?? [])
+    .slice(mounts.length)
+    .filter(({ destination }) => /passwd|group/.test(destination))
+    .map(({ source }) => readFileSync(source, 'utf8'));
+}
+
+it('the user and groups of a container without an image have names', async () => {
+  expect(await accountFiles('host', 70)).toEqual([
+    expect.stringMatching(/^root:.*\nnobody:.*\nuser:x:70:71::\/:\/bin\/sh\n$/),
+    'root:x:0:\nnogroup:x:65534:\nuser:x:71:\ngroup2000:x:2000:\n',
+  ]);
+});
+
+it('the accounts of an image, of a volume and of a container that runs as root are not replaced', async () => {
+  expect(await accountFiles('image', 70)).toEqual([]);
+  expect(await accountFiles('host', 70, [{ destination: '/etc' }])).toEqual([]);
+  expect(await accountFiles('host', 0)).toEqual([]);
+});
