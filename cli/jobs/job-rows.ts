@@ -53,7 +53,14 @@ export const jobRows: readonly CommandRow[] = [
     name: 'trigger',
     arguments: '[type-or-name...]',
     summary: 'start a run of a cron job or cron workflow immediately',
-    examples: '  gantry trigger cronjob/report\n  gantry trigger cronworkflow/daily',
+    flags: [
+      { flags: '--wait', description: 'wait until the run finishes, and exit with code 1 if it fails' },
+      {
+        flags: '--timeout <duration>',
+        description: 'maximum time to wait; the run continues (default: no limit)',
+      },
+    ],
+    examples: '  gantry trigger cronjob/report --wait\n  gantry trigger cronworkflow/daily',
     load: async () => (await import('./trigger.ts')).trigger,
   },
   {

@@ -5,15 +5,19 @@
 
 import { lstat } from 'node:fs/promises';
 import { basename, join, posix, resolve } from 'node:path';
+import { Task } from '../../api/kinds/resources.ts';
+import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { formatMebibytes } from '../../api/meta/quantity.ts';
 import { channel, exitCodeOf } from '../../api/meta/streams/stream-channels.ts';
 import type { ExecRequest } from '../../api/meta/streams/stream-requests.ts';
 import type { ChannelSocket } from '../../client/transport/channel-socket.ts';
+import { shellWord } from '../../lib/shell-quote.ts';
 import { withProgress } from '../../lib/terminal/progress.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import { taskNamed } from '../../operations/objects/task-name.ts';
 import { openExec } from '../../operations/tasks/open-exec.ts';
+import { claimLocationOf } from '../../operations/volumes/claim-location.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
 import { exitCodes } from '../output/failure.ts';
 import type { Session } from '../session.ts';
@@ -62,9 +66,34 @@ async function copyFiles(
     (isWrite ? upload : download)({ context, session, target, local, remote: path });
   if (isWrite) await statOf(local);
   const [, claim] = /^(?:pvc|persistentvolumeclaims?)\/(.*)$/.exec(word) ?? [];
-  if (claim === undefined) return transfer({ task: await taskNamed(word, session), container }, remote);
+  if (claim === undefined) {
+    const argumentsWith = (location: string): string[] =>
+      isWrite ? [from.path, location] : [location, to.path];
+    await refuseFinishedTask(session, { word, path: remote, container }, argumentsWith);
+    return transfer({ task: await taskNamed(word, session), container }, remote);
+  }
   if (container !== undefined) throw new UsageError('--container applies only to tasks, not to claims');
   return throughClaim({ context, session }, { claim, path: remote, isWrite }, transfer);
+}
+
+/** Throws ApiError Conflict if the task has finished, with the command that reaches the path on its claim. */
+async function refuseFinishedTask(
+  session: Session,
+  wanted: { word: string; path: string; container: string | undefined },
+  argumentsWith: (location: string) => string[],
+): Promise<void> {
+  const { client, namespace, namespaceFlag = '' } = session;
+  const task = await taskNamed(wanted.word, session, ['Running', 'Pending', 'Succeeded', 'Failed'])
+    .then((name) => client.get(Task, { namespace, name }))
+    // The copy itself reports a missing task, and needs no permission to read it.
+    .catch(() => undefined);
+  if (!task || !isTerminal(task.status.phase)) return;
+  const location = claimLocationOf(task, wanted);
+  const advice =
+    location === undefined
+      ? `and ${wanted.path} is not on a claim. Only files on a PersistentVolumeClaim can be copied after a task ends; mount one there and run the task again`
+      : `but ${wanted.path} is on a claim; run: gantry cp ${argumentsWith(location).map(shellWord).join(' ')}${namespaceFlag}`;
+  throw new ApiError('Conflict', `task ${task.metadata.name} has finished, ${advice}`);
 }
 
 /** The time that the command has after Ctrl-C to delete the task that mounts the claim. */

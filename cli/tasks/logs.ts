@@ -4,10 +4,11 @@
  */
 
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
-import { Job, Task, Workflow } from '../../api/kinds/resources.ts';
+import { CronJob, CronWorkflow, Job, Task, Workflow } from '../../api/kinds/resources.ts';
 import { ApiError, hasReason, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import { parseDuration } from '../../lib/terminal/age.ts';
 import { UsageError } from '../../lib/usage-error.ts';
+import { latestRun } from '../../operations/jobs/cron-runs.ts';
 import { checkName } from '../../operations/objects/target.ts';
 import { byName, isTaskKind, tasksSelector } from '../../operations/objects/task-name.ts';
 import { type LogQuery, logSources } from '../../operations/watch/task-logs.ts';
@@ -129,7 +130,7 @@ function logQuery(options: LogsOptions): LogQuery {
 
 /**
  * Resolves the arguments to a task or a set of tasks. Accepts `web-0-0`, `task/web-0-0`, `job/web`, `job web`
- * and `svc/web`. A bare name is tried as a task first, then as a job.
+ * and `svc/web`. A bare name is tried as a task first, then as a job. A cron job stands for its latest run.
  */
 async function scopeOf(args: readonly string[], session: Session, options: LogsOptions): Promise<LogScope> {
   if (options.selector !== undefined) return { labelSelector: options.selector };
@@ -140,13 +141,17 @@ async function scopeOf(args: readonly string[], session: Session, options: LogsO
   checkName(second ?? first);
   const isPast = (options.since ?? options.sinceTime) !== undefined && !options.follow;
   if (second === undefined) return guessScope(first, session, isPast);
-  const { kind } = await session.discovery.one(first);
+  const { group, kind } = await session.discovery.one(first);
   if (isTaskKind(kind)) return { task: second };
   if (kind === Job.kind) return jobScope(second, session, isPast);
   if (kind === Workflow.kind) return { workflow: second };
+  if (kind === CronJob.kind || kind === CronWorkflow.kind) {
+    const { name } = (await latestRun(session, { group, kind }, second)).metadata;
+    return kind === CronJob.kind ? jobScope(name, session) : { workflow: name };
+  }
   const labelSelector = await tasksSelector(kind, second, session);
   if (labelSelector === undefined)
-    throw new UsageError(`${kind} has no logs; specify a task, a job or a service`);
+    throw new UsageError(`${kind} has no logs; specify a task, a job, a cron job, a workflow or a service`);
   return { labelSelector };
 }
 

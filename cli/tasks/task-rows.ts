@@ -33,7 +33,7 @@ export const taskRows: readonly CommandRow[] = [
       { flags: '--no-prefix', description: 'do not prefix lines with the task name' },
     ],
     examples:
-      '  gantry logs web-0-0 -f\n  gantry logs job/web --tail 20\n  gantry logs workflow/train-x7 --step fit',
+      '  gantry logs web-0-0 -f\n  gantry logs job/web --tail 20\n  gantry logs cronjob/report    # the latest run\n  gantry logs workflow/train-x7 --step fit',
     load: async () => (await import('./logs.ts')).logs,
   },
   {
