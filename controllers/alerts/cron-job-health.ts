@@ -4,6 +4,7 @@ import { nextTime, scheduleOf } from '../../api/kinds/jobs/cron-schedule.ts';
 import { scheduledAtAnnotation } from '../../api/kinds/jobs/job-labels.ts';
 import { isFinished } from '../../api/kinds/jobs/job-state.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
+import { NextDeadline } from '../../lib/next-deadline.ts';
 import {
   type AnyCronJob,
   type CronJobFailure,
@@ -11,7 +12,7 @@ import {
   runNoun,
   type ScheduledJob,
 } from '../cron-job/decide.ts';
-import { type ActiveAlert, NextDeadline, type ObjectHealth } from './health.ts';
+import type { ActiveAlert, ObjectHealth } from './health.ts';
 
 export interface CronJobHealthInput {
   jobs: readonly ScheduledJob[];

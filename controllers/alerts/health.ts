@@ -29,31 +29,3 @@ export interface ObjectHealth {
    */
   changesAtMs?: number | undefined;
 }
-
-/**
- * Works out when an object's health must be checked again. Health can change through time alone, for example
- * when a job runs past its progress deadline. Health checks test all their deadlines through this class, and
- * the earliest one still ahead becomes the time of the next check.
- */
-export class NextDeadline {
-  #firstMs = Number.POSITIVE_INFINITY;
-  readonly #nowMs: number;
-
-  constructor(nowMs: number) {
-    this.#nowMs = nowMs;
-  }
-
-  /**
-   * Returns whether `deadlineMs` has passed. If it has not, notes it, so that the object's health is checked
-   * again no later than that time.
-   */
-  hasPassed(deadlineMs: number): boolean {
-    if (deadlineMs <= this.#nowMs) return true;
-    this.#firstMs = Math.min(this.#firstMs, deadlineMs);
-    return false;
-  }
-
-  get ms(): number | undefined {
-    return Number.isFinite(this.#firstMs) ? this.#firstMs : undefined;
-  }
-}

@@ -5,7 +5,8 @@ import { almostFullCondition } from '../../api/kinds/storage/volume-size.ts';
 import { whyNotRunning } from '../../api/kinds/tasks/task-phase.ts';
 import { conditionOf, isConditionTrue } from '../../api/meta/conditions.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
-import { type ActiveAlert, NextDeadline, type ObjectHealth } from './health.ts';
+import { NextDeadline } from '../../lib/next-deadline.ts';
+import type { ActiveAlert, ObjectHealth } from './health.ts';
 
 export interface JobHealthInput {
   tasks: readonly Task[];

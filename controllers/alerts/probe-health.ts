@@ -3,7 +3,8 @@ import { budgetLeft, burnRate, percent } from '../../api/kinds/probes/availabili
 import { currentProbeState } from '../../api/kinds/probes/probe-state.ts';
 import type { Probe } from '../../api/kinds/resources.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
-import { type ActiveAlert, NextDeadline, type ObjectHealth } from './health.ts';
+import { NextDeadline } from '../../lib/next-deadline.ts';
+import type { ActiveAlert, ObjectHealth } from './health.ts';
 
 export function evaluateProbeHealth(probe: Probe, nowMs: number): ObjectHealth {
   const { since = '', message = '' } = probe.status;

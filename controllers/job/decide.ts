@@ -9,12 +9,14 @@
  *   PerNode   ──▶ plan-per-node.ts
  *   Batch     ──▶ plan-batch.ts, or plan-distributed.ts for a distributed job
  */
+
 import { hasUnsent } from '../../api/kinds/alerts/receiver.ts';
 import { isFinished } from '../../api/kinds/jobs/job-state.ts';
 import { orphanedWorkloads } from '../../api/kinds/jobs/orphaned-pods.ts';
 import type { Job, Node, Task } from '../../api/kinds/resources.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';
 import { controllerOf } from '../../api/meta/object-meta.ts';
+import { NextDeadline } from '../../lib/next-deadline.ts';
 import { isSizeAdmitted, withinAdmission } from './admission.ts';
 import { enforceAtMostOnce } from './at-most-once.ts';
 import { planBatch } from './batch/plan-batch.ts';
@@ -26,6 +28,7 @@ import { earlier, type JobDecision, type Plan } from './plan.ts';
 import { planPerNode } from './plan-per-node.ts';
 import { planReplicaSets } from './plan-replica-sets.ts';
 import { planService } from './plan-service.ts';
+import { withProblem } from './problem.ts';
 import { stuckAtMs } from './progress.ts';
 import { revertedTemplate } from './revert.ts';
 import { statusOf } from './status.ts';
@@ -49,13 +52,15 @@ export function decideJob(stored: Job, { tasks, nodes = [] }: JobObservation, no
   const job = places ? { ...stored, status: { ...stored.status, nodes: places.wanted } } : stored;
   const plan = planOf(job, facts, { ...(places ? { places } : {}), nowMs });
   const { outcome, progress } = plan;
-  const status = statusOf({
+  const counted = statusOf({
     job: progress ? { ...job, status: { ...job.status, ...progress } } : job,
     facts,
     nowMs,
     ...(outcome === undefined ? {} : { outcome }),
     ...(places ? { places } : {}),
   });
+  const time = new NextDeadline(nowMs);
+  const status = withProblem({ job, status: counted, facts, time });
   const actions = withinAdmission(
     job,
     applyIdentityOrder(job, enforceAtMostOnce(job, plan.actions, facts), facts),
@@ -63,7 +68,7 @@ export function decideJob(stored: Job, { tasks, nodes = [] }: JobObservation, no
   );
   const wakeAtMs = facts.reduce(
     (first, { changesAtMs }) => earlier(first, changesAtMs),
-    earlier(plan.wakeAtMs, stuckAtMs({ ...job, status })),
+    earlier(earlier(plan.wakeAtMs, time.ms), stuckAtMs({ ...job, status })),
   );
   return {
     actions,

@@ -29,7 +29,7 @@ const orders: Record<string, readonly string[]> = {
     'schema',
   ],
   'api/kinds': [
-    'registry',
+    'health registry',
     'resources',
     'backups disruptions mesos networking reservations workflows workloads',
     'certificates gateways jobs quotas',

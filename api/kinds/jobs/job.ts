@@ -8,6 +8,7 @@
  * - `type: Batch` is like a Kubernetes Job. It runs indexes 0 to completions-1 until they succeed, and
  *   finishes as Complete or Failed.
  */
+
 import { isDeepStrictEqual } from 'node:util';
 import type { Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
@@ -53,6 +54,7 @@ import {
   rerunOnChange,
   reservationLabel,
 } from './job-labels.ts';
+import { problemFields } from './job-problem.ts';
 import { scaleCauses, scaleShape, scaleStatusShape, scaleWarnings } from './job-scale.ts';
 import { defaultBackoffLimit, desiredTaskCount, isFinished, isWorkQueue, readiness } from './job-state.ts';
 import { typeCauses } from './job-types.ts';
@@ -255,6 +257,7 @@ const jobStatusShape = closedObject(
     completionTime: optional(time('The time at which the job finished.')),
     selector: optional(text("The label selector that matches the job's tasks.")),
     templateHash: optional(text('The hash of the current template.')),
+    ...problemFields,
     notifications: optional(notificationsShape),
     conditions: optional(conditionsShape),
   },

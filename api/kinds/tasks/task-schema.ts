@@ -233,6 +233,9 @@ const containerStatusShape = closedObject(
     restartCount: count('The number of times that the node agent has restarted the container.'),
     state: withDefault(containerStateShape, {}),
     lastState: optional(containerStateShape),
+    readinessFailure: optional(
+      text('The error with which the readiness probe began to fail. Unset once the probe passes.'),
+    ),
     failedProbe: optional(
       oneOf(
         ['startup', 'liveness'],

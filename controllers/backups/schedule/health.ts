@@ -4,7 +4,8 @@ import { nextTime } from '../../../api/kinds/jobs/cron-schedule.ts';
 import type { VolumeBackupSchedule } from '../../../api/kinds/resources.ts';
 import { conditionOf } from '../../../api/meta/conditions.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
-import { type ActiveAlert, NextDeadline, type ObjectHealth } from '../../alerts/health.ts';
+import { NextDeadline } from '../../../lib/next-deadline.ts';
+import type { ActiveAlert, ObjectHealth } from '../../alerts/health.ts';
 import { type ScheduledClaim, timesOf } from './scheduled-claims.ts';
 
 export interface ScheduleHealthInput {

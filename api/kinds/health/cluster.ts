@@ -1,0 +1,75 @@
+/** The health of nodes, node pools, queues, reservations, autoscalers and certificate requests. Pure functions. */
+import { type Health, health } from '../../meta/health.ts';
+import type { AnyObject } from '../../meta/object-meta.ts';
+import type { Node } from '../resources.ts';
+import { byConditions } from './conditions.ts';
+
+export function nodeHealth({ spec, status }: Node): Health {
+  const problem = byConditions(status, {
+    'Ready=False': 'Unavailable',
+    'Ready=Unknown': 'Unavailable',
+    'MemoryPressure=True': 'Degraded',
+    'DiskPressure=True': 'Degraded',
+    'PIDPressure=True': 'Degraded',
+    'NetworkUnavailable=True': 'Degraded',
+    'FirewallAllowsTraffic=False': 'Degraded',
+    'GPUsHealthy=False': 'Degraded',
+    'Certificate=False': 'Degraded',
+  });
+  if (problem) return problem;
+  if (spec.unschedulable) return health('Suspended', 'Cordoned', 'the node accepts no new tasks');
+  const ready = byConditions(status, { 'Ready=True': 'Healthy' });
+  return ready
+    ? { ...ready, reason: 'Ready' }
+    : health('Unknown', 'NotReported', 'the agent has not reported yet');
+}
+
+export function nodePoolHealth({ status }: AnyObject): Health {
+  return (
+    byConditions(status, {
+      'Released=False/NotReturned': 'Degraded',
+      'Provisioned=False/Arriving': 'Progressing',
+      'Provisioned=False': 'Degraded',
+      'Provisioned=True': 'Healthy',
+    }) ?? health('Progressing', 'Pending')
+  );
+}
+
+export function queueHealth({ status }: AnyObject): Health {
+  return (
+    byConditions(status, { 'ParentValid=False': 'Unavailable', 'GuaranteesFit=False': 'Degraded' }) ??
+    health('Healthy', 'Active')
+  );
+}
+
+export function reservationHealth({ status }: AnyObject): Health {
+  return (
+    byConditions(status, {
+      'Accepted=False/Over': 'Complete',
+      'Accepted=False/Waiting': 'Progressing',
+      'Accepted=False': 'Unavailable',
+      'Accepted=True': 'Healthy',
+    }) ?? health('Progressing', 'Pending')
+  );
+}
+
+/** Returns undefined for autoscaling/v1, which has no conditions. */
+export function autoscalerHealth({ status }: AnyObject): Health | undefined {
+  return byConditions(status, {
+    'AbleToScale=False': 'Unavailable',
+    'ScalingActive=False/ScalingDisabled': 'Suspended',
+    'ScalingActive=False': 'Degraded',
+    'ScalingActive=True': 'Healthy',
+  });
+}
+
+export function signingRequestHealth({ status }: AnyObject): Health {
+  if (status?.['certificate']) return health('Complete', 'Issued');
+  return (
+    byConditions(status, {
+      'Denied=True': 'Failed',
+      'Failed=True': 'Failed',
+      'Approved=True': 'Progressing',
+    }) ?? health('Progressing', 'Pending', 'the request has not been approved yet')
+  );
+}

@@ -1,0 +1,134 @@
+/** The health of Services, Ingresses, Gateways, routes and their certificates. Pure functions. */
+import { NextDeadline } from '../../../lib/next-deadline.ts';
+import { type Health, health, isProblem, worstFirst } from '../../meta/health.ts';
+import type { KubeObject } from '../../meta/object-meta.ts';
+import { certificateStatusAnnotation } from '../certificates/certificate-names.ts';
+import { jobHealth } from '../jobs/job-health.ts';
+import { type Gateway, type HTTPRoute, type Ingress, Job, Service, Task } from '../resources.ts';
+import { backendsCell, certificateExpiryAnnotation, problemsOf } from '../services/ingress-columns.ts';
+import { taskHealth } from '../tasks/task-health.ts';
+import { isServing, isTerminal } from '../tasks/task-phase.ts';
+import { byConditions, byStandardConditions } from './conditions.ts';
+import type { Related } from './related.ts';
+
+export function serviceHealth(service: Service, related: Related): Health {
+  const endpoints = endpointsHealth(service, related);
+  if (isProblem(endpoints)) return endpoints;
+  return (
+    byConditions(service.status, {
+      'gantry.dev/AddressPending=True': 'Degraded',
+      'gantry.dev/ExternalAddressesAdmitted=False': 'Degraded',
+    }) ?? endpoints
+  );
+}
+
+function endpointsHealth(service: Service, { objects, nowMs }: Related): Health {
+  const selector = Object.entries(service.spec.selector ?? {}).map(([key, value]) => `${key}=${value}`);
+  if (service.spec.type === 'ExternalName' || selector.length === 0) return health('Healthy', 'NoSelector');
+  if (!objects) return health('Unknown', 'TasksUnknown', 'the tasks of the Service could not be read');
+  const tasks = objects.selectedBy(Task, service).filter(({ status }) => !isTerminal(status.phase));
+  const ready = tasks.filter(isServing);
+  if (ready.length > 0)
+    return health('Healthy', 'Ready', `${ready.length} of ${tasks.length} tasks are ready`);
+  const jobs = objects.selectedBy(Job, service).map(jobHealth);
+  const [worst] = [...jobs, ...tasks.map((task) => taskHealth(task, new NextDeadline(nowMs)))].sort(
+    worstFirst,
+  );
+  if (!worst)
+    return health('Unavailable', 'NoMatchingTasks', `the selector ${selector.join()} matches no task`);
+  if (isProblem(worst))
+    return {
+      ...worst,
+      state: 'Unavailable',
+      reason: 'NoEndpoints',
+      message: `no task is ready: ${worst.message}`,
+    };
+  const isIdle = worst.state === 'Suspended' || worst.state === 'Complete';
+  return isIdle
+    ? health('Suspended', worst.reason, 'no task is running')
+    : health('Progressing', 'Starting', 'no task is ready yet');
+}
+
+export function ingressHealth(ingress: Ingress, related: Related): Health {
+  const { defaultBackend, rules = [] } = ingress.spec;
+  const names = [
+    defaultBackend,
+    ...rules.flatMap(({ http }) => http?.paths.map(({ backend }) => backend) ?? []),
+  ].flatMap((backend) => backend?.service?.name ?? []);
+  const backends = backendsHealth(ingress, names, related);
+  const certificate = certificateHealth(ingress, related.nowMs);
+  const ready = backendsCell(ingress);
+  const isServed = ready !== '' || Boolean(ingress.status?.loadBalancer?.ingress?.length);
+  const problems = problemsOf(ingress)
+    .map((line) => health(/^[1-9]/.test(ready) ? 'Degraded' : 'Unavailable', ...splitAtColon(line)))
+    // The Services know whether their tasks are down, or are only starting.
+    .filter(({ reason }) => reason !== 'NoEndpoints' || !backends);
+  return (
+    worstOf([...problems, backends, certificate]) ??
+    (isServed
+      ? health('Healthy', 'Ready')
+      : health('Progressing', 'Pending', 'no controller serves the Ingress yet'))
+  );
+}
+
+export function gatewayHealth(gateway: Gateway, { nowMs }: Related): Health {
+  const listeners = (gateway.status?.listeners ?? []).map((listener): Health | undefined => {
+    const found = byStandardConditions(listener);
+    return found && isProblem(found)
+      ? { ...found, state: 'Degraded', message: `listener ${listener.name}: ${found.message}` }
+      : undefined;
+  });
+  return (
+    worstOf([byStandardConditions(gateway.status), ...listeners, certificateHealth(gateway, nowMs)]) ??
+    health('Progressing', 'Pending')
+  );
+}
+
+/** Also for gRPC, TLS and TCP routes, which refer to Gateways and Services in the same way. */
+export function routeHealth(route: HTTPRoute, related: Related): Health {
+  const { namespace: own } = route.metadata;
+  const accepted = worstOf((route.status?.parents ?? []).map(byStandardConditions));
+  if (!accepted) return health('Progressing', 'Pending', 'no Gateway has accepted the route yet');
+  const names = (route.spec.rules ?? [])
+    .flatMap(({ backendRefs = [] }) => backendRefs)
+    .filter(
+      ({ kind = Service.kind, namespace = own, weight }) =>
+        kind === Service.kind && namespace === own && weight !== 0,
+    )
+    .map(({ name }) => name);
+  return worstOf([accepted, backendsHealth(route, names, related)]) ?? accepted;
+}
+
+/** Returns the health of the worst of the named Services, or undefined if all that are known can serve. */
+function backendsHealth(from: KubeObject, names: readonly string[], related: Related): Health | undefined {
+  const all = [...new Set(names)].flatMap((name): Health[] => {
+    const service = related.objects?.named(Service, from, name);
+    const found = service && endpointsHealth(service, related);
+    return found ? [{ ...found, message: `Service ${name}: ${found.message}` }] : [];
+  });
+  const worst = worstOf(all);
+  if (!worst || worst.state === 'Healthy') return undefined;
+  return isProblem(worst) && !all.every(isProblem) ? { ...worst, state: 'Degraded' } : worst;
+}
+
+function certificateHealth(
+  { metadata: { annotations = {} } }: KubeObject,
+  nowMs: number,
+): Health | undefined {
+  const lastDay = annotations[certificateExpiryAnnotation];
+  if (Date.parse(`${lastDay}T23:59:59Z`) < nowMs)
+    return health('Degraded', 'CertificateExpired', `a TLS certificate expired on ${lastDay}`);
+  const [state, message] = splitAtColon(annotations[certificateStatusAnnotation] ?? '');
+  if (state === 'failed') return health('Degraded', 'CertificateFailed', message);
+  if (state === 'waiting') return health('Progressing', 'CertificatePending', message);
+  return message.includes('not renewed: ') ? health('Degraded', 'CertificateNotRenewed', message) : undefined;
+}
+
+function splitAtColon(line: string): [string, string] {
+  const [first = '', ...rest] = line.split(': ');
+  return [first, rest.join(': ')];
+}
+
+function worstOf(all: readonly (Health | undefined)[]): Health | undefined {
+  return all.filter((each) => each !== undefined).sort(worstFirst)[0];
+}

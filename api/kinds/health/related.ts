@@ -1,0 +1,84 @@
+/** Looks up the other objects on which an object's health depends, such as the tasks behind a Service. */
+import type { KubeObject } from '../../meta/object-meta.ts';
+import { jobNameLabel } from '../jobs/job-labels.ts';
+import { annotatedWorkload } from '../pods/pod-owner.ts';
+import { Job, type Resource, Service, Task } from '../resources.ts';
+import { claimKeysOf } from '../tasks/task-references.ts';
+
+export interface Related {
+  nowMs: number;
+  /** Without it, health is derived from the object alone, and may lack the cause. */
+  objects?: RelatedObjects;
+}
+
+/** Indexes the Jobs, Tasks and Services among `objects` in linear time. One result serves any object. */
+export function relatedIn(objects: Iterable<KubeObject>, nowMs: number): Related {
+  return { nowMs, objects: new RelatedObjects(objects) };
+}
+
+export function isKind<T extends KubeObject>(
+  object: KubeObject,
+  { apiVersion, kind }: Resource<T>,
+): object is T {
+  return object.kind === kind && object.apiVersion === apiVersion;
+}
+
+/** Every lookup stays within the namespace of the object that it starts from. */
+export class RelatedObjects {
+  readonly #index = new Map<string, KubeObject[]>();
+
+  constructor(objects: Iterable<KubeObject>) {
+    for (const object of objects)
+      for (const term of termsOf(object)) {
+        const key = `${object.kind} ${object.metadata.namespace} ${term}`;
+        const known = this.#index.get(key);
+        if (known) known.push(object);
+        else this.#index.set(key, [object]);
+      }
+  }
+
+  named<T extends Task | Service>(resource: Resource<T>, from: KubeObject, name: string): T | undefined {
+    return this.#find(resource, from, `name ${name}`)[0];
+  }
+
+  ownedBy<T extends Job | Task>(resource: Resource<T>, owner: KubeObject): T[] {
+    return this.#find(resource, owner, `owner ${owner.metadata.uid}`);
+  }
+
+  tasksThatMount(claim: KubeObject): Task[] {
+    return this.#find(Task, claim, `claim ${claim.metadata.namespace}/${claim.metadata.name}`);
+  }
+
+  /** Returns the tasks that the Service selects, or the jobs whose tasks it would select. */
+  selectedBy<T extends Job | Task>(resource: Resource<T>, service: Service): T[] {
+    const selector = Object.entries(service.spec.selector ?? {});
+    const [fewest = []] = selector
+      .map(([key, value]) => this.#find(resource, service, `label ${key}=${value}`))
+      .sort((left, right) => left.length - right.length);
+    return fewest.filter((object) => selector.every(([key, value]) => taskLabels(object)[key] === value));
+  }
+
+  #find<T extends KubeObject>({ kind }: Resource<T>, { metadata }: KubeObject, term: string): T[] {
+    return (this.#index.get(`${kind} ${metadata.namespace} ${term}`) ?? []) as T[];
+  }
+}
+
+function termsOf(object: KubeObject): string[] {
+  const { metadata } = object;
+  if (isKind(object, Service)) return [`name ${metadata.name}`];
+  if (!isKind(object, Task) && !isKind(object, Job)) return [];
+  const workload = annotatedWorkload(metadata);
+  return [
+    `name ${metadata.name}`,
+    ...[...(metadata.ownerReferences ?? []), ...(workload ? [workload] : [])].map(
+      ({ uid }) => `owner ${uid}`,
+    ),
+    ...Object.entries(taskLabels(object)).map(([key, value]) => `label ${key}=${value}`),
+    ...(isKind(object, Task) ? claimKeysOf(object).map((key) => `claim ${key}`) : []),
+  ];
+}
+
+function taskLabels(object: KubeObject): Record<string, string> {
+  const { name, labels = {} } = object.metadata;
+  return isKind(object, Job) ? { ...object.spec.template.metadata?.labels, [jobNameLabel]: name } : labels;
+}

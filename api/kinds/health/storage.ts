@@ -1,0 +1,82 @@
+/** The health of claims, volumes, snapshots, backups and volume moves. Pure functions. */
+import { NextDeadline } from '../../../lib/next-deadline.ts';
+import type { Condition } from '../../meta/conditions.ts';
+import { type Health, health, isProblem, withSince } from '../../meta/health.ts';
+import type {
+  PersistentVolume,
+  PersistentVolumeClaim,
+  VolumeBackupSchedule,
+  VolumeSnapshot,
+} from '../resources.ts';
+import { taskHealth } from '../tasks/task-health.ts';
+import { byConditions, byStandardConditions } from './conditions.ts';
+import type { Related } from './related.ts';
+
+export function claimHealth(claim: PersistentVolumeClaim, { objects, nowMs }: Related): Health {
+  const { spec, status } = claim;
+  if (status.phase === 'Lost') return health('Failed', 'Lost', `volume ${spec.volumeName} is lost`);
+  const known = byConditions(status, {
+    'Degraded=True/Unavailable': 'Unavailable',
+    'ProvisioningFailed=True': 'Unavailable',
+    'ControllerResizeError=True': 'Degraded',
+    'NodeResizeError=True': 'Degraded',
+    'AlmostFull=True': 'Degraded',
+    'Degraded=True': 'Degraded',
+    'Populated=False': 'Progressing',
+    'Resizing=True': 'Progressing',
+    'FileSystemResizePending=True': 'Progressing',
+  });
+  if (known) return known;
+  if (status.phase === 'Bound') return health('Healthy', 'Bound');
+  // Most claims get a volume only when a task needs one, so waiting is not a problem in itself.
+  const blocked = objects
+    ?.tasksThatMount(claim)
+    .find((task) => task.status.pending && isProblem(taskHealth(task, new NextDeadline(nowMs))));
+  return blocked
+    ? health(
+        'Unavailable',
+        'Unbound',
+        `the claim has no volume, and task ${blocked.metadata.name} cannot be scheduled: ${blocked.status.pending?.message}`,
+      )
+    : health('Progressing', 'Pending', 'the claim has no volume yet');
+}
+
+export function volumeHealth({ status }: PersistentVolume): Health {
+  const { phase = 'Pending', reason = phase, message, lastPhaseTransitionTime } = status;
+  const states = {
+    Pending: 'Progressing',
+    Available: 'Healthy',
+    Bound: 'Healthy',
+    Released: 'Suspended',
+    Failed: 'Failed',
+  } as const;
+  return withSince(health(states[phase], reason, message), lastPhaseTransitionTime);
+}
+
+export function snapshotHealth({ status }: VolumeSnapshot): Health {
+  if (status?.readyToUse) return health('Complete', 'ReadyToUse');
+  return status?.error
+    ? withSince(health('Failed', 'SnapshotFailed', status.error.message), status.error.time)
+    : health('Progressing', 'Pending');
+}
+
+interface VolumeOperation {
+  status: { phase?: string; message?: string; completionTime?: string; conditions?: Condition[] };
+}
+
+/** Returns the health of a backup, a restore or a move. */
+export function operationHealth({ status }: VolumeOperation): Health {
+  const { phase = 'Pending', conditions = [], completionTime } = status;
+  const { reason = phase, message = status.message } =
+    conditions.find(({ type }) => ['Ready', 'Complete', 'Completed'].includes(type)) ?? {};
+  const isComplete = phase === 'Completed' || phase === 'Succeeded';
+  return withSince(
+    health(phase === 'Failed' ? phase : isComplete ? 'Complete' : 'Progressing', reason, message),
+    completionTime,
+  );
+}
+
+export function backupScheduleHealth({ spec, status }: VolumeBackupSchedule): Health {
+  if (spec.suspend) return health('Suspended', 'Suspended');
+  return byStandardConditions(status) ?? health('Progressing', 'Pending');
+}

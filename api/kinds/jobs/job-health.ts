@@ -1,0 +1,76 @@
+/**
+ * Derives the health of a job from the job alone, so that a table column can show it. The job controller
+ * copies what is wrong with the tasks to `status.problem`. Pure functions.
+ */
+import { type Condition, conditionOf } from '../../meta/conditions.ts';
+import { fromCondition, type Health, type HealthState, health, isProblem } from '../../meta/health.ts';
+import type { ObjectMeta } from '../../meta/object-meta.ts';
+import { desiredTaskCount } from './job-state.ts';
+
+type JobState = Parameters<typeof desiredTaskCount>[0] & {
+  metadata: ObjectMeta;
+  status: {
+    phase?: string;
+    readyReplicas?: number;
+    running?: number;
+    succeeded?: number;
+    problem?: Health;
+    conditions?: Condition[];
+  };
+};
+
+/** The number of recent outages from which a job is Degraded even while its tasks are ready. */
+export const minRepeatedOutages = 3;
+
+export function jobHealth(job: JobState): Health {
+  const { metadata, status } = job;
+  if (metadata.deletionTimestamp !== undefined) return health('Progressing', 'Terminating');
+  for (const state of ['Failed', 'Complete', 'Suspended'] as const) {
+    const condition = conditionOf(status.conditions, state);
+    if (condition?.status === 'True') return fromCondition(state, condition);
+    if (status.phase === state) return health(state, state);
+  }
+  return problemOf(job) ?? progressOf(job);
+}
+
+/** Returns the STATUS column of a job: the reason of its problem, or else its phase. */
+export function jobStatusCell(job: JobState): string {
+  if (job.metadata.deletionTimestamp !== undefined) return 'Terminating';
+  const current = jobHealth(job);
+  return isProblem(current) && current.state !== 'Failed' ? current.reason : (job.status.phase ?? 'Pending');
+}
+
+function problemOf({ spec, status }: JobState): Health | undefined {
+  const working = spec.type === 'Batch' ? status.running : status.readyReplicas;
+  const state: HealthState = working ? 'Degraded' : 'Unavailable';
+  const refusal = conditionOf(status.conditions, 'ReplicaFailure');
+  // A conflict only means that the controller must try again.
+  if (refusal?.status === 'True' && refusal.reason !== 'Conflict')
+    return { ...fromCondition(state, refusal), reason: 'FailedCreate' };
+  if (status.problem) return status.problem;
+  const stalled = conditionOf(status.conditions, 'Stalled');
+  return stalled?.status === 'True' ? fromCondition(state, stalled) : undefined;
+}
+
+function progressOf(job: JobState): Health {
+  const { phase, conditions, readyReplicas = 0, succeeded = 0 } = job.status;
+  if (phase === undefined) return health('Progressing', 'Pending');
+  const wanted = desiredTaskCount(job);
+  const reconciling = conditionOf(conditions, 'Reconciling');
+  if (reconciling && reconciling.reason !== 'TasksUpdating') return fromCondition('Progressing', reconciling);
+  if (job.spec.type === 'Batch')
+    return health(
+      phase === 'Running' ? 'Healthy' : 'Progressing',
+      phase,
+      `${succeeded} of ${wanted} tasks have succeeded`,
+    );
+  if (wanted === 0)
+    return health('Suspended', job.spec.type === 'PerNode' ? 'NoMatchingNodes' : 'ScaledToZero');
+  const rollout = conditionOf(conditions, 'Progressing');
+  if (phase === 'Updating' && rollout?.reason !== 'NewTasksAvailable')
+    return health('Progressing', 'Updating', rollout?.message);
+  const message = `${readyReplicas} of ${wanted} tasks are ready`;
+  return readyReplicas < wanted
+    ? health('Progressing', 'Starting', message)
+    : health('Healthy', 'Running', message);
+}

@@ -1,0 +1,139 @@
+/** Derives the health of one container from its status. Pure functions. */
+import type { NextDeadline } from '../../../lib/next-deadline.ts';
+import { conditionOf } from '../../meta/conditions.ts';
+import { type Health, health } from '../../meta/health.ts';
+import type { ContainerState, ContainerStatus, Task } from './task-schema.ts';
+import type { Container } from './task-spec.ts';
+
+type Termination = NonNullable<ContainerState['terminated']>;
+
+/** The number of restarts that counts as a crash loop. A single crash may be a one-off. */
+const minRestarts = 2;
+/** The limits of how long a container must run to leave a crash loop. The agent resets its backoff at `most`. */
+export const stableRunMs = { least: 60_000, most: 600_000 };
+/** How long a new container may fail its readiness probe, after the probe's initial delay. */
+const readinessGraceMs = 30_000;
+/** How long a new task may wait for a node, volume or port. These often arrive just after the task. */
+const startGraceMs = 10_000;
+
+const startingReasons = ['ContainerCreating', 'TaskInitializing', 'PodInitializing'];
+const transientReasons = [
+  'FailedMount',
+  'ClaimInUse',
+  'PortInUse',
+  'NetworkNotReady',
+  'WaitingForLease',
+  'CpusTaken',
+];
+/** The reasons of terminations that the container did not cause. */
+const interruptions = ['StoppedWithCluster', 'StoppedWithMachine', 'SandboxChanged', 'ContainerNotStarted'];
+
+export function containerStatusesOf({ status }: Task): ContainerStatus[] {
+  return [...(status.initContainerStatuses ?? []), ...(status.containerStatuses ?? [])];
+}
+
+export function startGraceEndMs({ metadata }: Task, graceMs = startGraceMs): number {
+  return Date.parse(metadata.creationTimestamp ?? '') + graceMs;
+}
+
+/** Returns undefined if the container works, has succeeded, or is starting and has nothing to report. */
+export function containerHealth(
+  task: Task,
+  container: ContainerStatus,
+  time: NextDeadline,
+): Health | undefined {
+  const { waiting, running, terminated } = container.state;
+  if (terminated) return terminated.exitCode === 0 ? undefined : exitHealth(task, container, terminated);
+  const crash = lastCrashOf(container);
+  const { reason = 'ContainerCreating', message } = waiting ?? {};
+  const isRestarting = reason === 'CrashLoopBackOff' || reason === container.lastState?.terminated?.reason;
+  if (!isRestarting && !startingReasons.includes(reason)) {
+    const isEarly = transientReasons.includes(reason) && !time.hasPassed(startGraceEndMs(task));
+    return health(isEarly ? 'Progressing' : 'Unavailable', reason, message);
+  }
+  const loop = crashLoopOf(task, container, time);
+  if (loop) return loop;
+  if (container.ready) return undefined;
+  const probe = running && probeHealth(task, container, time);
+  if (crash && probe?.state !== 'Unavailable') return exitHealth(task, container, crash);
+  return probe ?? (message ? health('Progressing', 'Starting', message) : undefined);
+}
+
+function lastCrashOf({ lastState }: ContainerStatus): Termination | undefined {
+  const end = lastState?.terminated;
+  return end && !interruptions.includes(end.reason ?? '') ? end : undefined;
+}
+
+/** Returns the last termination of a container that has crashed more than once. */
+export function repeatedCrashOf(container: ContainerStatus): Termination | undefined {
+  return container.restartCount >= minRestarts ? lastCrashOf(container) : undefined;
+}
+
+/**
+ * Returns the health of a container that crashes repeatedly. The loop ends only when the container has run
+ * twice as long as the last time, so it does not look healthy between two crashes.
+ */
+export function crashLoopOf(task: Task, container: ContainerStatus, time: NextDeadline): Health | undefined {
+  const { state, restartCount, ready } = container;
+  const isBackingOff = state.waiting?.reason === 'CrashLoopBackOff';
+  const crash = isBackingOff ? lastCrashOf(container) : repeatedCrashOf(container);
+  if (!crash)
+    return isBackingOff ? health('Unavailable', 'CrashLoopBackOff', state.waiting?.message) : undefined;
+  const lastRunMs = Date.parse(crash.finishedAt ?? '') - Date.parse(crash.startedAt ?? '') || 0;
+  if (state.terminated || lastRunMs >= stableRunMs.most) return undefined;
+  const stableMs = Math.min(stableRunMs.most, Math.max(stableRunMs.least, 2 * lastRunMs));
+  const startedMs = Date.parse(state.running?.startedAt ?? crash.finishedAt ?? '') || 0;
+  if (state.running && time.hasPassed(startedMs + stableMs)) return undefined;
+  const { reason, message } = exitHealth(task, container, crash);
+  return health(
+    ready ? 'Degraded' : 'Unavailable',
+    reason === 'Error' ? 'CrashLoopBackOff' : reason,
+    `${message}; restarted ${restartCount === 1 ? 'once' : `${restartCount} times`}`,
+  );
+}
+
+/** Explains why a container terminated. */
+export function exitHealth(task: Task, { name, failedProbe }: ContainerStatus, end: Termination): Health {
+  const isInit = task.spec.initContainers?.some((container) => container.name === name);
+  const down = (reason: string, what: string): Health =>
+    health('Unavailable', reason, `${isInit ? 'init ' : ''}container ${name} ${what}`);
+  if (end.reason === 'OOMKilled') {
+    const limit = specOf(task, name)?.resources?.limits?.['memory'];
+    return down('OOMKilled', `ran out of memory${limit === undefined ? '' : ` (limit ${limit})`}`);
+  }
+  if (failedProbe)
+    return down(
+      failedProbe === 'startup' ? 'StartupProbeFailed' : 'LivenessProbeFailed',
+      `was killed: ${end.message ?? `${failedProbe} probe failed`}`,
+    );
+  if (end.reason === 'ContainerCannotRun')
+    return down(end.reason, `cannot run: ${end.message ?? 'unknown error'}`);
+  // The termination message is left out, because it can hold log lines, and health is sent to alert receivers.
+  return down('Error', `exited with code ${end.exitCode}`);
+}
+
+/** Explains why a running container is not ready. */
+function probeHealth(task: Task, container: ContainerStatus, time: NextDeadline): Health | undefined {
+  const { name, started, state, readinessFailure } = container;
+  const { readinessProbe: probe, startupProbe } = specOf(task, name) ?? {};
+  if (startupProbe && !started)
+    return health('Progressing', 'Starting', `container ${name} has not passed its startup probe yet`);
+  if (!probe) return undefined;
+  const startedMs = Date.parse(state.running?.startedAt ?? '');
+  const wasReady =
+    Date.parse(conditionOf(task.status.conditions, 'Ready')?.lastTransitionTime ?? '') > startedMs;
+  const { initialDelaySeconds = 0, periodSeconds, failureThreshold } = probe;
+  const graceMs =
+    initialDelaySeconds * 1000 + Math.max(readinessGraceMs, periodSeconds * failureThreshold * 1000);
+  // A startup probe may have used up the grace period before the readiness probe has run at all.
+  const isFailing =
+    wasReady || ((!startupProbe || readinessFailure !== undefined) && time.hasPassed(startedMs + graceMs));
+  const detail = readinessFailure ? `: ${readinessFailure}` : '';
+  return isFailing
+    ? health('Unavailable', 'ReadinessProbeFailed', `container ${name} fails its readiness probe${detail}`)
+    : health('Progressing', 'Starting', `container ${name} has not passed its readiness probe yet${detail}`);
+}
+
+function specOf({ spec }: Task, name: string): Container | undefined {
+  return [...spec.containers, ...(spec.initContainers ?? [])].find((container) => container.name === name);
+}

@@ -1,0 +1,59 @@
+/** Derives the health of a task, or of its Pod view, from its status. Pure functions. */
+import type { NextDeadline } from '../../../lib/next-deadline.ts';
+import { conditionOf } from '../../meta/conditions.ts';
+import { type Health, health, isProblem, withSince, worstFirst } from '../../meta/health.ts';
+import { containerHealth, containerStatusesOf, exitHealth, startGraceEndMs } from './container-health.ts';
+import type { Task } from './task-schema.ts';
+
+/** How long batch work may wait for free capacity before that counts as a problem. */
+const capacityGraceMs = 600_000;
+/** The scheduler's reasons that mean that no node can run the task. The others are steps of a placement. */
+const unschedulableReasons = ['Unschedulable', 'NoNodes', 'BindFailed'];
+
+export function taskHealth(task: Task, time: NextDeadline): Health {
+  const { metadata, spec, status } = task;
+  const ready = conditionOf(status.conditions, 'Ready');
+  if (status.phase === 'Succeeded') return withSince(health('Complete', 'Succeeded'), status.finishTime);
+  if (status.phase === 'Unknown')
+    return withSince(
+      health('Unavailable', 'NodeLost', `node ${spec.nodeName} is unreachable`),
+      ready?.lastTransitionTime,
+    );
+  if (metadata.deletionTimestamp !== undefined) return health('Progressing', 'Terminating', status.message);
+  if (status.phase === 'Failed') return withSince(failure(task), status.finishTime);
+  if (status.phase === 'Pending' && spec.nodeName === undefined) return unscheduled(task, time);
+  if (spec.reservation !== undefined) return health('Healthy', 'Reserved');
+  const [worst] = containerStatusesOf(task)
+    .flatMap((container) => containerHealth(task, container, time) ?? [])
+    .sort(worstFirst);
+  const since = ready?.lastTransitionTime;
+  if (worst && (isProblem(worst) || ready?.status !== 'True')) return withSince(worst, since);
+  if (status.phase === 'Pending') return health('Progressing', 'Starting', status.message);
+  if (ready?.status === 'False')
+    return withSince(health('Progressing', ready.reason ?? 'NotReady', ready.message), since);
+  return withSince(health('Healthy', 'Running'), since);
+}
+
+function failure(task: Task): Health {
+  const { reason, message } = task.status;
+  for (const container of containerStatusesOf(task)) {
+    const end = container.state.terminated;
+    // If the task has a reason of its own, such as Evicted, its containers only report that they were killed.
+    if (!end || end.exitCode === 0 || (reason !== undefined && end.reason !== reason)) continue;
+    const exit = exitHealth(task, container, end);
+    if (exit.reason !== 'Error' || (reason ?? 'Error') === 'Error') return { ...exit, state: 'Failed' };
+  }
+  return health('Failed', reason ?? 'Error', message);
+}
+
+function unscheduled(task: Task, time: NextDeadline): Health {
+  const { spec, status } = task;
+  const { reason = 'Pending', message = status.message } =
+    status.pending ?? conditionOf(status.conditions, 'PodScheduled') ?? {};
+  if (spec.schedulingGates?.length) return health('Progressing', 'SchedulingGated', message);
+  const waitsForCapacity = spec.restartPolicy !== 'Always' && status.pending?.closest !== undefined;
+  const isStuck =
+    unschedulableReasons.includes(reason) &&
+    time.hasPassed(startGraceEndMs(task, waitsForCapacity ? capacityGraceMs : undefined));
+  return withSince(health(isStuck ? 'Unavailable' : 'Progressing', reason, message), status.pending?.since);
+}

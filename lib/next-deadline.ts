@@ -1,0 +1,27 @@
+/**
+ * Works out when an object's health must be checked again. Health can change through time alone, for example
+ * when a job runs past its progress deadline. Health checks test all their deadlines through this class, and
+ * the earliest one still ahead becomes the time of the next check.
+ */
+export class NextDeadline {
+  #firstMs = Number.POSITIVE_INFINITY;
+  readonly nowMs: number;
+
+  constructor(nowMs: number) {
+    this.nowMs = nowMs;
+  }
+
+  /**
+   * Returns whether `deadlineMs` has passed. If it has not, notes it, so that the object's health is checked
+   * again no later than that time.
+   */
+  hasPassed(deadlineMs: number): boolean {
+    if (deadlineMs <= this.nowMs) return true;
+    if (deadlineMs < this.#firstMs) this.#firstMs = deadlineMs;
+    return false;
+  }
+
+  get ms(): number | undefined {
+    return Number.isFinite(this.#firstMs) ? this.#firstMs : undefined;
+  }
+}
