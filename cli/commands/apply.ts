@@ -1,24 +1,26 @@
 /** `gantry apply`: creates objects from manifests, or updates existing objects with a three-way merge. */
 
-import { Job } from '../../api/kinds/resources.ts';
-import type { Client } from '../../client/client.ts';
 import { parseTimeout } from '../../lib/terminal/age.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import { applyManifestObjects } from '../../operations/apply/apply-group.ts';
 import { type Applied, type ApplySettings, applyManager } from '../../operations/apply/apply-objects.ts';
+import { JobOrder } from '../../operations/apply/job-order.ts';
+import type { Manifest } from '../../operations/apply/manifest.ts';
 import { type DesiredObject, desiredObjects } from '../../operations/apply/manifest-objects.ts';
 import { ServerDryRun } from '../../operations/apply/server-dry-run.ts';
 import { serverSideManager } from '../../operations/apply/server-side-apply.ts';
 import type { Fetched } from '../../operations/objects/object-source.ts';
 import { shownName } from '../../operations/objects/resource-names.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
-import { followJob } from '../jobs/follow-job.ts';
+import { followApplied } from '../jobs/follow-applied.ts';
 import { dryRunSuffix, parseDryRun, type WriteOptions, writeParameters } from '../manifests/dry-run.ts';
 import { manifestClient } from '../manifests/manifest-client.ts';
 import { type FileOptions, readManifests } from '../manifests/manifest-files.ts';
 import { reportedInWaves } from '../manifests/reported-in-waves.ts';
-import { eachReported, type PrintResult, severalReported } from '../output/failure.ts';
+import { type PrintResult, severalReported } from '../output/failure.ts';
 import { parseOutputFormat, printObjects } from '../output/output-format.ts';
+import { printServerWarning } from '../output/server-warning.ts';
+import type { GlobalOptions } from '../session.ts';
 
 export interface ApplyOptions extends FileOptions, WriteOptions {
   output?: string;
@@ -30,22 +32,33 @@ export interface ApplyOptions extends FileOptions, WriteOptions {
   fieldManager?: string;
 }
 
-export const apply: CommandFunction<ApplyOptions> = async (context, _args, options) => {
-  const manifests = await readManifests(context, options);
+export const apply: CommandFunction<ApplyOptions> = async (context, _args, options) =>
+  applyManifests(context, await readManifests(context, options), options);
+
+/** Applies the manifests, prints the results, and returns the exit code. */
+export async function applyManifests(
+  context: CommandContext,
+  manifests: readonly Manifest[],
+  options: ApplyOptions & GlobalOptions,
+): Promise<number> {
+  const { clock, io, signal } = context;
   const session = await context.session();
-  const wanted = await desiredObjects(manifests, session, options);
+  const order = new JobOrder(await desiredObjects(manifests, session, options));
+  const wanted = order.objects;
   const dryRun = parseDryRun(options.dryRun);
   const format = parseOutputFormat(options.output);
-  const timeoutMs = parseTimeout(options.timeout);
+  const deadlineMs = clock.monotonicMs() + parseTimeout(options.timeout);
   const applied: Fetched[] = [];
-  const client = manifestClient(session, wanted, context.io);
-  const settings = settingsOf(options);
+  const client = manifestClient(session, wanted, io);
+  const onWait = (job: string): void => io.err(`job/${job}: waiting for the previous run to finish\n`);
+  const settings = { ...settingsOf(options), rerunWait: { clock, signal, deadlineMs, onWait } };
+  for (const warning of await order.missingDependencies(client)) printServerWarning(io, warning);
   // The objects of a transaction cannot depend on each other, so its dry run needs no special handling.
   const serverDryRun = dryRun === 'server' && !options.atomic && new ServerDryRun(client, settings);
   const applyGroup = async (group: readonly DesiredObject[]): Promise<PrintResult> => {
     const results = serverDryRun
       ? [await serverDryRun.apply(group[0]!)]
-      : await applyManifestObjects({ client, clock: context.clock }, group, settings);
+      : await applyManifestObjects({ client, clock }, group, settings);
     return () => {
       for (const [index, result] of results.entries()) {
         const { resource } = group[index]!;
@@ -58,13 +71,14 @@ export const apply: CommandFunction<ApplyOptions> = async (context, _args, optio
     ? await severalReported(context, [wanted], applyGroup, 1)
     : await reportedInWaves(context, wanted, {
         placeOf: ({ resource, object }) => ({ resource, key: object.metadata }),
-        act: (one) => applyGroup([one]),
+        act: (one) => order.afterDependencies(one, () => applyGroup([one])),
       });
   if (format.type !== 'table' && applied.length > 0)
-    await printObjects(context.io, applied, { format, single: applied.length === 1 });
+    await printObjects(io, applied, { format, single: applied.length === 1 });
   if (!options.wait || dryRun !== 'none') return code;
-  return Math.max(code, await followJobs(context, client, { applied, timeoutMs }));
-};
+  const objects = applied.map(({ object }) => object);
+  return Math.max(code, await followApplied(context, client, { objects, deadlineMs }));
+}
 
 function settingsOf(options: ApplyOptions): ApplySettings {
   const { serverSide, forceConflicts = false, fieldManager } = options;
@@ -76,23 +90,6 @@ function settingsOf(options: ApplyOptions): ApplySettings {
       ? { serverSide: { fieldManager: fieldManager ?? serverSideManager, force: forceConflicts } }
       : {}),
   };
-}
-
-/** Follows the applied Jobs until they have rolled out or finished. */
-async function followJobs(
-  context: CommandContext,
-  client: Client,
-  { applied, timeoutMs }: { applied: readonly Fetched[]; timeoutMs: number },
-): Promise<number> {
-  const jobs = applied.filter(({ resource }) => resource.kind === Job.kind && resource.group === Job.group);
-  const deadlineMs = context.clock.monotonicMs() + timeoutMs;
-  return eachReported(context, jobs, ({ object }) =>
-    followJob(context, client, {
-      key: object.metadata,
-      generation: object.metadata.generation,
-      timeoutMs: Math.max(0, deadlineMs - context.clock.monotonicMs()),
-    }),
-  );
 }
 
 function printApplied(

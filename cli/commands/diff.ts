@@ -5,6 +5,7 @@ import { lineDiff } from '../../lib/terminal/line-diff.ts';
 import { printable } from '../../lib/terminal/output.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import { applyManager } from '../../operations/apply/apply-objects.ts';
+import { JobOrder } from '../../operations/apply/job-order.ts';
 import { desiredObjects } from '../../operations/apply/manifest-objects.ts';
 import { ServerDryRun } from '../../operations/apply/server-dry-run.ts';
 import { journalOf } from '../../operations/history/journal.ts';
@@ -73,13 +74,16 @@ async function diffManifests(
     clientDryRun: false,
   });
   let differs = false;
-  for (const one of wanted) {
+  for (const one of new JobOrder(wanted).objects) {
     const { resource } = one;
-    const { before, object: after, warning, unvalidatedFor } = await dryRun.apply(one);
+    const { verb, before, object: after, warning, unvalidatedFor } = await dryRun.apply(one);
     // Objects in a new namespace or of a new kind are ordinary in a diff, and need no warning.
     if (unvalidatedFor === 'template')
       context.io.err(`Warning: ${shownName(resource, after.metadata.name)}: ${warning}\n`);
     differs = printDifferences(context, session, { resource, before, after }) || differs;
+    if (verb !== 'replaced') continue;
+    context.io.out(`${shownName(resource, after.metadata.name)} would be replaced and run again\n`);
+    differs = true;
   }
   return differs;
 }

@@ -16,6 +16,7 @@ import { messageOf } from '../../lib/errors.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
 import { type Events, withReplicaSetEvents } from '../workloads/owner-events.ts';
 import { statusWrite } from '../writes.ts';
+import { releasedVersion } from './after/release.ts';
 import { withIndexEnv } from './batch/index-env.ts';
 import { jobFor } from './canary.ts';
 import { createClaims, markClaimsForDeletion } from './claims.ts';
@@ -318,7 +319,8 @@ export async function deleteJob<T extends KubeObject>(
   }
 }
 
-export function draftOf(job: Job, action: CreateTask): Draft<Task> {
+export function draftOf(stored: Job, action: CreateTask): Draft<Task> {
+  const job = releasedVersion(stored);
   const before = action.isBefore ? previousVersion(job) : undefined;
   return withIndexEnv(taskDraft(before ?? jobFor(job, action.index), action), action.variables);
 }

@@ -7,6 +7,7 @@
  */
 import {
   admittedTasks,
+  awaitsFirstRelease,
   concurrencyIgnoringQueue,
   desiredTaskCount,
   isFinished,
@@ -15,6 +16,7 @@ import type { Job } from '../../api/kinds/resources.ts';
 import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
 import type { NewCondition } from '../../api/meta/conditions.ts';
 import { largerAmounts, type ResourceAmounts, resourceAmounts } from '../../api/meta/quantity.ts';
+import { releasedVersion } from './after/release.ts';
 import { haveCanaries, heldBack } from './canary.ts';
 import type { Action } from './plan.ts';
 import { updateLimits } from './plan-service.ts';
@@ -28,7 +30,8 @@ import type { TaskFacts } from './task-facts.ts';
  * The result ignores any reduction by the vertical autoscaler, because the autoscaler can restore the
  * template's requests later.
  */
-export function requestsOfTasks(job: Job): ResourceAmounts {
+export function requestsOfTasks(stored: Job): ResourceAmounts {
+  const job = releasedVersion(stored);
   const { template } = (heldBack(job) ?? job).spec;
   const others = job.spec.update.replicaSets?.flatMap((set) => set.template ?? []) ?? [];
   return [template, ...others].reduce(
@@ -72,7 +75,8 @@ export function surgeOf(job: Job): number {
 function surgeOfUpdate(job: Job): number {
   const { replicas = 0, updatedReplicas = 0 } = job.status;
   const wanted = desiredTaskCount(job);
-  if (!isUpdating(job) || (haveCanaries(job, updatedReplicas) && replicas <= wanted)) return 0;
+  if (!isUpdating(job) || (haveCanaries(releasedVersion(job), updatedReplicas) && replicas <= wanted))
+    return 0;
   return updateLimits(job, wanted).maxSurge;
 }
 
@@ -123,7 +127,7 @@ export function releasesQueueCapacity(job: Job, status: Job['status']): boolean 
 
 export function admittedCondition(job: Job): NewCondition | undefined {
   const { queue } = job.spec;
-  if (queue === undefined || isFinished(job)) return undefined;
+  if (queue === undefined || isFinished(job) || awaitsFirstRelease(job)) return undefined;
   const type = 'Admitted';
   const [wanted, tasks] = [concurrencyIgnoringQueue(job), admittedTasks(job)];
   const waits = (message: string): NewCondition => ({

@@ -4,6 +4,7 @@
  *
  *   orphaned  ──▶ leave the tasks alone; delete the job after the last one
  *   finished  ──▶ stop the remaining tasks; delete the job after its TTL
+ *   waiting   ──▶ create nothing until `spec.after` first releases a template (after/release.ts)
  *   suspended ──▶ stop all tasks
  *   Service   ──▶ plan-service.ts, or plan-replica-sets.ts for the job of a Deployment or ReplicaSet
  *   PerNode   ──▶ plan-per-node.ts
@@ -11,13 +12,14 @@
  */
 
 import { hasUnsent } from '../../api/kinds/alerts/receiver.ts';
-import { isFinished } from '../../api/kinds/jobs/job-state.ts';
+import { awaitsFirstRelease, isFinished } from '../../api/kinds/jobs/job-state.ts';
 import { orphanedWorkloads } from '../../api/kinds/jobs/orphaned-pods.ts';
 import type { Job, Node, Task } from '../../api/kinds/resources.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';
 import { controllerOf } from '../../api/meta/object-meta.ts';
 import { NextDeadline } from '../../lib/next-deadline.ts';
 import { isSizeAdmitted, withinAdmission } from './admission.ts';
+import { isReleaseDecided, releasedVersion } from './after/release.ts';
 import { enforceAtMostOnce } from './at-most-once.ts';
 import { planBatch } from './batch/plan-batch.ts';
 import { deleteActiveTasks } from './deletions.ts';
@@ -41,7 +43,19 @@ export interface JobObservation {
   nodes?: readonly Node[];
 }
 
-export function decideJob(stored: Job, { tasks, nodes = [] }: JobObservation, nowMs: number): JobDecision {
+export function decideJob(job: Job, observation: JobObservation, nowMs: number): JobDecision {
+  // The spec is newer than the cache. Its watch event triggers a reconcile, which checks the dependencies first.
+  if (!isReleaseDecided(job)) return { actions: [], status: job.status };
+  const decision = decideReleased(releasedVersion(job), observation, nowMs);
+  const { released } = job.status;
+  if (released) return { ...decision, status: { ...decision.status, released } };
+  if (!awaitsFirstRelease(job)) return decision;
+  // Waiting for a dependency does not count toward activeDeadlineSeconds.
+  const { startTime: _startTime, ...status } = decision.status;
+  return { ...decision, status };
+}
+
+function decideReleased(stored: Job, { tasks, nodes = [] }: JobObservation, nowMs: number): JobDecision {
   // Do nothing for a job that is being deleted. The garbage collector deletes the job's tasks, and creating
   // new tasks would delay the deletion.
   if (stored.metadata.deletionTimestamp !== undefined) return { actions: [], status: stored.status };
@@ -86,6 +100,7 @@ function planOf(
   if (!replicaSets && orphanedWorkloads(job).length > 0)
     return { actions: facts.some(({ own }) => own) ? [] : [{ type: 'deleteJob' }] };
   if (isFinished(job)) return planFinished(job, facts, nowMs);
+  if (awaitsFirstRelease(job)) return { actions: [] };
   if (job.spec.distributed) return planDistributed(job, facts, nowMs);
   if (job.spec.suspend) return { actions: deleteActiveTasks(facts, 'Suspended') };
   if (!isSizeAdmitted(job)) return { actions: [] };

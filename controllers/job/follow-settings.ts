@@ -125,8 +125,8 @@ export async function followSettings(
  * create a new ConfigMap or Secret name for every change, so that list would grow without limit.
  */
 function isNamed({ spec, status }: Job, name: string): boolean {
-  const templates = [spec.template, ...(status.stableTemplate ? [status.stableTemplate] : [])];
-  return templates.some((template) => followedConfigObjects(template.spec).includes(name));
+  const templates = [spec.template, status.released?.template, status.stableTemplate];
+  return templates.some((template) => template && followedConfigObjects(template.spec).includes(name));
 }
 
 /**

@@ -4,6 +4,7 @@
  *
  * Invariant: these conditions only restate the job's other conditions and add no information.
  */
+import { dependenciesCondition, dependencyWait } from '../../api/kinds/jobs/job-state.ts';
 import {
   type Condition,
   conditionOf,
@@ -45,6 +46,10 @@ function kstatusOf(phase: string, conditions: readonly Condition[]): Kstatus {
   if (phase === 'Complete') return { state: 'ready', ...fromCondition('Complete') };
   // Report a suspended job as ready, because its desired state is to have no tasks.
   if (phase === 'Suspended') return { state: 'ready', ...fromCondition('Suspended') };
+  const wait = dependencyWait({ status: { conditions: [...conditions] } });
+  // A missing job is not final, because Helm and kubectl may create it a moment later.
+  const isFinal = ['DependencyFailed', 'DependencyCycle', 'DependencyInvalid'].includes(wait?.reason ?? '');
+  if (wait) return { state: isFinal ? 'stalled' : 'underway', ...fromCondition(dependenciesCondition) };
   if (phase === 'Queued') return { state: 'underway', ...fromCondition('Admitted') };
   const progressing = conditionOf(conditions, 'Progressing');
   if (!progressing)

@@ -3,7 +3,13 @@
  * `update.progressDeadlineSeconds` timer. If the timer expires, the rollout is reported as stuck until it
  * progresses again.
  */
-import { admittedTasks, desiredTaskCount, progressSeconds } from '../../api/kinds/jobs/job-state.ts';
+import {
+  admittedTasks,
+  dependencyWait,
+  desiredTaskCount,
+  progressSeconds,
+  waitingForDependency,
+} from '../../api/kinds/jobs/job-state.ts';
 import type { Job } from '../../api/kinds/resources.ts';
 import { conditionOf, type NewCondition } from '../../api/meta/conditions.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
@@ -45,6 +51,7 @@ export function serviceProgress(job: Job, counts: Counts, nowMs: number): Progre
   const { replicas, updatedReplicas, available } = counts;
   const isUpToDate = updatedReplicas === wanted || job.spec.update.onDelete === true;
   const { isServed = isUpToDate && replicas === wanted && available === wanted } = counts;
+  const wait = dependencyWait(job);
   const isSettled = isServed && !awaitsPromotion(job);
   const hasMoved = job.status.lastProgressTime === undefined || (!isSettled && madeProgress(job, counts));
   const lastProgressTime = hasMoved ? timestamp(nowMs) : (job.status.lastProgressTime ?? '');
@@ -67,7 +74,10 @@ export function serviceProgress(job: Job, counts: Counts, nowMs: number): Progre
         : is('True', updatingReason, count);
   return {
     fields: { lastProgressTime, ...(stableTemplate ? { stableTemplate } : {}) },
-    conditions: [progressing, ...(reverted ? [reverted] : [])],
+    conditions: [
+      wait ? is('True', waitingForDependency, wait.message ?? '') : progressing,
+      ...(reverted ? [reverted] : []),
+    ],
   };
 }
 
@@ -79,6 +89,7 @@ function is(status: 'True' | 'False', reason: string, message: string): NewCondi
  * Returns whether the progress deadline should restart. It restarts in these cases:
  * - The job's spec has changed.
  * - The job's queue has admitted the job.
+ * - The job's dependencies have been met.
  * - A completed rollout has become incomplete.
  * - More tasks are updated or ready than before. Retries of failed tasks do not count.
  */
@@ -89,6 +100,7 @@ function madeProgress(job: Job, counts: Counts): boolean {
     observedGeneration !== job.metadata.generation ||
     (conditionOf(conditions, 'Admitted')?.status === 'False' && mayProgress(job)) ||
     [settledReason, triedOutReason].includes(conditionOf(conditions, type)?.reason ?? '') ||
+    (conditionOf(conditions, type)?.reason === waitingForDependency && mayProgress(job)) ||
     (isMore && !counts.allUnavailableHaveFailed)
   );
 }
@@ -106,9 +118,10 @@ export function stuckAtMs(job: Job): number | undefined {
 
 /**
  * Returns whether the job's rollout is able to progress. The progress deadline does not apply while the job
- * is suspended, paused or waiting in its queue.
+ * is suspended, paused, or waiting for its queue or a dependency.
  */
 function mayProgress(job: Job): boolean {
   const { suspend, update } = job.spec;
-  return !suspend && !update.paused && admittedTasks(job) >= desiredTaskCount(job) && !waitsToSurge(job);
+  if (suspend || update.paused || dependencyWait(job)) return false;
+  return admittedTasks(job) >= desiredTaskCount(job) && !waitsToSurge(job);
 }

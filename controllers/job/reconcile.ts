@@ -23,8 +23,10 @@ import {
 import { withOwnerEvents, workloadOf } from '../workloads/owner-events.ts';
 import { act } from './act.ts';
 import { releasesQueueCapacity } from './admission.ts';
+import { awaitedIndex, awaitedKeysOf, syncRelease, waitingJobsOf } from './after/sync-release.ts';
 import { withIndexVariables } from './batch/index-env.ts';
 import { saveOutputs } from './batch/job-outputs.ts';
+import { requirePreviousRunEnded } from './batch/previous-run.ts';
 import { expandClaims, syncClaimOwners } from './claims.ts';
 import { decideJob } from './decide.ts';
 import {
@@ -51,12 +53,14 @@ export function jobController(): ControllerDefinition {
     .index(Job, settingIndex, settingKeysOf)
     .watches(ConfigMap, followersOf('configmap'))
     .watches(Secret, followersOf('secret'))
+    .index(Job, awaitedIndex, awaitedKeysOf)
+    .watches(Job, waitingJobsOf)
     .reads(PersistentVolumeClaim)
     .options({ name: 'job', concurrency: 8 })
     .reconcile(async (job, context) => {
       const followed = await follow(job, context, recent);
       // If the job was just updated, stop here. The watch event for that update triggers another reconcile.
-      if (followed === 'written') return undefined;
+      if (followed === 'written' || (await syncRelease(job, context))) return undefined;
       const result = await reconcileJob(job, context, pacer);
       return sooner(result, followed);
     });
@@ -170,6 +174,7 @@ async function actOnLive(cached: Job, context: ReconcileContext): Promise<Decide
   const decision = decideJob(live.job, { tasks: live.tasks, nodes }, nowMs);
   await saveOutputsOrReport(live, context);
   try {
+    requirePreviousRunEnded(live, decision.actions);
     const withVariables = await withIndexVariables(live.job, decision, context);
     const job = await act(live.job, withVariables, { client, events: withOwnerEvents(events, live.job) });
     return { job, decision: job === live.job ? decision : { ...decision, status: job.status } };

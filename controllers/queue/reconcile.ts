@@ -102,7 +102,7 @@ export const queueController = controller(Queue)
 function factsOf(job: Job): unknown {
   const { metadata, spec, status } = job;
   const { admission, observedGeneration, succeeded, replicas, updatedReplicas } = status;
-  const counts = [observedGeneration, succeeded, replicas, updatedReplicas];
+  const counts = [observedGeneration, succeeded, replicas, updatedReplicas, status.released?.versions];
   return [metadata.generation, metadata.deletionTimestamp, spec.queue, admission, isFinished(job), counts];
 }
 

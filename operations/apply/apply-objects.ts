@@ -3,13 +3,23 @@
  * uses a three-way merge patch. Server-side apply is used instead if the user requests it or the object
  * requires it.
  */
-import { type Resource, Workflow, WorkflowTemplate } from '../../api/kinds/resources.ts';
-import { hasReason } from '../../api/meta/api-error.ts';
+import { type Job, type Resource, Workflow, WorkflowTemplate } from '../../api/kinds/resources.ts';
+import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { type AnyObject, type KubeObject, keyOf } from '../../api/meta/object-meta.ts';
 import type { Client, Write, WriteParameters } from '../../client/client.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import { isUnchanged, wouldBeUnchanged } from '../objects/unchanged.ts';
 import type { DesiredObject } from './manifest-objects.ts';
+import {
+  deletePreviousRun,
+  isRefusedAsImmutable,
+  looksChanged,
+  needsRetry,
+  previewNewRun,
+  previousRun,
+  type RerunWait,
+  validateNewRun,
+} from './rerun.ts';
 import { omitAutoscaledReplicas } from './scaled-replicas.ts';
 import {
   applyWrite,
@@ -35,7 +45,8 @@ export const applyManager = clientSideManager;
 const maxTries = 5;
 
 export interface Applied {
-  verb: 'created' | 'configured' | 'unchanged';
+  /** `replaced` means that a Batch job was deleted and created again (rerun.ts). */
+  verb: 'created' | 'configured' | 'unchanged' | 'replaced';
   /** The live object before the apply. */
   before?: AnyObject;
   object: AnyObject;
@@ -60,6 +71,8 @@ export interface ApplySettings {
   clientDryRun: boolean;
   /** If set, use server-side apply for all objects, not only for those that require it. */
   serverSide?: ServerSide;
+  /** If unset, replacing a job that is still running fails. */
+  rerunWait?: RerunWait;
 }
 
 /**
@@ -76,11 +89,54 @@ export async function applyTogether(
       const steps: Step[] = [];
       for (const wanted of group) steps.push(await decideStep(client, wanted, settings.serverSide));
       await requireStoredTemplates(client, steps);
-      return settings.clientDryRun ? steps : await executeSteps(client, steps, settings.parameters);
+      return await executeOrRerun(client, { group, steps }, settings);
     } catch (error) {
       if (attempt === maxTries || !hasReason(error, 'Conflict', 'AlreadyExists')) throw error;
     }
   }
+}
+
+/** The API server knows best which changes need a new run, so the update is tried first. */
+async function executeOrRerun(
+  client: Client,
+  { group, steps }: { group: readonly DesiredObject[]; steps: Step[] },
+  settings: ApplySettings,
+): Promise<Applied[]> {
+  const { clientDryRun, parameters } = settings;
+  const reruns = group.flatMap((wanted, at): Rerun[] => {
+    const old = previousRun(wanted, steps[at]?.before);
+    return old ? [{ wanted, old }] : [];
+  });
+  let due = reruns.find(({ wanted, old }) => needsRetry(old) || (clientDryRun && looksChanged(wanted, old)));
+  if (!due) {
+    try {
+      return clientDryRun ? steps : await executeSteps(client, steps, parameters);
+    } catch (error) {
+      due = reruns.find(({ old }) => isRefusedAsImmutable(error, old));
+      if (!due) throw error;
+    }
+  }
+  if (group.length > 1)
+    throw new UsageError(
+      `job/${due.old.metadata.name} must be deleted and created again, which one transaction cannot do; omit --atomic`,
+    );
+  return [{ verb: 'replaced', before: due.old as AnyObject, object: await rerun(client, due, settings) }];
+}
+
+interface Rerun {
+  wanted: DesiredObject;
+  old: Job;
+}
+
+async function rerun(client: Client, { wanted, old }: Rerun, settings: ApplySettings): Promise<AnyObject> {
+  const { clientDryRun, parameters, serverSide, rerunWait } = settings;
+  if (clientDryRun) return wanted.object;
+  await validateNewRun(client, wanted, parameters);
+  if (parameters.dryRun) return previewNewRun(client, wanted, parameters);
+  await deletePreviousRun(client, old, rerunWait);
+  const step = await decideStep(client, wanted, serverSide);
+  if (step.before) throw new ApiError('AlreadyExists', 'another client has replaced the job');
+  return (await executeSteps(client, [step], parameters))[0]!.object;
 }
 
 /** The API server checks the objects of a transaction separately, so a Workflow would run the old template. */

@@ -41,8 +41,9 @@ export const serverSideFallback: ServerSide = { fieldManager: serverSideManager,
  */
 export function needsServer(modified: AnyObject, live: AnyObject | undefined): boolean {
   const { annotations = {} } = modified.metadata;
+  // The values have not been validated yet, and YAML reads an empty one as null.
   const bytes = Object.entries(annotations).reduce(
-    (sum, [key, value]) => sum + Buffer.byteLength(key) + Buffer.byteLength(value),
+    (sum, [key, value]) => sum + Buffer.byteLength(key) + Buffer.byteLength(String(value)),
     0,
   );
   const remembers = live !== undefined && live.metadata.annotations?.[lastAppliedAnnotation] === undefined;

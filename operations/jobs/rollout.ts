@@ -1,14 +1,11 @@
 /** Restarts jobs and workloads, and promotes the canary update of a job. */
-import { promotedTemplateAnnotation } from '../../api/kinds/jobs/job-labels.ts';
+import { promotedTemplateAnnotation, restartedAtAnnotation } from '../../api/kinds/jobs/job-labels.ts';
 import { DaemonSet, Deployment, Job, StatefulSet } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
 import type { Client, ObjectKey } from '../../client/client.ts';
 import type { Located } from '../objects/object-source.ts';
-
-/** The same annotation that `kubectl rollout restart` sets on a Deployment's template. */
-const restartedAt = 'kubectl.kubernetes.io/restartedAt';
 
 /**
  * Restarts a workload by changing an annotation in its template. The controller then replaces the tasks, as
@@ -19,7 +16,7 @@ export async function restartWorkload(
   { resource, key }: Located,
   nowMs: number,
 ): Promise<void> {
-  const annotations = { [restartedAt]: timestamp(nowMs) };
+  const annotations = { [restartedAtAnnotation]: timestamp(nowMs) };
   const body = { spec: { template: { metadata: { annotations } } } };
   await client.patch(resource, key, { type: 'merge', body }, { fieldManager: 'gantry' });
 }

@@ -99,7 +99,8 @@ export function unknownKind(apiVersion: string, kind: string, resources: readonl
     kind,
     resources.map((resource) => resource.kind),
   );
-  const meant = sameKind ?? resources.find((resource) => resource.kind === guess);
+  const guessed = resources.filter((resource) => resource.kind === guess).sort(byPreference);
+  const meant = sameKind ?? guessed.find((resource) => resource.apiVersion === apiVersion) ?? guessed[0];
   const hint = meant
     ? `; did you mean kind "${meant.kind}" in apiVersion "${meant.apiVersion}"?`
     : '; see `gantry api-resources`';

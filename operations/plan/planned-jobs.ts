@@ -4,12 +4,17 @@
  * are. If a job belongs to a queue, a task counts as created only if the queue would admit it.
  */
 import { withClaims } from '../../api/kinds/jobs/claim-names.ts';
-import { jobNameLabel, taskIndexLabel, templateHashLabel } from '../../api/kinds/jobs/job-labels.ts';
+import {
+  jobNameLabel,
+  rerunAnnotation,
+  taskIndexLabel,
+  templateHashLabel,
+} from '../../api/kinds/jobs/job-labels.ts';
 import { desiredTaskCount } from '../../api/kinds/jobs/job-state.ts';
 import { outsideQueue, waitsForQueue } from '../../api/kinds/jobs/queued-task.ts';
 import { type Job, type Node, type Queue, Task } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
-import { type KubeObject, keyOf } from '../../api/meta/object-meta.ts';
+import { controllerOf, type KubeObject, keyOf } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import { assignNodes } from '../../controllers/job/node-assignments.ts';
 import { pinnedToNode } from '../../controllers/job/node-fit.ts';
@@ -105,7 +110,8 @@ async function admittedTasks(
     ...view,
     jobs: mergePlanned(
       view.jobs,
-      jobs.filter(({ spec }) => spec.queue),
+      // The plan describes the end of the rollout, when the dependencies have been met.
+      jobs.filter(({ spec }) => spec.queue).map((job) => ({ ...job, spec: { ...job.spec, after: [] } })),
     ),
     queues: mergePlanned(view.queues, queues),
   });
@@ -137,11 +143,13 @@ async function changeOfJob(
   const places = job.spec.suspend ? new Map<number, string>() : placesFor(job, mine, nodes);
   const wanted = places.size;
   const hash = templateHash(job);
+  const isOfPreviousRun = (task: Task): boolean =>
+    job.metadata.annotations?.[rerunAnnotation] !== undefined && controllerOf(task)?.uid !== job.metadata.uid;
   const isCurrent = ({ metadata, status }: Task): boolean =>
     places.has(indexOf({ metadata })) &&
     (status.phase === 'Succeeded' ||
       (!isTerminal(status.phase) && metadata.labels?.[templateHashLabel] === hash));
-  const current = mine.filter(isCurrent);
+  const current = mine.filter((task) => isCurrent(task) && !isOfPreviousRun(task));
   const ended = mine.filter((task) => !isTerminal(task.status.phase) && !isCurrent(task));
   const done = new Set(current.map(indexOf));
   const missing = [...places.keys()].filter((index) => !done.has(index));

@@ -1,5 +1,5 @@
 /** Summarizes a job's rollout progress, and the reasons why its tasks are not running. Pure functions. */
-import { desiredTaskCount } from '../../api/kinds/jobs/job-state.ts';
+import { dependencyWait, desiredTaskCount, waitingForDependency } from '../../api/kinds/jobs/job-state.ts';
 import type { Job, Task } from '../../api/kinds/resources.ts';
 import { whyNotRunning } from '../../api/kinds/tasks/task-phase.ts';
 import { conditionOf, isConditionTrue } from '../../api/meta/conditions.ts';
@@ -27,6 +27,12 @@ export function progressOf(
   if (status.observedGeneration !== metadata.generation)
     return { state: 'underway', text: 'waiting for the job controller to observe the latest spec' };
   if (spec.suspend) return { state: 'stuck', text: 'is suspended' };
+  const dependency = dependencyWait(job);
+  if (dependency)
+    return {
+      state: dependency.reason === waitingForDependency ? 'underway' : 'stuck',
+      text: asClauses(dependency.message ?? ''),
+    };
   const waits = conditionOf(status.conditions, 'Admitted');
   if (waits?.status === 'False') return { state: 'underway', text: `waiting: ${waits.message}` };
   const refusal = creationFailureText(replicaFailureOf(job));
@@ -43,6 +49,12 @@ export function progressOf(
   if (progressing?.reason === 'NewTasksAvailable')
     return { state: 'done', text: serviceText(job, undefined) };
   return { state: 'underway', text: serviceText(job, nowMs) + refusal };
+}
+
+/** Turns the sentences of a condition's message into clauses that can follow the job's name. */
+function asClauses(message: string): string {
+  const sentences = message.replace(/\.$/, '').split('. ');
+  return sentences.map((one) => one.charAt(0).toLowerCase() + one.slice(1)).join('; ');
 }
 
 /**

@@ -25,6 +25,7 @@ import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { Job, Task } from '../../api/kinds/resources.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import type { Client, ObjectKey } from '../../client/client.ts';
+import { explainStuck, type FollowedJobs } from './job-failure.ts';
 import { notRunningReasons, type Progress, progressOf } from './job-progress.ts';
 import { aborted, after, type WatchContext } from './streams.ts';
 
@@ -51,6 +52,7 @@ export interface JobRollout {
   key: ObjectKey;
   /** The job's `metadata.generation` when the rollout being watched began, if known. */
   generation?: number;
+  followed?: FollowedJobs;
   timeoutMs: number;
 }
 
@@ -62,12 +64,16 @@ export interface RolloutUpdate {
 }
 
 export function jobRollout(
-  { client, clock }: WatchContext,
-  { key, generation, timeoutMs }: JobRollout,
+  context: WatchContext,
+  { key, generation, followed, timeoutMs }: JobRollout,
 ): Rollout {
   return {
     name: `job/${key.name}`,
-    progress: async () => progressOf(await client.get(Job, key), { since: generation, nowMs: clock.now() }),
+    progress: async () => {
+      const job = await context.client.get(Job, key);
+      const progress = progressOf(job, { since: generation, nowMs: context.clock.now() });
+      return progress.state === 'stuck' ? explainStuck(context, job, { progress, followed }) : progress;
+    },
     tasks: { namespace: key.namespace, labelSelector: `${jobNameLabel}=${key.name}` },
     timeoutMs,
   };

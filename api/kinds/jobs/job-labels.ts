@@ -39,6 +39,9 @@ export const followedAnnotation = 'gantry.dev/followed-settings';
  */
 export const orphanedAnnotation = 'gantry.dev/orphaned';
 
+/** Annotation on a template, which `gantry rollout restart` and `kubectl rollout restart` set. */
+export const restartedAtAnnotation = 'kubectl.kubernetes.io/restartedAt';
+
 /** Annotation on a Batch job: `gantry apply` replaces the job if it has changed or failed. */
 export const rerunAnnotation = 'gantry.dev/rerun';
 /** The only value of `rerunAnnotation`. */

@@ -119,6 +119,8 @@ export function readiness(job: {
 
 /** The condition that reports whether a job with `spec.after` may run its current template. */
 export const dependenciesCondition = 'DependenciesMet';
+/** The reason of that condition, and of Progressing, during a wait that needs no action. */
+export const waitingForDependency = 'WaitingForDependency';
 
 /** Returns the DependenciesMet condition if it reports that the job is waiting. */
 export function dependencyWait({ status }: { status: { conditions?: Condition[] } }): Condition | undefined {
@@ -188,7 +190,7 @@ export function desiredConcurrency(job: WithProgress): number {
 /** Returns how many of the job's tasks should be running now, ignoring the limits of its queue. */
 export function concurrencyIgnoringQueue(job: WithProgress): number {
   const { parallelism, suspend, type, distributed } = job.spec;
-  if (suspend) return 0;
+  if (suspend || awaitsFirstRelease(job)) return 0;
   // A restart runs all members again, including those that have succeeded.
   if (distributed) return desiredTaskCount(job);
   const left = desiredTaskCount(job) - (type === 'Batch' ? (job.status.succeeded ?? 0) : 0);

@@ -367,6 +367,10 @@ export const jobKind = defineKind<Job>({
       // `replicas` in the update takes precedence.
       if (old?.spec.scale && !job.spec.scale) job.spec.replicas ??= desiredTaskCount(old);
       defaultJob(job);
+      // An update can add `spec.after` together with a new template. Only the API server still has the template
+      // that must keep running in the meantime.
+      if (old && !old.spec.after?.length && job.spec.after?.length)
+        job.status = { ...job.status, released: { template: old.spec.template } };
       // An annotation records that the user promoted a template, which lets it roll out beyond the canary
       // tasks. Remove that annotation when the template changes. Every rollout then starts with canary tasks,
       // even if the same template was promoted earlier.

@@ -3,7 +3,9 @@
  * type Batch. The labels and selector of the batch/v1 Job are generated from its UID, as Kubernetes clients
  * expect.
  */
+
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
+import { rerunAnnotation } from '../jobs/job-labels.ts';
 import { defaultBackoffLimit } from '../jobs/job-state.ts';
 import { names } from '../names.ts';
 import {
@@ -84,6 +86,12 @@ export const batchJobKind = defineKind<BatchJob>({
     },
     identify: (job) => identify(job, job.metadata.uid),
     validate: batchJobCauses,
+    warnings: ({ metadata }) =>
+      metadata.annotations?.[rerunAnnotation] === undefined
+        ? []
+        : [
+            `metadata.annotations[${rerunAnnotation}]: has no effect on a batch/v1 Job; use a Job with apiVersion gantry.dev/v1`,
+          ],
   },
 });
 

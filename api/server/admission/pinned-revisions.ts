@@ -8,6 +8,7 @@
 import { followedAnnotation } from '../../kinds/jobs/job-labels.ts';
 import { templatesOf } from '../../kinds/jobs/job-update.ts';
 import { names } from '../../kinds/names.ts';
+import type { Job } from '../../kinds/resources.ts';
 import { parseConfigPins } from '../../kinds/tasks/config-pins.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { requireAuthorized } from '../access/authorize.ts';
@@ -58,5 +59,7 @@ function pinned(kind: string, object: AnyObject): Set<string> {
   // (`spec.update.follow: settings`). It lists the revisions that were last rolled out. If the ConfigMap or
   // Secret is deleted, the job keeps using the listed revision.
   if (kind === kindId(names.Job)) pins.push(...parseConfigPins(object.metadata, followedAnnotation));
+  const released = kind === kindId(names.Job) ? (object as Partial<Job>).status?.released : undefined;
+  if (released) pins.push(...parseConfigPins(released.template.metadata ?? {}));
   return new Set(pins.map(([name, { revision }]) => `${name}@${revision}`));
 }

@@ -89,11 +89,13 @@ function usesOf(kind: string, object: AnyObject): ClassUse[] {
 }
 
 function jobUses(kind: string, object: AnyObject): ClassUse[] {
-  const stable = kind === kindId(names.Job) ? (object as Partial<Job>).status?.stableTemplate : undefined;
+  const status = kind === kindId(names.Job) ? (object as Partial<Job>).status : undefined;
+  const { stableTemplate: stable, released } = status ?? {};
   return jobSpecsOf(kind, object).flatMap(({ spec, path }) =>
     [
       ...templatesOf(spec).map((one) => ({ ...one, path: one.path.replace('spec', path) })),
       ...(stable ? [{ template: stable, path: 'status.stableTemplate' }] : []),
+      ...(released ? [{ template: released.template, path: 'status.released.template' }] : []),
     ].map(({ template, path: at }) =>
       template.spec.priorityClassName === undefined
         ? { className: spec.priorityClassName, path, content: template.spec }

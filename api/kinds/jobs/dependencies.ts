@@ -1,0 +1,182 @@
+/**
+ * Evaluates `spec.after`: which of a job's dependencies are not met, and why. The job controller and clients
+ * share this code, so that they agree. Statuses that describe an older spec never meet a dependency.
+ */
+import { conditionOf, isConditionTrue } from '../../meta/conditions.ts';
+import { didYouMean } from '../../meta/field-path.ts';
+import type { Job } from '../resources.ts';
+import {
+  dependenciesCondition,
+  dependencyWait,
+  desiredTaskCount,
+  waitingForDependency,
+} from './job-state.ts';
+
+type Dependency = NonNullable<Job['spec']['after']>[number];
+type Awaited = NonNullable<Dependency['condition']>;
+
+/** Looks up a job in the namespace of the waiting job. */
+export type JobLookup = (name: string) => Job | undefined;
+
+export interface UnmetDependency {
+  /** The job to look at. For a failure, it is the root cause, which may be an indirect dependency. */
+  job: string;
+  /** Every reason except WaitingForDependency needs action from the user. */
+  reason:
+    | 'WaitingForDependency'
+    | 'DependencyFailed'
+    | 'DependencyNotFound'
+    | 'DependencyCycle'
+    | 'DependencyInvalid';
+  /** A full sentence. */
+  message: string;
+}
+
+/** Returns whether `spec.after` holds back the job's current template, or has yet to be evaluated for it. */
+export function awaitsRelease({ metadata, spec, status }: Job): boolean {
+  if (!spec.after?.length) return false;
+  const met = conditionOf(status.conditions, dependenciesCondition);
+  return met?.status !== 'True' || met.observedGeneration !== metadata.generation;
+}
+
+/**
+ * Returns the job's unmet dependencies, those that need action first. `jobNames` lists the candidates to
+ * suggest for a job that does not exist.
+ */
+export function unmetDependencies(
+  job: Job,
+  jobNamed: JobLookup,
+  jobNames: () => readonly string[] = () => [],
+): UnmetDependency[] {
+  const visited = new Set<string>();
+  const visit = (waiting: Job, path: readonly string[]): UnmetDependency[] =>
+    (waiting.spec.after ?? []).flatMap(({ job: name, condition }): UnmetDependency[] => {
+      if (path.includes(name))
+        return [
+          {
+            job: name,
+            reason: 'DependencyCycle',
+            message: `Jobs wait for each other: ${cycleText(path, name)}.`,
+          },
+        ];
+      const other = jobNamed(name);
+      if (!other) {
+        const candidates = jobNames().filter((one) => !path.includes(one));
+        return [
+          {
+            job: name,
+            reason: 'DependencyNotFound',
+            message: `Dependency ${notFoundText(name, candidates)}.`,
+          },
+        ];
+      }
+      if (isKnownToWait(other) && !visited.has(name)) {
+        visited.add(name);
+        const indirect = visit(other, [...path, name]).find(needsAction);
+        if (indirect) return [indirect];
+      }
+      const unmet = check(other, condition ?? (other.spec.type === 'Batch' ? 'Complete' : 'Ready'));
+      return unmet ? [{ job: name, ...unmet }] : [];
+    });
+  const all = visit(job, [job.metadata.name]);
+  return [...all.filter(needsAction), ...all.filter((one) => !needsAction(one))];
+}
+
+/** Reads the jobs that `unmetDependencies` will look up. */
+export async function readDependencies(
+  job: Job,
+  read: (name: string) => Promise<Job | undefined>,
+): Promise<JobLookup> {
+  const jobs = new Map<string, Job | undefined>();
+  const visit = async ({ job: name }: Dependency): Promise<void> => {
+    if (jobs.has(name)) return;
+    jobs.set(name, undefined);
+    const other = await read(name);
+    jobs.set(name, other);
+    if (other && isKnownToWait(other)) await Promise.all((other.spec.after ?? []).map(visit));
+  };
+  await Promise.all((job.spec.after ?? []).map(visit));
+  return (name) => jobs.get(name);
+}
+
+/** Formats the cycle that `name` closes at the end of `path`, such as `a -> b -> a`. */
+export function cycleText(path: readonly string[], name: string): string {
+  return [...path.slice(path.indexOf(name)), name].join(' -> ');
+}
+
+export function notFoundText(name: string, candidates: readonly string[]): string {
+  const guess = didYouMean(
+    name,
+    candidates.filter((one) => one !== name),
+  );
+  return `job/${name} does not exist${guess === undefined ? '' : ` (did you mean "${guess}"?)`}`;
+}
+
+function needsAction({ reason }: UnmetDependency): boolean {
+  return reason !== waitingForDependency;
+}
+
+function isKnownToWait(job: Job): boolean {
+  const wait = dependencyWait(job);
+  return wait !== undefined && wait.observedGeneration === job.metadata.generation;
+}
+
+const verbs: Readonly<Record<Awaited, string>> = {
+  Started: 'start',
+  Ready: 'be ready',
+  Complete: 'complete',
+};
+
+function check(job: Job, awaited: Awaited): Omit<UnmetDependency, 'job'> | undefined {
+  const { metadata, spec, status } = job;
+  const name = `job/${metadata.name}`;
+  if (awaited === 'Complete' && spec.type !== 'Batch')
+    return {
+      reason: 'DependencyInvalid',
+      message: `Dependency ${name} is a ${spec.type} job, which never completes; use condition Ready or Started.`,
+    };
+  const isCurrent =
+    status.observedGeneration === metadata.generation && !metadata.deletionTimestamp && !awaitsRelease(job);
+  if (isCurrent && hasReached(job, awaited)) return undefined;
+  const failure = isCurrent ? failureOf(job) : undefined;
+  if (failure) return { reason: 'DependencyFailed', message: `Dependency ${name} ${failure}.` };
+  return {
+    reason: waitingForDependency,
+    message: `Waiting for ${name} to ${verbs[awaited]}${obstacleOf(job)}.`,
+  };
+}
+
+function hasReached(job: Job, awaited: Awaited): boolean {
+  const { conditions, running = 0, succeeded = 0, failed = 0, readyReplicas = 0 } = job.status;
+  if (isConditionTrue(conditions, 'Complete')) return true;
+  if (awaited === 'Complete' || job.spec.suspend) return false;
+  if (job.spec.type !== 'Batch') return hasServiceReached(job, awaited);
+  if (awaited === 'Started') return running + succeeded + failed > 0;
+  return readyReplicas > 0 && !isConditionTrue(conditions, 'Failed');
+}
+
+function hasServiceReached(job: Job, awaited: Awaited): boolean {
+  const { conditions, running = 0, replicas = 0, updatedReplicas = 0 } = job.status;
+  const progress = conditionOf(conditions, 'Progressing')?.reason;
+  // Right after a release, the counts still describe the previous version.
+  if (progress === waitingForDependency || isConditionTrue(conditions, 'Reverted')) return false;
+  // A partition keeps old tasks on purpose and indefinitely, unlike a canary update.
+  if (progress === 'NewTasksAvailable' || (progress === 'CanariesReady' && job.spec.update.keep)) return true;
+  const old = replicas - updatedReplicas;
+  if (awaited === 'Started') return running > old;
+  return old === 0 && replicas >= desiredTaskCount(job) && isConditionTrue(conditions, 'Available');
+}
+
+function failureOf({ status: { conditions } }: Job): string | undefined {
+  if (isConditionTrue(conditions, 'Failed')) return 'failed';
+  if (isConditionTrue(conditions, 'Reverted')) return 'was rolled back automatically; update or restart it';
+  return conditionOf(conditions, 'Progressing')?.status === 'False'
+    ? 'exceeded its progress deadline'
+    : undefined;
+}
+
+function obstacleOf({ spec, status }: Job): string {
+  if (spec.suspend) return '; it is suspended';
+  const isCanary = conditionOf(status.conditions, 'Progressing')?.reason === 'CanariesReady';
+  return isCanary ? '; its canary update needs to be promoted' : '';
+}

@@ -1,0 +1,37 @@
+/** `gantry apply --wait`: follows the applied jobs until they have rolled out, finished or failed. */
+import { type AnyObject, keyOf } from '../../api/meta/object-meta.ts';
+import type { Client } from '../../client/client.ts';
+import { awaitedNames, isGantryJob } from '../../operations/apply/job-order.ts';
+import type { CommandContext } from '../command.ts';
+import { eachReported } from '../output/failure.ts';
+import { followJob } from './follow-job.ts';
+
+/**
+ * Returns the exit code. Jobs that `spec.after` connects are followed concurrently, so that each shows what it
+ * waits for and a failure shows at once. The others take turns, which limits the requests for a large manifest.
+ */
+export async function followApplied(
+  context: CommandContext,
+  client: Client,
+  { objects, deadlineMs }: { objects: readonly AnyObject[]; deadlineMs: number },
+): Promise<number> {
+  const jobs = new Map(objects.filter(isGantryJob).map((job) => [keyOf(job), job]));
+  const connected = new Set(
+    [...jobs].flatMap(([key, job]) =>
+      awaitedNames(job).flatMap((name) => [key, `${job.metadata.namespace}/${name}`]),
+    ),
+  );
+  const followed = new Map<string, Promise<number>>();
+  const followEach = (some: readonly AnyObject[]): Promise<number> =>
+    eachReported(context, some, ({ metadata }) =>
+      followJob(context, client, {
+        key: metadata,
+        generation: metadata.generation,
+        timeoutMs: Math.max(0, deadlineMs - context.clock.monotonicMs()),
+        followed,
+      }),
+    );
+  for (const [key, job] of jobs) if (connected.has(key)) followed.set(key, followEach([job]));
+  const others = followEach([...jobs.values()].filter((job) => !connected.has(keyOf(job))));
+  return Math.max(...(await Promise.all([others, ...followed.values()])));
+}
