@@ -71,7 +71,8 @@ function deletions(lastApplied: Json, wanted: Json, current: Json): Json {
   for (const [key, value] of Object.entries(lastApplied)) {
     const there = ownValue(current, key);
     const next = ownValue(wanted, key);
-    if (there === undefined) continue;
+    // The API server stores a label or annotation without a value as an empty string.
+    if (there === undefined || (there === '' && value === null && next === null)) continue;
     if (next === undefined || next === null) {
       setValue(patch, key, null);
     } else if (isJsonObject(value) && isJsonObject(next) && isJsonObject(there)) {
