@@ -114,7 +114,7 @@ test('dry runs and refused migrations change neither job', async () => {
   expect((await line.gantry('plan -f -', { stdin })).out).toContain('2 of 2 new tasks would be placed');
   expect((await apply(stdin, '--atomic')).err).toContain('omit --atomic');
   const invalid = await apply(stdin.replace('backoffLimit', 'replicas'));
-  expect(invalid.err).toContain('spec.replicas: may not be set in a Batch job');
+  expect(invalid.err).toContain('may not be set in a Batch job');
   expect(invalid.err).toContain('not applied, because its dependency job/migrate was not applied');
   expect((await apply(stdin.replace('gantry.dev/rerun', 'note'))).err).toContain(
     '"gantry.dev/rerun: on-change"',

@@ -4,7 +4,7 @@
  */
 import { conditionOf, isConditionTrue } from '../../meta/conditions.ts';
 import { didYouMean } from '../../meta/field-path.ts';
-import type { Job } from '../resources.ts';
+import type { Job } from './job.ts';
 import {
   dependenciesCondition,
   dependencyWait,
