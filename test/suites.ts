@@ -28,6 +28,7 @@ const slow = [
   'test/api/server/isolation/recreated-namespace.test.ts',
   'test/api/server/journal/journal.test.ts',
   'test/api/server/schema/fast-validation.test.ts',
+  'test/api/server/admission/likely-mistakes.test.ts',
   'test/api/store/embedded-crash.test.ts',
   'test/api/store/embedded-store.test.ts',
   'test/cli/backup.test.ts',

@@ -3,7 +3,7 @@
  * an unknown field causes an error that names the field. The schemas of quantities and durations have a
  * `format` keyword that the API server's validator recognizes.
  */
-import Type, { type TOptional, type TSchema } from 'typebox';
+import Type, { type TOptional, type TSchema, type TString } from 'typebox';
 import type { Condition } from '../meta/conditions.ts';
 import type { ObjectMeta } from '../meta/object-meta.ts';
 import { apiVersionOf, type KindNames } from './names.ts';
@@ -30,17 +30,27 @@ export function withComputedDefault<S extends TSchema>(schema: S): S {
   return Type.Optional(schema) as S;
 }
 
-/** Matches a positive percentage, such as `60%`. */
-export const sharePattern = '^[1-9][0-9]{0,3}%$';
-
 export function optional<S extends TSchema>(schema: S): TOptional<S> {
   return Type.Optional(schema) as TOptional<S>;
 }
 
-export const text = (
-  description: string,
-  options: { minLength?: number; maxLength?: number; pattern?: string; enum?: string[] } = {},
-) => Type.String({ description, ...options });
+/** A schema key for the words that follow "must be" when a value has the wrong type or does not match the pattern. */
+export const expectedValue = Symbol('description of the valid values');
+
+/** A pattern needs `expected`, so that no user has to read a regular expression in an error. */
+type TextOptions = { minLength?: number; maxLength?: number; enum?: string[] } & (
+  | { pattern?: never; expected?: string }
+  | { pattern: string; expected: string }
+);
+
+export function text(description: string, { expected, ...options }: TextOptions = {}): TString {
+  const schema = Type.String({ description, ...options });
+  return expected === undefined ? schema : Object.assign(schema, { [expectedValue]: expected });
+}
+
+/** Returns the schema of a duration. The kind validates the text, with `durationError`. */
+export const durationText = (description: string): TString =>
+  text(description, { expected: 'a duration with a unit, such as 90s, 5m or 1h30m' });
 
 /**
  * Returns the schema of a template's labels and annotations. `what` names the objects created from the

@@ -9,6 +9,7 @@ import {
   closedObject,
   conditionsShape,
   count,
+  durationText,
   flag,
   list,
   objectShape,
@@ -78,7 +79,7 @@ const callShape = (description: string) =>
       ),
       webhook: optional(webhookShape),
       timeout: withDefault(
-        text(
+        durationText(
           'The timeout for one call to this command or webhook, such as 2m. A call that times out is retried.',
         ),
         '2m',
@@ -114,7 +115,7 @@ const nodePoolSpecShape = closedObject(
       'The command or webhook that deprovisions a machine. It must succeed even if the machine was already deleted or never existed.',
     ),
     idleAfter: withDefault(
-      text('How long a machine must be idle before it is deprovisioned, such as 10m.'),
+      durationText('How long a machine must be idle before it is deprovisioned, such as 10m.'),
       '10m',
     ),
     moveVolumes: optional(
@@ -128,13 +129,13 @@ const nodePoolSpecShape = closedObject(
       ),
     ),
     arrivesWithin: withDefault(
-      text(
+      durationText(
         'How long a new machine may take to join the cluster. A machine that has not joined by then is deprovisioned.',
       ),
       '5m',
     ),
     lostAfter: withDefault(
-      text('How long a node may be unreachable before its machine is deprovisioned.'),
+      durationText('How long a node may be unreachable before its machine is deprovisioned.'),
       '15m',
     ),
   },

@@ -1,5 +1,5 @@
 /**
- * Validation and warnings for a job's vertical autoscaling policy (`spec.resources`). This file imports no
+ * Validation of a job's vertical autoscaling policy (`spec.resources`). This file imports no
  * schema, which keeps it cheap to load.
  */
 import type { Cause } from '../../meta/api-error.ts';
@@ -69,26 +69,4 @@ function boundsCauses(given: Bounds, effective: Bounds, path: string): Cause[] {
     return [{ field: `${path}.${which}[${name}]`, message: relation }];
   });
   return [...each, ...crossed];
-}
-
-/** The minimum amount of memory that any container needs in order to start. */
-const minMemoryBytes = 1024 ** 2;
-
-/**
- * Warns if a `max` memory value is below 1 MiB, which suggests that the user forgot the unit. `path` is the
- * field path of the vertical autoscaling policy in its object.
- */
-export function sizingWarnings(resources: JobResources | undefined, path: string): string[] {
-  if (!resources) return [];
-  const own = (resources.containers ?? []).map(({ max }, index) => ({
-    max,
-    at: `${path}.containers[${index}]`,
-  }));
-  return [{ max: resources.max, at: path }, ...own].flatMap(({ max, at }) =>
-    (resourceAmounts(max)['memory'] ?? minMemoryBytes) < minMemoryBytes
-      ? [
-          `${at}.max[memory]: ${max?.['memory']} is interpreted as bytes, which is too little to run a container; use a unit such as Mi or Gi`,
-        ]
-      : [],
-  );
 }

@@ -45,6 +45,7 @@ const listenerShape = closedObject(
       minLength: 1,
       maxLength: 255,
       pattern: '^([a-zA-Z0-9]([-a-zA-Z0-9]*[a-zA-Z0-9])?|[a-z0-9]([-a-z0-9.]*[a-z0-9])?/[A-Za-z0-9]+)$',
+      expected: 'a protocol such as HTTP or HTTPS',
     }),
     tls: optional(
       closedObject(

@@ -23,11 +23,13 @@ export const preciseHostname = text('Name of a host.', {
   minLength: 1,
   maxLength: 253,
   pattern: `^${subdomain}$`,
+  expected: 'a lower-case hostname such as www.example.com',
 });
 export const hostname = text('A host name. A wildcard such as *.example.com matches all subdomains.', {
   minLength: 1,
   maxLength: 253,
   pattern: `^(\\*\\.)?${subdomain}$`,
+  expected: 'a lower-case hostname such as www.example.com or *.example.com',
 });
 export const hostnames = list(
   hostname,
@@ -37,13 +39,27 @@ export const hostnames = list(
   },
 );
 export const sectionName = (description: string) =>
-  text(description, { minLength: 1, maxLength: 253, pattern: `^${subdomain}$` });
+  text(description, {
+    minLength: 1,
+    maxLength: 253,
+    pattern: `^${subdomain}$`,
+    expected: 'a name of lower-case letters, digits, hyphens and dots',
+  });
 export const portNumber = (description: string) => count(description, { minimum: 1, maximum: 65535 });
 
 export const group = (description = 'API group of the object; "" is the core group.') =>
-  text(description, { maxLength: 253, pattern: `^$|^${subdomain}$` });
+  text(description, {
+    maxLength: 253,
+    pattern: `^$|^${subdomain}$`,
+    expected: 'empty, or an API group without a version, such as gateway.networking.k8s.io',
+  });
 export const kind = (description = 'Kind of the object.') =>
-  text(description, { minLength: 1, maxLength: 63, pattern: '^[a-zA-Z]([-a-zA-Z0-9]*[a-zA-Z0-9])?$' });
+  text(description, {
+    minLength: 1,
+    maxLength: 63,
+    pattern: '^[a-zA-Z]([-a-zA-Z0-9]*[a-zA-Z0-9])?$',
+    expected: 'a kind such as Service',
+  });
 export const objectName = text('The name of the referenced object.', { minLength: 1, maxLength: 253 });
 export const namespace = text(
   'The namespace of the referenced object. Defaults to the namespace of the referencing object.',
@@ -51,6 +67,7 @@ export const namespace = text(
     minLength: 1,
     maxLength: 63,
     pattern: `^${label}$`,
+    expected: 'a name of lower-case letters, digits and hyphens',
   },
 );
 export const domainPath = (description: string) =>
@@ -58,10 +75,14 @@ export const domainPath = (description: string) =>
     minLength: 1,
     maxLength: 253,
     pattern: `^${subdomain}/[A-Za-z0-9/._~%!$&'()*+,;=:-]+$`,
+    expected: 'a domain and a path, such as example.com/gateway',
   });
 
 export const duration = (description: string) =>
-  text(description, { pattern: '^([0-9]{1,5}(h|m|s|ms)){1,4}$' });
+  text(description, {
+    pattern: '^([0-9]{1,5}(h|m|s|ms)){1,4}$',
+    expected: 'a duration in whole h, m, s or ms, such as 30s or 1h30m',
+  });
 
 export const secretReference = closedObject(
   {

@@ -35,11 +35,21 @@ export const methods = [
 ] as const;
 
 export const headerName = (description: string) =>
-  text(description, { minLength: 1, maxLength: 256, pattern: "^[A-Za-z0-9!#$%&'*+\\-.^_\\x60|~]+$" });
+  text(description, {
+    minLength: 1,
+    maxLength: 256,
+    pattern: "^[A-Za-z0-9!#$%&'*+\\-.^_\\x60|~]+$",
+    expected: 'an HTTP header name such as X-Request-Id',
+  });
 
 const headerFields = {
   name: headerName('The header name, which is case-insensitive.'),
-  value: text('The header value.', { minLength: 1, maxLength: 4096, pattern: '^[!-~]+([\\t ]?[!-~]+)*$' }),
+  value: text('The header value.', {
+    minLength: 1,
+    maxLength: 4096,
+    pattern: '^[!-~]+([\\t ]?[!-~]+)*$',
+    expected: 'a string of printable ASCII characters, with single spaces only between words',
+  }),
 };
 const headers = (description: string) =>
   optional(list(closedObject(headerFields), description, { maxItems: 16, mapKeys: ['name'] }));

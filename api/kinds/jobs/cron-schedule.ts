@@ -84,7 +84,9 @@ export function dateAt({ timeZone = 'UTC' }: Pick<Schedule, 'timeZone'>, ms: num
 export function scheduleProblem(schedule: string): string | undefined {
   if (intervalOf({ schedule }) !== undefined) return undefined;
   if (/^(?:CRON_)?TZ=/.test(schedule)) return 'must not contain TZ or CRON_TZ; set spec.timeZone instead';
-  if (schedule.startsWith('@') ? schedule.startsWith('@every') : schedule.trim().split(/\s+/).length !== 5)
+  if (schedule.startsWith('@every'))
+    return 'must have an interval in d, h, m or s after @every, such as @every 1h30m or @every 7d';
+  if (!schedule.startsWith('@') && schedule.trim().split(/\s+/).length !== 5)
     return `must have five fields (${fields}), or be one of @hourly, @daily, @weekly, @monthly, @yearly or an interval such as @every 1h30m`;
   try {
     cronOf({ schedule });
@@ -110,7 +112,7 @@ export function timeZoneProblem(timeZone: string): string | undefined {
  * is one minute, because jobs are named after their scheduled minute.
  */
 function intervalOf({ schedule }: Schedule): number | undefined {
-  const [, written] = /^@every\s+((?:\d+(?:\.\d*)?(?:ms|[hms]))+)$/.exec(schedule) ?? [];
+  const [, written] = /^@every\s+((?:\d+(?:\.\d*)?(?:ms|[dhms]))+)$/.exec(schedule) ?? [];
   if (written === undefined) return undefined;
   return Math.max(60_000, Math.round(sumDurationMs(written) / 1000) * 1000);
 }

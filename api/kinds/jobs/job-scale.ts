@@ -11,10 +11,10 @@ import { behaviorCauses, behaviorShape } from '../autoscaling/scaling-behavior.t
 import {
   closedObject,
   count,
+  durationText,
   list,
   optional,
   quantities,
-  sharePattern,
   text,
   time,
   withDefault,
@@ -28,7 +28,8 @@ const share = (resource: string) =>
     text(
       `The target average ${resource} utilization of the tasks, as a percentage of their requests, such as 60%.`,
       {
-        pattern: sharePattern,
+        pattern: '^[1-9][0-9]{0,3}%$',
+        expected: 'a percentage from 1% to 9999%, such as 60%',
       },
     ),
   );
@@ -61,6 +62,7 @@ export const scaleShape = closedObject(
           path: withDefault(
             text('The HTTP path that serves metrics in the Prometheus text format.', {
               pattern: '^/',
+              expected: 'a path that starts with a slash, such as /metrics',
               maxLength: 1024,
             }),
             defaultMetricsPath,
@@ -70,7 +72,9 @@ export const scaleShape = closedObject(
       ),
     ),
     idleAfter: withDefault(
-      text('With `min: 0`, how long the job must receive no traffic before it scales to zero, such as 5m.'),
+      durationText(
+        'With `min: 0`, how long the job must receive no traffic before it scales to zero, such as 5m.',
+      ),
       defaultIdleAfter,
     ),
     behavior: optional(behaviorShape),

@@ -17,7 +17,7 @@ import { notificationsShape, notifyShape } from '../alerts/notify.ts';
 import { notifyCauses } from '../alerts/notify-rules.ts';
 import { recommendationShape, resourcesShape } from '../autoscaling/job-sizing.ts';
 import { withBehaviorDefaults } from '../autoscaling/scaling-defaults.ts';
-import { sizingCauses, sizingWarnings } from '../autoscaling/sizing-rules.ts';
+import { sizingCauses } from '../autoscaling/sizing-rules.ts';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
 import { defaultRunPolicy, names } from '../names.ts';
 import {
@@ -387,13 +387,12 @@ export const jobKind = defineKind<Job>({
 });
 
 /** Returns the API warnings for a job spec. `path` is the field path of the spec in its object. */
-export function jobWarnings({ template, scale, resources }: Job['spec'], path: string): string[] {
+export function jobWarnings({ template, scale }: Job['spec'], path: string): string[] {
   const { metadata, spec } = template;
   return [
     ...specWarnings(spec, `${path}.template.spec`),
     ...rateWarnings(metadata?.annotations, `${path}.template.metadata`, spec),
     ...scaleWarnings(scale, spec, `${path}.scale`),
-    ...sizingWarnings(resources, `${path}.resources`),
   ];
 }
 

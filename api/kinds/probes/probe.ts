@@ -31,6 +31,7 @@ const host = text(
     minLength: 1,
     maxLength: 253,
     pattern: '^[A-Za-z0-9_.:-]+$',
+    expected: 'a hostname or IP address without a scheme or path, such as db.example.com',
   },
 );
 const port = count('The port of the target.', { minimum: 1, maximum: 65535 });
@@ -135,6 +136,7 @@ const specShape = closedObject(
         'The availability objective (SLO): the percentage of checks that must succeed over 30 days, such as 99.9%.',
         {
           pattern: '^[1-9][0-9](\\.[0-9]{1,4})?%$',
+          expected: 'a percentage from 10% to 99.9999% without a space, such as 99.9%',
         },
       ),
     ),

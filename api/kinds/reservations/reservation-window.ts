@@ -17,7 +17,9 @@ export interface Window {
   untilMs: number;
 }
 
-const timeOfDay = /^([01]\d|2[0-3]):([0-5]\d)$/;
+export const expectedTime = 'a timestamp such as 2027-01-31T02:00:00Z or a time of day such as "02:00"';
+
+const timeOfDay = /^([01]?\d|2[0-3]):([0-5]\d)$/;
 const timestampPattern = /^\d{4}-\d\d-\d\dT\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d)$/i;
 const dayMs = 86_400_000;
 
@@ -73,7 +75,7 @@ export function windowCauses(spec: WindowSpec): Cause[] {
       (timestampPattern.test(value) && !Number.isNaN(Date.parse(value)))
     )
       return [];
-    const message = `${JSON.stringify(value)} is not a valid time; expected a timestamp such as 2027-01-31T02:00:00Z or a time of day such as 02:00`;
+    const message = `${JSON.stringify(value)} is not a valid time; expected ${expectedTime}`;
     return [{ field: `spec.${field}`, message }];
   });
   const zone = timeZone === undefined ? undefined : timeZoneProblem(timeZone);
@@ -88,7 +90,7 @@ export function windowCauses(spec: WindowSpec): Cause[] {
       },
     ];
   if (from === undefined || until === undefined) return [];
-  if (daily === 2 ? from === until : Date.parse(until) <= Date.parse(from))
+  if (daily === 2 ? scheduleOf(from) === scheduleOf(until) : Date.parse(until) <= Date.parse(from))
     return [{ field: 'spec.until', message: 'must be after `from`' }];
   return [];
 }

@@ -26,7 +26,7 @@ import {
 import { gpuMilli } from '../tasks/devices.ts';
 import { templateSpecFields } from '../tasks/task-spec.ts';
 import { acceptedCondition } from './reservation-units.ts';
-import { windowCauses } from './reservation-window.ts';
+import { expectedTime, windowCauses } from './reservation-window.ts';
 
 /**
  * The maximum number of placeholder tasks, which hold a Reservation's capacity. The number is limited because
@@ -54,11 +54,13 @@ const reservationSpecShape = closedObject(
     from: optional(
       text(
         'The time from which the capacity must be available: a timestamp such as 2027-01-31T02:00:00Z, or a time of day such as 02:00 for a daily reservation. Defaults to now.',
+        { expected: expectedTime },
       ),
     ),
     until: optional(
       text(
         'The time at which the reservation ends, in the same format as `from`. If unset, it lasts until it is deleted.',
+        { expected: expectedTime },
       ),
     ),
     timeZone: optional(

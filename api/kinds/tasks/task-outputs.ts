@@ -9,6 +9,7 @@ import { closedObject, list, oneOf, text, withDefault } from '../shapes.ts';
 const outputShape = closedObject({
   name: text('The name of the output and of its file. Letters, digits and underscores.', {
     pattern: '^[A-Za-z][A-Za-z0-9_]*$',
+    expected: 'a letter followed by letters, digits and underscores, such as row_count',
     maxLength: 63,
   }),
   type: withDefault(

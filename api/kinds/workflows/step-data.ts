@@ -6,7 +6,11 @@ import { outputsShape } from '../tasks/task-outputs.ts';
 import { expression } from './expression-shapes.ts';
 
 const artifactName = (description: string) =>
-  text(description, { pattern: '^[A-Za-z0-9][A-Za-z0-9_-]*$', maxLength: 63 });
+  text(description, {
+    pattern: '^[A-Za-z0-9][A-Za-z0-9_-]*$',
+    expected: 'a letter or digit followed by letters, digits, hyphens and underscores, such as model-1',
+    maxLength: 63,
+  });
 
 const artifactsShape = closedObject(
   {

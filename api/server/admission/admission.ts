@@ -34,6 +34,7 @@ import { admitGrants } from './escalation.ts';
 import { admitHostClaims } from './host-claims.ts';
 import { admitImages } from './image-names.ts';
 import { warnOfIngressAnnotations } from './ingress-annotations.ts';
+import { warnOfLikelyMistakes } from './likely-mistakes.ts';
 import { admitLimits, admitResizeLimits } from './limit-ranges.ts';
 import { admitOwners } from './owner-admission.ts';
 import { admitPinnedRevisions } from './pinned-revisions.ts';
@@ -80,6 +81,7 @@ export function admit(call: Call, object: AnyObject, old?: AnyObject): void {
     admitImages(call, object, old);
     admitPodTemplate(call, object, old);
     warnOfResourceNames(call, object, old);
+    warnOfLikelyMistakes(call, object, old);
     if (old) admitClaimSize(call, object, old);
   }
   admitPriority(call, object, old);

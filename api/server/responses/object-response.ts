@@ -49,7 +49,12 @@ export function objectResponse(context: ResponseContext, object: CachedObject, s
 
 function warningHeaders({ warnings }: ResponseContext): Record<string, string[]> {
   if (warnings.length === 0) return {};
-  return { warning: [...new Set(warnings)].map((text) => `299 - ${JSON.stringify(text)}`) };
+  return { warning: [...new Set(warnings)].map((text) => `299 - ${JSON.stringify(asAscii(text))}`) };
+}
+
+/** A warning can quote the user's text, and Node.js refuses to send a header with most other characters. */
+function asAscii(text: string): string {
+  return text.replace(/[\x7f-\uffff]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`);
 }
 
 export function listResponse(

@@ -4,8 +4,9 @@
  */
 
 import type { ErrorObject } from 'ajv';
+import { durationMs } from '../../../lib/duration.ts';
 import type { AnyKind } from '../../kinds/define-kind.ts';
-import { errorHint, sharePattern } from '../../kinds/shapes.ts';
+import { errorHint, expectedValue } from '../../kinds/shapes.ts';
 import { ApiError, type Cause } from '../../meta/api-error.ts';
 import { fieldPath, valueAt } from '../../meta/field-path.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
@@ -59,9 +60,21 @@ function causeOf(error: ErrorObject): Cause {
   };
 }
 
-function hintOf({ keyword, parentSchema }: ErrorObject): string {
-  const hint = (parentSchema as { [errorHint]?: string } | undefined)?.[errorHint];
-  return hint !== undefined && (keyword === 'type' || keyword === 'enum') ? `; ${hint}` : '';
+type Advice = { [errorHint]?: string; [expectedValue]?: string };
+
+function hintOf(error: ErrorObject): string {
+  const { keyword, parentSchema = {} } = error;
+  if (keyword !== 'type' && keyword !== 'enum') return '';
+  const hint = (parentSchema as Advice)[errorHint] ?? secondsHint(error);
+  return hint === undefined ? '' : `; ${hint}`;
+}
+
+/** Converts a value such as `periodSeconds: 5m`. */
+function secondsHint({ instancePath, data }: ErrorObject): string | undefined {
+  if (typeof data !== 'string' || data.length > maxShownValue || !/Seconds\w*$/.test(instancePath))
+    return undefined;
+  const ms = durationMs(data);
+  return ms === undefined ? undefined : `write the number of seconds, ${Math.ceil(ms / 1000)}`;
 }
 
 const typeNames: Record<string, string> = {
@@ -75,7 +88,8 @@ const typeNames: Record<string, string> = {
 
 function ruleOf({ keyword, params, parentSchema = {}, message = 'is not valid' }: ErrorObject): string {
   if (parentSchema['format'] === 'quantity') return 'must be a quantity such as 500m, 1.5, 64Mi or 2Gi';
-  if (parentSchema['pattern'] === sharePattern) return 'must be a percentage from 1% to 9999%, such as 60%';
+  const { [expectedValue]: expected } = parentSchema as Advice;
+  if (expected !== undefined && (keyword === 'type' || keyword === 'pattern')) return `must be ${expected}`;
   switch (keyword) {
     case 'type':
       return `must be ${[params['type']]

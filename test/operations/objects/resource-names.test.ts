@@ -82,6 +82,10 @@ describe('resource names', () => {
     expect(unknownKind('gantry.dev/v2', 'Task', resources).message).toContain(
       'did you mean kind "Task" in apiVersion "gantry.dev/v1"',
     );
+    for (const apiVersion of ['gantry.dev/v1', 'batch/v1'])
+      expect(unknownKind(apiVersion, 'JOB', resources).message).toContain(
+        `"Job" in apiVersion "${apiVersion}"?`,
+      );
     expect(unknownKind('gantry.dev/v1', 'Jobb', resources).message).toContain('did you mean kind "Job"');
   });
 

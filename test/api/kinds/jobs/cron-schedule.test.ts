@@ -45,6 +45,7 @@ describe('a cron schedule', () => {
     const untilMs = sinceMs + 20_000_000;
     expect(iso(lastTime(schedule, { afterMs: sinceMs, untilMs }))).toBe('2030-01-01T04:40');
     expect(lastTime(schedule, { afterMs: sinceMs, untilMs: sinceMs + 5_399_999 })).toBeUndefined();
+    expect(nextTime({ schedule: '@every 1d' }, 0)).toBe(86_400_000);
     expect(nextTime({ schedule: '@every 5s' }, 0)).toBe(60_000);
   });
 
@@ -94,7 +95,8 @@ describe('a cron schedule', () => {
     ['61 * * * *', /minute/],
     ['*/0 * * * *', /stepping/],
     ['@reboot', /not supported/],
-    ['@every', /./],
+    ['@every', /such as @every 1h30m/],
+    ['@every 1w', /interval in d, h, m or s/],
     ['0 0 30 2 *', /does not match any date/],
     ['0 0 31 2,4,6,9,11 *', /does not match any date/],
   ])('%j is validated with the result %s', (schedule, problem) => {

@@ -1,5 +1,5 @@
 /**
- * Tests the warnings returned when a job is written with autoscaling bounds or metrics that will not work as
+ * Tests the warnings returned when a job is written with autoscaling targets or metrics that will not work as
  * intended.
  */
 import { expect, test } from 'vitest';
@@ -35,11 +35,4 @@ test('warns about custom metrics that have no port to scrape', () => {
   expect(warningsOf(told(), listening)).toEqual([]);
   expect(warningsOf(told({ port: 'http' }), listening)).toEqual([]);
   expect(warningsOf(told({ port: 9090 }))).toEqual([]);
-});
-
-test('warns about a memory bound without a unit', () => {
-  const containers = [{ name: 'main', max: { memory: '200' } }];
-  expect(warningsOf({ resources: { mode: 'Auto', max: { memory: '2Gi' }, containers } })).toEqual([
-    expect.stringMatching(/^spec\.resources\.containers\[0\]\.max\[memory\]: 200 is interpreted as bytes/),
-  ]);
 });

@@ -47,3 +47,13 @@ describe('the window of a reservation', () => {
     expect(windowCauses(spec).map((cause) => cause.field)).toEqual([field]);
   });
 });
+
+test('the hour of a time of day needs no leading zero', () => {
+  const spec = { from: '2:00', until: '9:30' };
+  expect(windowCauses(spec)).toEqual([]);
+  expect(currentOrNextWindow(spec, Date.UTC(2030, 0))).toEqual({
+    fromMs: Date.UTC(2030, 0, 1, 2),
+    untilMs: Date.UTC(2030, 0, 1, 9, 30),
+  });
+  expect(windowCauses({ from: '2:00', until: '02:00' })).toMatchObject([{ field: 'spec.until' }]);
+});

@@ -34,7 +34,7 @@ const kinds = {
 
 async function warningsFor(kind: keyof typeof kinds, ...names: string[]): Promise<string[]> {
   const [path, specOf] = kinds[kind];
-  const spec = specOf(Object.fromEntries(names.map((name) => [name, '1'])));
+  const spec = specOf(Object.fromEntries(names.map((name) => [name, '1Ki'])));
   const { status, headers, body } = await server.post(`${path}?dryRun=All`, {
     metadata: { name: 'a' },
     spec,

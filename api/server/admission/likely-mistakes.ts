@@ -1,0 +1,107 @@
+/**
+ * Warns about valid values that are probably mistakes, wherever they occur in the spec of a built-in kind: a
+ * quantity with an implausible unit, or a priority or storage class that does not exist. A class may be created
+ * later, so nothing is rejected. A value that the stored object already has gets no warning.
+ */
+import { isJsonObject } from '../../../lib/json.ts';
+import { type KindNames, names } from '../../kinds/names.ts';
+import { didYouMean, valueAt } from '../../meta/field-path.ts';
+import type { AnyObject } from '../../meta/object-meta.ts';
+import { isQuantity, NANO, parseQuantity } from '../../meta/quantity.ts';
+import { unitWarning } from '../../meta/quantity-units.ts';
+import type { Call } from '../call.ts';
+import { isQuantitySchema, type JsonSchema } from '../schema/json-schema.ts';
+import { componentNames } from '../user.ts';
+
+interface Field<T = unknown> {
+  path: string;
+  name: string;
+  value: T;
+  schema: JsonSchema | undefined;
+}
+
+const groups: readonly string[] = [names.Job, names.Pod, names.Deployment, names.BatchJob].map(
+  ({ group }) => group,
+);
+/** Clients limit the size of response headers. */
+const maxWarnings = 10;
+const maxListedClasses = 10;
+
+export function warnOfLikelyMistakes(call: Call, object: AnyObject, old?: AnyObject): void {
+  const { served, user } = call;
+  // A controller only copies values that were checked in another object.
+  if (user.name === componentNames.controllers || !groups.includes(served.kind.group)) return;
+  let count = 0;
+  const schema = served.schema.json.properties?.['spec'];
+  visitStrings({ path: 'spec', name: 'spec', value: object.spec, schema }, (field) => {
+    const warning = count < maxWarnings ? warningFor(field, call) : undefined;
+    if (warning === undefined || valueAt(old, field.path) === field.value) return;
+    call.warnings.push(`${field.path}: ${warning}`);
+    count++;
+  });
+}
+
+/** Visits the strings that the schema describes. Of the maps, it enters only those of quantities. */
+function visitStrings({ path, name, value, schema }: Field, visit: (field: Field<string>) => void): void {
+  if (!schema) return;
+  if (typeof value === 'string') visit({ path, name, value, schema });
+  else if (Array.isArray(value))
+    for (const [index, item] of value.entries())
+      visitStrings({ path: `${path}[${index}]`, name, value: item, schema: schema.items }, visit);
+  else if (isJsonObject(value)) {
+    const { properties, additionalProperties: others } = schema;
+    const amounts = typeof others === 'object' && isQuantitySchema(others) ? others : undefined;
+    for (const key in value) {
+      const inner = amounts ? `${path}[${key}]` : `${path}.${key}`;
+      visitStrings(
+        { path: inner, name: key, value: value[key], schema: amounts ?? properties?.[key] },
+        visit,
+      );
+    }
+  }
+}
+
+function warningFor(field: Field<string>, call: Call): string | undefined {
+  if (field.schema && isQuantitySchema(field.schema)) return quantityWarning(field);
+  if (field.name === 'priorityClassName') return priorityClassWarning(field.value, call);
+  return field.name === 'storageClassName' ? storageClassWarning(field.value, call) : undefined;
+}
+
+function quantityWarning({ path, name, value }: Field<string>): string | undefined {
+  // These maps hold ratios and metrics, whatever their keys are.
+  if (!isQuantity(value) || /\.(?:maxLimitRequestRatio|perReplica)\[/.test(path)) return undefined;
+  // task-warnings.ts reports a container's fractions of a byte, in the words of Kubernetes.
+  if (parseQuantity(value).nano % NANO !== 0n && /ontainers\[\d+\]\.resources\./.test(path)) return undefined;
+  return unitWarning(name, value);
+}
+
+/** Tasks and Pods are rejected instead, and pod-templates.ts warns about Kubernetes' workloads. */
+function priorityClassWarning(name: string, call: Call): string | undefined {
+  const { group, kind } = call.served.kind;
+  if (group !== names.Job.group || kind === names.Task.kind) return undefined;
+  return missingClass(call, names.PriorityClass, name);
+}
+
+/** A class needs no StorageClass object if an administrator creates its volumes by hand. */
+function storageClassWarning(name: string, call: Call): string | undefined {
+  const warning = missingClass(call, names.StorageClass, name);
+  if (warning === undefined || call.served.kind.kind === names.PersistentVolume.kind) return undefined;
+  for (const volume of call.backend.cache.kind(names.PersistentVolume).list())
+    if (volume.fact(classOfVolume) === name) return undefined;
+  return warning;
+}
+
+function classOfVolume({ spec }: AnyObject): unknown {
+  return spec?.['storageClassName'];
+}
+
+function missingClass({ backend }: Call, kind: KindNames, name: string): string | undefined {
+  const classes = backend.cache.kind(kind);
+  if (name === '' || classes.get(name)) return undefined;
+  const meant = didYouMean(name, classes.keys);
+  const hint =
+    meant === undefined
+      ? `available: ${classes.keys.slice(0, maxListedClasses).join(', ') || 'none'}`
+      : `did you mean ${JSON.stringify(meant)}?`;
+  return `${kind.kind} ${JSON.stringify(name.slice(0, 253))} does not exist (${hint}); tasks that need it wait until it is created`;
+}
