@@ -106,12 +106,14 @@ function tableOf(list: string, names: readonly string[]): Table {
 }
 
 function publishedMean(list: string, policy: string, arrived: string): number {
-  const records = parseCsv(read('published_gpu_allocation.csv'), 'published');
-  const ofPolicy = records.filter(
-    (record) =>
-      record['workload'] === `openb_pod_list_${list}` && record['sc_policy']?.endsWith(`-${policy}`),
+  const known = { texts: ['workload', 'sc_policy'], numbers: [] };
+  const table = parseCsv(read('published_gpu_allocation.csv'), { file: 'published', known });
+  const ofPolicy = table.rows.filter(
+    (row) =>
+      table.text(row, 'workload') === `openb_pod_list_${list}` &&
+      table.text(row, 'sc_policy')?.endsWith(`-${policy}`),
   );
-  return mean(ofPolicy.map((record) => Number(record[arrived])));
+  return mean(ofPolicy.map((row) => Number(table.text(row, arrived))));
 }
 
 function mean(values: readonly number[]): number {

@@ -10,6 +10,7 @@ import { names } from '../../api/kinds/names.ts';
 import { Task } from '../../api/kinds/resources.ts';
 import { accountedResources } from '../../api/kinds/tasks/task-accounting.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
+import { csvText } from '../../lib/csv-text.ts';
 import { dayText } from '../../lib/terminal/local-time.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
 import { UsageError } from '../../lib/usage-error.ts';
@@ -87,7 +88,7 @@ export const usage: CommandFunction<UsageOptions> = async (context, _args, optio
   const head = [by.toUpperCase(), 'TASKS', 'CPU-HOURS', 'USED', 'GIB-HOURS', 'USED', 'GPU-HOURS'];
   if (output === 'csv') {
     const named = [by, 'tasks', 'cpu_hours', 'cpu_hours_used', 'gib_hours', 'gib_hours_used', 'gpu_hours'];
-    for (const row of [named, ...rows]) io.out(`${row.join(',')}\n`);
+    io.out(csvText([named, ...rows]));
   } else io.out(formatTable([head, ...rows]));
   return exitCodes.ok;
 };

@@ -84,6 +84,7 @@ async function simLive(
     client,
     clock,
     signal,
+    onWarning: printWarnings(io),
     onStart: ({ tasks, seconds, namespace }) =>
       io.err(`submitting ${tasks} tasks over ${Math.ceil(seconds)} s in namespace ${namespace}\n`),
     onSummary: (summary) => io.out(json ? jsonText(summary) : liveSummaryText(summary)),
@@ -95,10 +96,11 @@ export async function simPolicies(
   { json, ...options }: PolicyOptions & { json: boolean },
   io: Output,
 ): Promise<number> {
-  if (json) io.out(jsonText(await comparePolicies(options)));
+  const request = { ...options, onWarning: printWarnings(io) };
+  if (json) io.out(jsonText(await comparePolicies(request)));
   else
     await comparePolicies({
-      ...options,
+      ...request,
       onStudy: (study, index) => io.out(`${index > 0 ? '\n' : ''}${studyText(study)}`),
     });
   return 0;

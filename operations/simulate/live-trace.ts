@@ -15,8 +15,8 @@ import { ApiError, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { Client, Draft, Write } from '../../client/client.ts';
 import { Informer } from '../../client/informer.ts';
 import { type Clock, sleep } from '../../lib/clock.ts';
-import { parseNodes, type SimTask } from '../../scheduler/sim/trace.ts';
-import { readTextFile } from '../text-file.ts';
+import type { SimTask } from '../../scheduler/sim/trace.ts';
+import { readNodesFile } from './input-files.ts';
 import { failMachines } from './live-failures.ts';
 import { LiveMeter, type LiveSummary } from './live-meter.ts';
 import { chosenLoad, type LoadChoice } from './select-load.ts';
@@ -57,7 +57,7 @@ const pollMs = 250;
 export async function runLiveTrace(options: LiveTraceOptions): Promise<LiveSummary> {
   const { client, nodesFile, speed } = options;
   const { tasks: trace } = await chosenLoad(options);
-  const nodes = nodesFile === undefined ? [] : parseNodes(await readTextFile(nodesFile), nodesFile);
+  const nodes = nodesFile === undefined ? [] : await readNodesFile(nodesFile, options.onWarning);
   await refuseRealNodes(client);
   if (options.fails && (await client.list(NodePool)).items.length === 0)
     throw new ApiError(

@@ -14,8 +14,8 @@ import {
   type StudyOptions,
   studyPolicies,
 } from '../../scheduler/sim/elastic/policy-study.ts';
-import { parseNodes, rejectUnknownResources, type SimTask } from '../../scheduler/sim/trace.ts';
-import { readTextFile } from '../text-file.ts';
+import { rejectUnknownResources, type SimTask } from '../../scheduler/sim/trace.ts';
+import { readNodesFile } from './input-files.ts';
 import {
   chosenLoad,
   defaultHours,
@@ -55,7 +55,7 @@ const arrivalSeconds = 90;
 export async function comparePolicies(options: PolicyOptions): Promise<LoadStudy[]> {
   const { nodesFile, traceFile, load, seed, hours, fails = false } = options;
   const { profile } = await chooseProfile(options);
-  const nodes = nodesFile === undefined ? undefined : parseNodes(await readTextFile(nodesFile), nodesFile);
+  const nodes = nodesFile === undefined ? undefined : await readNodesFile(nodesFile, options.onWarning);
   const chosen = (traceFile ?? load) === undefined ? undefined : await chosenLoad(options);
   if (nodes && chosen) rejectUnknownResources(nodes, chosen.tasks);
   const usual = [

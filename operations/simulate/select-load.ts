@@ -1,8 +1,9 @@
 /** Selects the workload that `gantry sim` replays: a trace file or a synthetic load. */
 import { ApiError } from '../../api/meta/api-error.ts';
 import { type Load, loads } from '../../scheduler/sim/elastic/loads.ts';
-import { lastHours, parseTrace, type SimTask } from '../../scheduler/sim/trace.ts';
-import { readTextFile } from '../text-file.ts';
+import { lastHours, type SimTask } from '../../scheduler/sim/trace.ts';
+import type { WarningHandler } from '../warnings.ts';
+import { readTraceFile } from './input-files.ts';
 
 export interface LoadChoice {
   traceFile?: string;
@@ -16,6 +17,7 @@ export interface LoadChoice {
   hours?: number;
   cores: number;
   seed: number;
+  onWarning?: WarningHandler;
 }
 
 export interface NamedLoad {
@@ -45,7 +47,7 @@ const byWord = new Map<string, Load>([
 export async function chosenLoad(choice: LoadChoice): Promise<NamedLoad> {
   const { traceFile, load = '', hours } = choice;
   if (traceFile !== undefined)
-    return { name: traceFile, tasks: lastHours(parseTrace(await readTextFile(traceFile), traceFile), hours) };
+    return { name: traceFile, tasks: lastHours(await readTraceFile(traceFile, choice.onWarning), hours) };
   const name = byWord.get(load);
   if (name) return syntheticLoad(name, choice);
   const words = [...byWord.keys()].join(', ');

@@ -8,17 +8,11 @@ import { chooseProfile, type ProfileFlags } from '../../scheduler/profile-choice
 import { type Compaction, compactCluster } from '../../scheduler/sim/compaction.ts';
 import { quantile } from '../../scheduler/sim/quantile.ts';
 import { type SimResult, type SimulationOptions, simulate } from '../../scheduler/sim/simulation.ts';
-import {
-  checkpointTask,
-  parseNodes,
-  parseTrace,
-  rejectUnknownResources,
-  type SimTask,
-} from '../../scheduler/sim/trace.ts';
+import { checkpointTask, rejectUnknownResources, type SimTask } from '../../scheduler/sim/trace.ts';
 import type { TaskHistory } from '../../scheduler/sim/trace-runner.ts';
 import { profileOfScheduler, readClusterSnapshot } from '../cluster-snapshot.ts';
-import { readTextFile } from '../text-file.ts';
 import type { WarningHandler } from '../warnings.ts';
+import { readNodesFile, readTraceFile } from './input-files.ts';
 
 export interface SimOptions extends ProfileFlags {
   /** Connects to the cluster. Called only if `nodesFile` or `traceFile` is unset. */
@@ -59,10 +53,8 @@ const compactionSeed = 42;
 export async function runSimulation(options: SimOptions): Promise<Simulation> {
   const { nodesFile, traceFile, onWarning } = options;
   const live = nodesFile && traceFile ? undefined : await readClusterSnapshot(await options.client());
-  const nodes = nodesFile ? parseNodes(await readTextFile(nodesFile), nodesFile) : (live?.nodes ?? []);
-  const trace = traceFile
-    ? parseTrace(await readTextFile(traceFile), traceFile)
-    : checkpoint(live?.tasks ?? []);
+  const nodes = nodesFile ? await readNodesFile(nodesFile, onWarning) : (live?.nodes ?? []);
+  const trace = traceFile ? await readTraceFile(traceFile, onWarning) : checkpoint(live?.tasks ?? []);
   rejectUnknownResources(nodes, trace);
   const profile = live
     ? await profileOfScheduler(await options.client(), options, onWarning)

@@ -2,6 +2,8 @@
  * Renders simulation samples as an SVG chart or a CSV table: utilization, fragmentation, and the numbers of
  * running and pending tasks.
  */
+
+import { csvText } from '../../lib/csv-text.ts';
 import type { Sample } from './cluster-meter.ts';
 
 const width = 900;
@@ -49,7 +51,7 @@ export function samplesAsCsv(samples: readonly Sample[]): string {
     ...resources.map((resource) => (used[resource] ?? 0).toFixed(4)),
     fragmentation.toFixed(4),
   ]);
-  return `${[head, ...rows].map((row) => row.join(',')).join('\n')}\n`;
+  return csvText([head, ...rows]);
 }
 
 export function samplesAsSvg(samples: readonly Sample[], title: string): string {

@@ -3,46 +3,53 @@
  * The resulting nodes and tasks are the input of the GPU scheduling simulation in gpu-study.ts. Tasks with
  * equal resource requests share one object that describes those requests (their shape).
  */
-import { countOf, parseCsv } from './csv.ts';
+import { parseCsv } from './csv.ts';
 import type { GpuNode, GpuShape } from './gpu-cluster.ts';
+import type { Row, Table } from './table.ts';
 
-/**
- * Parses the node list of an openb trace (Alibaba's GPU cluster trace). If a line is invalid, throws ApiError
- * BadRequest with the line number.
- */
-export function openbNodes(text: string, name: string): GpuNode[] {
-  const columns = ['sn', 'cpu_milli', 'memory_mib', 'gpu', 'model'];
-  return parseCsv(text, name, columns).map((record, index) => {
-    const place = `${name}:${index + 2}`;
-    return {
-      name: record['sn'] ?? '',
-      cpuMilli: countOf(record, 'cpu_milli', place),
-      memoryMib: countOf(record, 'memory_mib', place),
-      gpus: countOf(record, 'gpu', place),
-      model: record['model'] ?? '',
-    };
-  });
+export const openbNodeColumns = { texts: ['sn', 'model'], numbers: ['cpu_milli', 'memory_mib', 'gpu'] };
+export const openbTaskColumns = {
+  texts: ['name', 'gpu_spec'],
+  numbers: ['cpu_milli', 'memory_mib', 'num_gpu', 'gpu_milli'],
+};
+
+/** Parses a node list. If a line is invalid, throws ApiError BadRequest with the line number. */
+export function openbNodes(text: string, file: string): GpuNode[] {
+  const table = parseCsv(text, { file, known: openbNodeColumns });
+  table.require([...openbNodeColumns.numbers, ...openbNodeColumns.texts]);
+  return table.rows.map((row) => openbNode(table, row));
 }
 
-/**
- * Parses the task list of an openb trace (Alibaba's GPU cluster trace), and returns the tasks in file order.
- * If a line is invalid, throws ApiError BadRequest with the line number.
- */
-export function openbTasks(text: string, name: string): GpuShape[] {
+export function openbNode(table: Table, row: Row): GpuNode {
+  return {
+    name: table.text(row, 'sn') ?? '',
+    cpuMilli: table.count(row, 'cpu_milli'),
+    memoryMib: table.count(row, 'memory_mib'),
+    gpus: table.count(row, 'gpu'),
+    model: table.text(row, 'model') ?? '',
+  };
+}
+
+/** Parses a task list in file order. If a line is invalid, throws ApiError BadRequest with the line number. */
+export function openbTasks(text: string, file: string): GpuShape[] {
+  const table = parseCsv(text, { file, known: openbTaskColumns });
+  table.require(openbTaskColumns.numbers);
   const shapes = new Map<string, GpuShape>();
-  const columns = ['name', 'cpu_milli', 'memory_mib', 'num_gpu', 'gpu_milli'];
-  return parseCsv(text, name, columns).map((record, index) => {
-    const place = `${name}:${index + 2}`;
-    const shape: GpuShape = {
-      cpuMilli: countOf(record, 'cpu_milli', place),
-      memoryMib: countOf(record, 'memory_mib', place),
-      gpus: countOf(record, 'num_gpu', place),
-      gpuMilli: countOf(record, 'gpu_milli', place),
-      models: (record['gpu_spec'] ?? '').split('|').filter((model) => model !== ''),
-    };
+  return table.rows.map((row) => {
+    const shape = openbShape(table, row);
     const key = JSON.stringify(shape);
     const known = shapes.get(key);
     if (!known) shapes.set(key, shape);
     return known ?? shape;
   });
+}
+
+export function openbShape(table: Table, row: Row): GpuShape {
+  return {
+    cpuMilli: table.count(row, 'cpu_milli'),
+    memoryMib: table.count(row, 'memory_mib'),
+    gpus: table.count(row, 'num_gpu'),
+    gpuMilli: table.count(row, 'gpu_milli'),
+    models: (table.text(row, 'gpu_spec') ?? '').split('|').filter((model) => model !== ''),
+  };
 }

@@ -20,11 +20,14 @@
  */
 import { defaultScheduler, hostnameLabel } from '../../api/kinds/names.ts';
 import { Node, Task } from '../../api/kinds/resources.ts';
+import { bands, systemClasses } from '../../api/kinds/scheduling/priority-bands.ts';
 import { networkBandwidth } from '../../api/kinds/tasks/bandwidth.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
-import { isQuantity } from '../../api/meta/quantity.ts';
-import { type CsvRecord, countOf, parseCsv } from './csv.ts';
+import { isJsonObject } from '../../lib/json.ts';
+import { parseCsv } from './csv.ts';
+import { openbNode, openbNodeColumns, openbShape, openbTaskColumns } from './openb.ts';
+import { inputError, quoted, type Row, type Table, type TableSource, tableOfRecords } from './table.ts';
 
 export interface SimTask {
   task: Task;
@@ -37,46 +40,80 @@ export interface SimTask {
 const gpuMilli = 'gantry.dev/gpu-milli';
 const gpuModel = 'gantry.dev/gpu-model';
 
+const resourceNames = ['cpu', 'memory', 'pods', 'ephemeral-storage', gpuMilli];
+const openbTimes = ['creation_time', 'deletion_time'];
+const fenzoAmounts = ['cpu', 'memory', 'disk', 'networkMbps'];
+const nodeColumns = {
+  texts: ['name', ...openbNodeColumns.texts],
+  numbers: [...resourceNames, ...openbNodeColumns.numbers, 'disk'],
+};
+const taskColumns = {
+  texts: ['job', 'id', ...openbTaskColumns.texts],
+  numbers: [
+    'arrival',
+    ...resourceNames,
+    'duration',
+    'count',
+    'priority',
+    'gpu',
+    'disk',
+    'networkMbps',
+    ...openbTaskColumns.numbers,
+    ...openbTimes,
+  ],
+};
+const priorityClasses = [...bands, ...systemClasses];
+const maxCount = 1_000_000;
+/** The latest time that a Date can hold. */
+const maxSeconds = 8.64e12;
+
 /** Parses a node list. Throws ApiError BadRequest with the number of the invalid line. */
-export function parseNodes(text: string, name: string): Node[] {
-  const objects = jsonItems(text, name)?.map((object) => checkedKind<Node>(object, Node.kind, name));
-  const nodes =
-    objects ??
-    parseCsv(text, name).map((record, index) => {
-      const place = `${name}:${index + 2}`;
-      return 'sn' in record ? openbNode(record, place) : csvNode(record, place);
-    });
-  rejectDuplicateNames(nodes, name);
-  return nodes;
+export function parseNodes(text: string, file: string, onWarning?: TableSource['onWarning']): Node[] {
+  const unique = uniqueNames();
+  const items = jsonItems(text, file);
+  if (items) return items.map((item) => unique(checkedKind<Node>(item, Node.kind, file), file));
+  const table = parseCsv(text, { file, known: nodeColumns, onWarning });
+  const read = table.has('sn') && table.has('cpu_milli') ? openbNodeReader(table) : nodeReader(table);
+  return table.rows.map((row) => unique(read(row), row.place));
 }
 
 /**
  * Parses a trace and sorts its tasks by arrival. Throws ApiError BadRequest with the number of the invalid
  * line.
  */
-export function parseTrace(text: string, name: string): SimTask[] {
-  const items = jsonItems(text, name) ?? parseCsv(text, name);
-  const tasks = items.flatMap((item, index) => {
-    const place = `${name}:${index + 2}`;
-    if ('kind' in item) return checkpointTask(checkedKind<Task>(item, Task.kind, name));
-    const record = Object.fromEntries(Object.entries(item).map(([key, value]) => [key, String(value)]));
-    if ('networkMbps' in record) return fenzoTask(record, place);
-    return 'num_gpu' in record ? openbTask(record, place) : csvTasks(record, { place, index });
-  });
-  rejectDuplicateNames(
-    tasks.map(({ task }) => task),
-    name,
-  );
+export function parseTrace(text: string, file: string, onWarning?: TableSource['onWarning']): SimTask[] {
+  const unique = uniqueNames();
+  const items = jsonItems(text, file);
+  const tasks = (items ?? [])
+    .filter((item) => 'kind' in item)
+    .map((item) => checkpointTask(unique(checkedKind<Task>(item, Task.kind, file), file)));
+  const source = { file, known: taskColumns, onWarning };
+  const records = items?.filter((item) => !('kind' in item));
+  const table = records ? tableOfRecords(records, source) : parseCsv(text, source);
+  const read = (
+    table.has('networkMbps') ? fenzoTaskReader : table.has('num_gpu') ? openbTaskReader : taskReader
+  )(table);
+  for (const [index, row] of table.rows.entries())
+    for (const one of read(row, `t${index}`)) {
+      unique(one.task, row.place);
+      tasks.push(one);
+    }
   return tasks.sort((left, right) => left.arrival - right.arrival);
 }
 
-function rejectDuplicateNames(objects: readonly (Node | Task)[], file: string): void {
-  const seen = new Set<string>();
-  for (const object of objects) {
+/** Returns a function that passes objects through, and throws if one has no name or the name of an earlier one. */
+function uniqueNames(): <T extends Node | Task>(object: T, place: string) => T {
+  const places = new Map<string, string>();
+  return (object, place) => {
+    const { name } = object.metadata;
+    if (!name) throw inputError(place, 'the name is empty');
     const key = keyOf(object);
-    if (seen.has(key)) throw new ApiError('BadRequest', `${file}: duplicate name ${JSON.stringify(key)}`);
-    seen.add(key);
-  }
+    const first = places.get(key);
+    if (first !== undefined)
+      throw inputError(place, `duplicate name ${quoted(name)}, first used in ${first}`);
+    places.set(key, place);
+    return object;
+  };
 }
 
 function jsonItems(text: string, name: string): Record<string, unknown>[] | undefined {
@@ -84,11 +121,14 @@ function jsonItems(text: string, name: string): Record<string, unknown>[] | unde
   try {
     const value = JSON.parse(text) as { items?: unknown };
     const items = Array.isArray(value) ? value : value.items;
-    if (Array.isArray(items)) return items as Record<string, unknown>[];
+    if (Array.isArray(items) && items.every(isJsonObject)) return items as Record<string, unknown>[];
   } catch (error) {
     throw new ApiError('BadRequest', `${name}: ${(error as Error).message}`);
   }
-  throw new ApiError('BadRequest', `${name}: must contain a JSON array or an object with an "items" array`);
+  throw new ApiError(
+    'BadRequest',
+    `${name}: must contain a JSON array of objects, or an object with such an array in "items"`,
+  );
 }
 
 function checkedKind<T>(object: Record<string, unknown>, kind: string, name: string): T {
@@ -106,35 +146,48 @@ export function checkpointTask(task: Task): SimTask {
   return { task, arrival: Number.isNaN(created) ? 0 : created };
 }
 
-function csvNode({ name = '', ...columns }: CsvRecord, place: string): Node {
-  const labels: Record<string, string> = {};
-  const allocatable: Record<string, string> = {};
-  for (const [column, value] of Object.entries(columns)) {
-    if (column.startsWith('label:')) labels[column.slice('label:'.length)] = value;
-    else if (value !== '') allocatable[column] = quantityOf(columns, column, place);
-  }
-  if (allocatable[gpuMilli] === undefined) return nodeOf(name, { allocatable, labels });
-  const { [gpuMilli]: _, ...others } = allocatable;
-  const gpus = Math.floor(countOf(columns, gpuMilli, place) / 1000);
-  return nodeOf(name, { allocatable: others, labels, gpus });
+function nodeReader(table: Table): (row: Row) => Node {
+  table.require(['name']);
+  const labelColumns = table.columns.filter((column) => column.startsWith('label:'));
+  const resources = table.resourceColumns(['name', gpuMilli, ...labelColumns]);
+  return (row) =>
+    nodeOf(table.text(row, 'name') ?? '', {
+      allocatable: amountsOf(table, row, resources),
+      labels: Object.fromEntries(
+        labelColumns.map((column) => [column.slice('label:'.length), table.text(row, column) ?? '']),
+      ),
+      gpus: table.text(row, gpuMilli) ? Math.floor(table.count(row, gpuMilli) / 1000) : 0,
+    });
 }
 
-function openbNode(record: CsvRecord, place: string): Node {
-  const allocatable = {
-    cpu: `${countOf(record, 'cpu_milli', place)}m`,
-    memory: `${countOf(record, 'memory_mib', place)}Mi`,
+/** An empty cell means none of a resource. For CPU and memory, it is more likely a gap in the data. */
+function amountsOf(table: Table, row: Row, resources: readonly string[]): Record<string, string> {
+  const amounts: Record<string, string> = {};
+  for (const column of resources) {
+    const text = table.text(row, column);
+    if (text || (text === '' && (column === 'cpu' || column === 'memory')))
+      amounts[column] = table.quantity(row, column);
+  }
+  return amounts;
+}
+
+function openbNodeReader(table: Table): (row: Row) => Node {
+  table.require(openbNodeColumns.numbers);
+  table.ignoreAllBut([...openbNodeColumns.texts, ...openbNodeColumns.numbers]);
+  return (row) => {
+    const { name, cpuMilli, memoryMib, gpus, model } = openbNode(table, row);
+    const allocatable = { cpu: `${cpuMilli}m`, memory: `${memoryMib}Mi` };
+    return nodeOf(name, { allocatable, labels: { [gpuModel]: model }, gpus });
   };
-  const labels = { [gpuModel]: record['model'] ?? '' };
-  return nodeOf(record['sn'] ?? '', { allocatable, labels, gpus: countOf(record, 'gpu', place) });
 }
 
 interface NodeSize {
   allocatable: Record<string, string>;
   labels: Record<string, string>;
-  gpus?: number;
+  gpus: number;
 }
 
-function nodeOf(name: string, { allocatable, labels, gpus = 0 }: NodeSize): Node {
+function nodeOf(name: string, { allocatable, labels, gpus }: NodeSize): Node {
   const devices = Array.from({ length: gpus }, (_, gpu) => ({ name: `gpu-${gpu}` }));
   return {
     apiVersion: Node.apiVersion,
@@ -145,69 +198,79 @@ function nodeOf(name: string, { allocatable, labels, gpus = 0 }: NodeSize): Node
   };
 }
 
-function csvTasks(record: CsvRecord, { place, index }: { place: string; index: number }): SimTask[] {
-  const {
-    name = `t${index}`,
-    arrival: _arrival,
-    duration = '',
-    count = '1',
-    priority,
-    job,
-    ...asks
-  } = record;
-  const requests = Object.keys(asks).flatMap((column) =>
-    asks[column] === '' ? [] : [[column, quantityOf(asks, column, place)] as const],
-  );
-  const arrival = countOf(record, 'arrival', place);
-  const copies = countOf({ count }, 'count', place);
-  return Array.from({ length: copies }, (_, copy) => ({
-    task: taskOf(copies === 1 ? name : `${name}-${copy}`, arrival, {
-      ...(priority ? { priority: countOf(record, 'priority', place) } : {}),
-      ...(job ? { job } : {}),
-      containers: [{ name: 'main', resources: { requests: Object.fromEntries(requests) } }],
-    }),
-    arrival,
-    ...(duration === '' ? {} : { duration: countOf(record, 'duration', place) }),
-  }));
+type TaskReader = (row: Row, defaultName: string) => SimTask[];
+
+function taskReader(table: Table): TaskReader {
+  table.require(['arrival']);
+  const resources = table.resourceColumns(['name', 'arrival', 'duration', 'count', 'priority', 'job']);
+  return (row, defaultName) => {
+    const name = table.text(row, 'name') || defaultName;
+    const job = table.text(row, 'job');
+    const arrival = secondsOf(table, row, 'arrival');
+    const end = table.text(row, 'duration') ? { duration: secondsOf(table, row, 'duration') } : {};
+    const copies = table.text(row, 'count') ? table.count(row, 'count') : 1;
+    if (copies > maxCount) throw table.invalid(row, 'count', `a number from 0 to ${maxCount}`);
+    const containers = [{ name: 'main', resources: { requests: amountsOf(table, row, resources) } }];
+    const spec = { ...priorityOf(table, row), ...(job ? { job } : {}), containers };
+    return Array.from({ length: copies }, (_, copy) => ({
+      task: taskOf(copies === 1 ? name : `${name}-${copy}`, arrival, spec),
+      arrival,
+      ...end,
+    }));
+  };
 }
 
-function openbTask(record: CsvRecord, place: string): SimTask {
-  const arrival = 'creation_time' in record ? countOf(record, 'creation_time', place) : 0;
-  const models = (record['gpu_spec'] ?? '').split('|').filter((model) => model !== '');
-  const asked = countOf(record, 'num_gpu', place) * countOf(record, 'gpu_milli', place);
-  const requests = {
-    cpu: `${countOf(record, 'cpu_milli', place)}m`,
-    memory: `${countOf(record, 'memory_mib', place)}Mi`,
-    [gpuMilli]: `${asked}`,
-  };
-  const matchExpressions = [{ key: gpuModel, operator: 'In' as const, values: models }];
-  const required = { nodeSelectorTerms: [{ matchExpressions }] };
-  return {
-    task: taskOf(record['name'] ?? '', arrival, {
+function secondsOf(table: Table, row: Row, column: string): number {
+  const seconds = table.count(row, column, 'a whole number of seconds, such as 0 or 600');
+  if (seconds > maxSeconds) throw table.invalid(row, column, 'a time in seconds; is it in a smaller unit?');
+  return seconds;
+}
+
+const expectedPriority = `a non-negative integer or one of ${bands.map(({ name }) => name).join(', ')}`;
+
+function priorityOf(table: Table, row: Row): Pick<Task['spec'], 'priority' | 'priorityClassName'> {
+  const text = table.text(row, 'priority')?.toLowerCase();
+  if (!text) return {};
+  const named = priorityClasses.find(({ name }) => name === text);
+  return named
+    ? { priority: named.priority, priorityClassName: named.name }
+    : { priority: table.count(row, 'priority', expectedPriority) };
+}
+
+function openbTaskReader(table: Table): TaskReader {
+  table.require(openbTaskColumns.numbers);
+  table.ignoreAllBut([...openbTaskColumns.texts, ...openbTaskColumns.numbers, ...openbTimes]);
+  return (row, defaultName) => {
+    const arrival = table.has('creation_time') ? secondsOf(table, row, 'creation_time') : 0;
+    const { cpuMilli, memoryMib, gpus, gpuMilli: share, models } = openbShape(table, row);
+    const requests = { cpu: `${cpuMilli}m`, memory: `${memoryMib}Mi`, [gpuMilli]: `${gpus * share}` };
+    const matchExpressions = [{ key: gpuModel, operator: 'In' as const, values: [...models] }];
+    const required = { nodeSelectorTerms: [{ matchExpressions }] };
+    const task = taskOf(table.text(row, 'name') || defaultName, arrival, {
       containers: [{ name: 'main', resources: { requests } }],
       ...(models.length === 0
         ? {}
         : { affinity: { nodeAffinity: { requiredDuringSchedulingIgnoredDuringExecution: required } } }),
-    }),
-    arrival,
-    ...(record['deletion_time']
-      ? { duration: Math.max(0, countOf(record, 'deletion_time', place) - arrival) }
-      : {}),
+    });
+    if (!table.text(row, 'deletion_time')) return [{ task, arrival }];
+    return [{ task, arrival, duration: Math.max(0, secondsOf(table, row, 'deletion_time') - arrival) }];
   };
 }
 
-/** Converts a Fenzo task record, whose memory and disk are in Mesos megabytes (MiB). */
-function fenzoTask(record: CsvRecord, place: string): SimTask {
-  const amount = (column: string, unit: string): string =>
-    quantityOf({ [column]: `${record[column] ?? ''}${unit}` }, column, place);
-  const requests = {
-    cpu: amount('cpu', ''),
-    memory: amount('memory', 'Mi'),
-    'ephemeral-storage': amount('disk', 'Mi'),
-    [networkBandwidth]: amount('networkMbps', 'M'),
+/** Fenzo gives memory and disk in Mesos megabytes (MiB). */
+function fenzoTaskReader(table: Table): TaskReader {
+  table.require(fenzoAmounts);
+  table.ignoreAllBut(['id', ...fenzoAmounts]);
+  return (row, defaultName) => {
+    const requests = {
+      cpu: table.quantity(row, 'cpu'),
+      memory: table.quantity(row, 'memory', 'Mi'),
+      'ephemeral-storage': table.quantity(row, 'disk', 'Mi'),
+      [networkBandwidth]: table.quantity(row, 'networkMbps', 'M'),
+    };
+    const containers = [{ name: 'main', resources: { requests } }];
+    return [{ task: taskOf(table.text(row, 'id') || defaultName, 0, { containers }), arrival: 0 }];
   };
-  const containers = [{ name: 'main', resources: { requests } }];
-  return { task: taskOf(record['id'] ?? '', 0, { containers }), arrival: 0 };
 }
 
 /** Returns the tasks that arrive in the last `hours` hours of the trace. */
@@ -235,13 +298,6 @@ function taskOf(
   };
 }
 
-function quantityOf(record: CsvRecord, column: string, place: string): string {
-  const text = record[column] ?? '';
-  if (!isQuantity(text))
-    throw new ApiError('BadRequest', `${place}: ${column}: ${JSON.stringify(text)} is not a valid quantity`);
-  return text;
-}
-
 /**
  * Throws ApiError BadRequest if a task requests a resource that no node has. This usually means that a column
  * name in the trace is misspelled. Extended resources, whose names contain a slash, are exempt.
@@ -260,6 +316,6 @@ export function rejectUnknownResources(nodes: readonly Node[], trace: readonly S
   const has = [...offered].join(', ');
   throw new ApiError(
     'BadRequest',
-    `tasks request the resource ${JSON.stringify(unknown)}, which no node has; resource columns must match the nodes' resources: ${has}`,
+    `tasks request the resource ${JSON.stringify(unknown)}, which no node has; remove that column, or name it after one of the nodes' resources: ${has}`,
   );
 }

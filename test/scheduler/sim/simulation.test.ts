@@ -171,13 +171,13 @@ it('the chart of a nearly empty cluster over months has readable axes', () => {
 
 describe('an invalid trace', () => {
   it.each([
-    ['arrival,cpu\nx,1', 'trace:2: arrival: "x" is not a non-negative integer'],
+    ['arrival,cpu\nx,1', 'trace:2: arrival: "x" is not a whole number of seconds'],
     ['arrival,cpu\n1,lots', 'trace:2: cpu: "lots" is not a valid quantity'],
-    ['[{"arrival":1,"cpu":"-"}]', 'trace:2: cpu: "-" is not a valid quantity'],
-    ['{"a":1}', 'trace: must contain a JSON array or an object with an "items" array'],
+    ['[{"arrival":1,"cpu":"-"}]', 'trace: item 1: cpu: "-" is not a valid quantity'],
+    ['{"a":1}', 'trace: must contain a JSON array of objects'],
     ['[{"kind":"Node"}]', 'trace: contains an item that is not a valid Task object'],
     ['{', 'trace: '],
-    ['name,arrival,cpu\na,1,1\na,2,1', 'trace: duplicate name "sim/a"'],
+    ['name,arrival,cpu\na,1,1\na,2,1', 'trace:3: duplicate name "a", first used in trace:2'],
   ])('%j is rejected with the problem and its location', (text, message) => {
     expect(() => parseTrace(text, 'trace')).toThrow(message);
   });
