@@ -32,6 +32,11 @@ export function isProblem(health: Pick<Health, 'state'> | undefined): boolean {
   return health?.state === 'Unavailable' || health?.state === 'Failed' || health?.state === 'Degraded';
 }
 
+/** Returns whether the state needs no explanation. */
+export function isWorking({ state }: Health): boolean {
+  return state === 'Healthy' || state === 'Complete';
+}
+
 export function worstFirst(left: Pick<Health, 'state'>, right: Pick<Health, 'state'>): number {
   return healthStates.indexOf(left.state) - healthStates.indexOf(right.state);
 }
@@ -60,7 +65,7 @@ export function causeText({ reason, message }: Pick<Health, 'reason' | 'message'
 
 /** Returns the WHY column of a table. It is empty for an object that works. */
 export function whyCell(known: Health | undefined): string {
-  return !known || known.state === 'Healthy' || known.state === 'Complete' ? '' : oneLine(known.message);
+  return !known || isWorking(known) ? '' : oneLine(known.message);
 }
 
 function oneLine(text: string): string {

@@ -1,4 +1,5 @@
 /** `gantry describe`: prints the details of objects, followed by their events. */
+
 import { frameworkLabel, jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import {
   type CronJob,
@@ -22,6 +23,7 @@ import { serviceNameLabel } from '../../api/kinds/services/service-labels.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
 import { printable } from '../../lib/terminal/output.ts';
+import { healthReader } from '../../operations/objects/health-reader.ts';
 import { fetchObjects } from '../../operations/objects/object-source.ts';
 import { parseTargets, type Target } from '../../operations/objects/target.ts';
 import type { CommandFunction } from '../command.ts';
@@ -30,6 +32,7 @@ import { eventEntries } from '../describe/conditions.ts';
 import { describeCronJob } from '../describe/cron-job.ts';
 import { describeFramework } from '../describe/framework.ts';
 import { describeAny } from '../describe/generic.ts';
+import { withHealth } from '../describe/health.ts';
 import { describeJob } from '../describe/job.ts';
 import { describeNode } from '../describe/node.ts';
 import { describeNodePool } from '../describe/node-pool.ts';
@@ -57,6 +60,7 @@ export const describe: CommandFunction<DescribeOptions> = async (
   const targets = await parseTargets(args, session.discovery);
   let code: number = exitCodes.ok;
   let shown = 0;
+  const readHealth = healthReader(session.client, clock.now());
   for (const target of targets) {
     for (const query of queriesOf(target, session, options)) {
       try {
@@ -65,7 +69,8 @@ export const describe: CommandFunction<DescribeOptions> = async (
             nowMs: clock.now(),
             events: options.showEvents,
           });
-          io.out(printable(`${shown++ > 0 ? '\n\n' : ''}${formatOutline(entries)}`, io));
+          const text = formatOutline(withHealth(entries, await readHealth(object), clock.now()));
+          io.out(printable(`${shown++ > 0 ? '\n\n' : ''}${text}`, io));
         }
       } catch (error) {
         code = reportFailure(error, io);

@@ -2,17 +2,20 @@
  * `gantry tree`: prints an object and its dependents as a tree. Each row shows an object's status and, if the
  * object has a problem, the reason.
  */
+
 import { names } from '../../api/kinds/names.ts';
-import { Event } from '../../api/kinds/resources.ts';
+import { ConfigMap, Event, Secret } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
-import type { ObjectMeta } from '../../api/meta/object-meta.ts';
+import { type Health, isProblem, whyCell } from '../../api/meta/health.ts';
+import type { KubeObject } from '../../api/meta/object-meta.ts';
 import { age } from '../../lib/terminal/age.ts';
 import { printable } from '../../lib/terminal/output.ts';
 import { formatTable, header } from '../../lib/terminal/table.ts';
 import type { ApiResource } from '../../operations/objects/discovery.ts';
+import { healthReader } from '../../operations/objects/health-reader.ts';
 import { namedObjects } from '../../operations/objects/object-source.ts';
 import { shownName } from '../../operations/objects/resource-names.ts';
-import { fetchTable, type Query, type TableRow } from '../../operations/objects/table-source.ts';
+import { fetchTable, type Query } from '../../operations/objects/table-source.ts';
 import type { CommandFunction } from '../command.ts';
 import { eachReported } from '../output/failure.ts';
 import type { Session } from '../session.ts';
@@ -29,28 +32,42 @@ export const tree: CommandFunction = async (context, args) => {
     if (located !== roots[0]) io.out('\n');
     const [root] = await shownObjects(session, { resource, ...key });
     const owned = await ownedObjects(session, key.namespace);
-    const rows = root ? [...branches(root, { owned, before: '', beforeOwned: '' }, clock.now())] : [];
+    const nowMs = clock.now();
+    const readHealth = healthReader(session.client, nowMs);
+    const rows: string[][] = [];
+    for (const { text, node } of root ? branches(root, { owned, before: '', beforeOwned: '' }) : [])
+      rows.push(node ? [text, ...cellsOf(node, await readHealth(node.object), nowMs)] : [text]);
     io.out(printable(formatTable([header(['Name', 'Status', 'Age', 'Why']), ...rows]), io));
   });
 };
 
-/** An object in the tree, with the values that `gantry get` shows for it in the Status and Why columns. */
 interface TreeNode {
   name: string;
-  metadata: ObjectMeta;
+  object: KubeObject;
+  /** The STATUS column of `gantry get`. Empty if the kind has none. */
   status: string;
-  why: string;
+}
+
+function cellsOf({ object, status }: TreeNode, health: Health | undefined, nowMs: number): string[] {
+  const reason = health?.reason ?? '';
+  const hidesProblem = isProblem(health) && status !== health?.state && !status.endsWith(reason);
+  return [
+    hidesProblem ? reason : status || reason,
+    age(object.metadata.creationTimestamp, nowMs),
+    whyCell(health),
+  ];
 }
 
 async function shownObjects(session: Session, query: Query): Promise<TreeNode[]> {
-  const { columns, rows } = await fetchTable(session, query);
-  const cell = ({ cells }: TableRow, name: string): string =>
-    String(cells[columns.findIndex((column) => column.name === name)] ?? '');
-  return rows.map((row) => {
-    const { metadata } = row.object;
-    const name = shownName(query.resource, metadata.name);
-    return { name, metadata, status: cell(row, 'Status'), why: cell(row, 'Why') };
-  });
+  // ConfigMaps and Secrets have no health, and their contents are large or confidential.
+  const wholeObjects = ![ConfigMap.kind, Secret.kind].includes(query.resource.kind);
+  const { columns, rows } = await fetchTable(session, { ...query, wholeObjects });
+  const statusIndex = columns.findIndex(({ name }) => name === 'Status');
+  return rows.map(({ object, cells }) => ({
+    name: shownName(query.resource, object.metadata.name),
+    object,
+    status: String(cells[statusIndex] ?? ''),
+  }));
 }
 
 /** Dependent objects, keyed by the uid of their owner. */
@@ -74,12 +91,12 @@ async function ownedObjects(session: Session, namespace: string | undefined): Pr
   );
   const owned: Owned = new Map();
   // Deduplicate by uid, because a kind served in several API versions is listed once per version.
-  const byUid = new Map(lists.flat().map((object) => [object.metadata.uid, object]));
-  for (const object of byUid.values()) {
-    for (const { uid } of object.metadata.ownerReferences ?? []) {
+  const byUid = new Map(lists.flat().map((node) => [node.object.metadata.uid, node]));
+  for (const node of byUid.values()) {
+    for (const { uid } of node.object.metadata.ownerReferences ?? []) {
       const siblings = owned.get(uid);
-      if (siblings) siblings.push(object);
-      else owned.set(uid, [object]);
+      if (siblings) siblings.push(node);
+      else owned.set(uid, [node]);
     }
   }
   return owned;
@@ -96,12 +113,11 @@ interface TreePosition {
 }
 
 function* branches(
-  { name, metadata, status, why }: TreeNode,
+  node: TreeNode,
   { owned, before, beforeOwned }: TreePosition,
-  nowMs: number,
-): Generator<string[]> {
-  yield [`${before}${name}`, status, age(metadata.creationTimestamp, nowMs), why];
-  const { uid = '' } = metadata;
+): Generator<{ text: string; node?: TreeNode }> {
+  yield { text: `${before}${node.name}`, node };
+  const { uid = '' } = node.object.metadata;
   const children = owned.get(uid) ?? [];
   // Visit each owner only once, because owner references can form a cycle.
   owned.delete(uid);
@@ -109,7 +125,7 @@ function* branches(
     const isLast = index === children.length - 1;
     const [corner, line] = isLast ? ['└─ ', '   '] : ['├─ ', '│  '];
     const place = { owned, before: `${beforeOwned}${corner}`, beforeOwned: `${beforeOwned}${line}` };
-    yield* branches(child, place, nowMs);
+    yield* branches(child, place);
   }
-  if (children.length > maxShown) yield [`${beforeOwned}└─ … and ${children.length - maxShown} more`];
+  if (children.length > maxShown) yield { text: `${beforeOwned}└─ … and ${children.length - maxShown} more` };
 }

@@ -59,5 +59,5 @@ function listEntries(key: string, items: readonly unknown[]): Entry[] {
 function itemName(item: unknown, index: number): string {
   const { name, type, key } = (item ?? {}) as Record<string, unknown>;
   const word = [name, type, key].find((candidate) => typeof candidate === 'string');
-  return typeof word === 'string' ? word : String(index);
+  return typeof word === 'string' ? word : `item ${index + 1}`;
 }

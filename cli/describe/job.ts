@@ -1,10 +1,11 @@
 /** Describes a Job: its desired state, progress, template and tasks. */
 
+import { healthOf } from '../../api/kinds/health/health.ts';
 import type { Job } from '../../api/kinds/jobs/job.ts';
 import { desiredTaskCount } from '../../api/kinds/jobs/job-state.ts';
 import { queuePositionText } from '../../api/kinds/jobs/queue-position.ts';
 import type { Task } from '../../api/kinds/tasks/task.ts';
-import { whyNotRunning } from '../../api/kinds/tasks/task-phase.ts';
+import { causeText, isProblem, whyCell } from '../../api/meta/health.ts';
 import { age } from '../../lib/terminal/age.ts';
 import { scaleLines } from '../../operations/jobs/scale-reason.ts';
 import { byName } from '../../operations/objects/task-name.ts';
@@ -102,8 +103,13 @@ export function taskEntries(tasks: readonly Task[], nowMs: number): Entry[] {
       task.metadata.deletionTimestamp ? 'Terminating' : task.status.phase,
       task.spec.nodeName ?? '<none>',
       age(task.metadata.creationTimestamp, nowMs),
-      whyNotRunning(task.status) ?? task.status.reason ?? '',
+      reasonCell(task, nowMs),
     ]);
   const more = tasks.length > maxTasks ? [[`… and ${tasks.length - maxTasks} more`]] : [];
   return [{ key: 'Tasks', rows: [['NAME', 'PHASE', 'NODE', 'AGE', 'REASON'], ...rows, ...more] }];
+}
+
+function reasonCell(task: Task, nowMs: number): string {
+  const health = healthOf(task, { nowMs });
+  return health && isProblem(health) ? causeText(health) : whyCell(health);
 }

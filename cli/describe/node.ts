@@ -1,5 +1,6 @@
 /** Describes a Node: its system information, its capacity, and the resources allocated to each task. */
 
+import { healthOf, isProblem } from '../../api/kinds/health/health.ts';
 import type { Node } from '../../api/kinds/nodes/node.ts';
 import { sumAllocatedResources } from '../../api/kinds/reservations/allocated-resources.ts';
 import { expectedNodeUsage, schedulableCapacity } from '../../api/kinds/scheduling/reclaimed-resources.ts';
@@ -78,12 +79,14 @@ function percent(amount: number, of: number): string {
 
 function taskEntries(tasks: readonly Task[], nowMs: number): Entry[] {
   if (tasks.length === 0) return section('Tasks', []);
-  const rows = tasks.map(({ metadata, spec, status }) => {
+  const rows = tasks.map((task) => {
+    const { metadata, spec, status } = task;
+    const health = healthOf(task, { nowMs });
     const requests = spec.containers.map(({ resources }) => amounts(resources.requests) ?? '').join('; ');
     return [
       metadata.namespace ?? '',
       metadata.name,
-      status.phase,
+      isProblem(health) ? `${status.phase} (${health?.reason})` : status.phase,
       spec.lent ? `${requests} (reclaimed)` : requests,
       age(metadata.creationTimestamp, nowMs),
     ];

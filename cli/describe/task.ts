@@ -1,7 +1,9 @@
 /** Describes a Task: its node, the state of its containers and, if it is pending, the reason. */
+import { containerStatusesOf } from '../../api/kinds/tasks/container-health.ts';
 import type { ContainerState, ContainerStatus, Pending, Task } from '../../api/kinds/tasks/task.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import { conditionEntries } from './conditions.ts';
+import { inputEntries } from './container-inputs.ts';
 import { metadataEntries } from './generic.ts';
 import { type Entry, line, optionalSection, section, timestampWithAge } from './outline.ts';
 
@@ -21,7 +23,8 @@ export function describeTask(task: Task, nowMs: number): Entry[] {
     ...line('Reason', status.reason),
     ...line('Message', status.message),
     ...pendingEntries(status.pending, nowMs),
-    ...section('Containers', containerEntries(task, nowMs)),
+    ...optionalSection('Init containers', containerEntries(task, spec.initContainers ?? [], nowMs)),
+    ...section('Containers', containerEntries(task, spec.containers, nowMs)),
     ...conditionEntries(status.conditions, nowMs),
     ...placementEntries(spec),
   ];
@@ -61,19 +64,18 @@ function pendingEntries(pending: Pending | undefined, nowMs: number): Entry[] {
   ]);
 }
 
-function containerEntries({ spec, status }: Task, nowMs: number): Entry[] {
-  return spec.containers.map((container) => ({
-    key: container.name,
-    entries: containerLines(
-      container,
-      status.containerStatuses?.find(({ name }) => name === container.name),
-      nowMs,
-    ),
-  }));
+function containerEntries(task: Task, containers: readonly Container[], nowMs: number): Entry[] {
+  return containers.map((container) => {
+    const status = containerStatusesOf(task).find(({ name }) => name === container.name);
+    return {
+      key: container.name,
+      entries: [...containerLines(container, status, nowMs), ...inputEntries(container, task.spec.volumes)],
+    };
+  });
 }
 
 function containerLines(container: Container, status: ContainerStatus | undefined, nowMs: number): Entry[] {
-  const { image, command, args, workingDir, ports = [], resources, env = [] } = container;
+  const { image, command, args, workingDir, ports = [], resources } = container;
   return [
     ...line('Image', image ?? '<host>'),
     ...line('Command', command?.map(shellWord).join(' ')),
@@ -97,9 +99,6 @@ function containerLines(container: Container, status: ContainerStatus | undefine
     ...line('Process id', status?.pid),
     ...line('Requests', amounts(resources.requests)),
     ...line('Limits', amounts(resources.limits)),
-    ...(env.length === 0
-      ? []
-      : [{ key: 'Environment', value: env.map(({ name, value }) => `${name}=${value}`) }]),
   ];
 }
 

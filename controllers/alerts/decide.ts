@@ -14,7 +14,7 @@ import {
   shortHash,
 } from '../../api/kinds/alerts/receiver.ts';
 import { type KubeObject, timestamp } from '../../api/meta/object-meta.ts';
-import type { ActiveAlert, ObjectHealth } from './health.ts';
+import type { ActiveAlert, AlertState } from './alert-state.ts';
 
 export interface AlertingObject extends KubeObject {
   spec: { notify?: NotifyRule[] };
@@ -39,7 +39,7 @@ const maxMessage = 1000;
 
 export function decideNotifications(
   { metadata, spec, status }: AlertingObject,
-  evaluateHealth: (rule: NotifyRule) => ObjectHealth,
+  evaluateAlerts: (rule: NotifyRule) => AlertState,
   nowMs: number,
 ): Notification[] {
   const { notify = [] } = spec;
@@ -48,7 +48,7 @@ export function decideNotifications(
     ({ state, receiver }) => state !== 'Pending' || receivers.includes(receiver),
   );
   for (const rule of notify) {
-    const health = evaluateHealth(rule);
+    const health = evaluateAlerts(rule);
     for (const named of receiversOf(rule)) {
       const notifyContext = { uid: metadata.uid ?? '', rule, named, nowMs };
       if (health.isHealthy) all = recovered(all, health.activeAlerts, notifyContext);

@@ -30,11 +30,11 @@ import {
 import { whenRunFinishes } from '../cron-job/act.ts';
 import { asCronJob, isScheduledRun } from '../cron-workflow/decide.ts';
 import { isWritten } from '../ignoring-changes.ts';
-import { evaluateCronJobHealth } from './cron-job-health.ts';
+import type { AlertState } from './alert-state.ts';
+import { evaluateCronJobAlerts } from './cron-job-alerts.ts';
 import { type AlertingObject, decideNotifications } from './decide.ts';
-import type { ObjectHealth } from './health.ts';
-import { evaluateJobHealth } from './job-health.ts';
-import { evaluateProbeHealth } from './probe-health.ts';
+import { evaluateJobAlerts } from './job-alerts.ts';
+import { evaluateProbeAlerts } from './probe-alerts.ts';
 
 export const jobAlertController: ControllerDefinition = controller(Job)
   .when(usesNotifications)
@@ -48,7 +48,7 @@ export const jobAlertController: ControllerDefinition = controller(Job)
       (key) => cache(PersistentVolumeClaim).get(key) ?? [],
     );
     return recordNotifications(job, { context, resource: Job }, ({ lateAfterSeconds }) =>
-      evaluateJobHealth(job, { tasks, claims, lateAfterSeconds, nowMs: clock.now() }),
+      evaluateJobAlerts(job, { tasks, claims, lateAfterSeconds, nowMs: clock.now() }),
     );
   });
 
@@ -60,7 +60,7 @@ export const cronJobAlertController: ControllerDefinition = controller(CronJob)
     const { cache, clock } = context;
     const jobs = cache(Job).ownedBy(cronJob);
     return recordNotifications(cronJob, { context, resource: CronJob }, ({ lateAfterSeconds }) =>
-      evaluateCronJobHealth(cronJob, { jobs, lateAfterSeconds, nowMs: clock.now() }),
+      evaluateCronJobAlerts(cronJob, { jobs, lateAfterSeconds, nowMs: clock.now() }),
     );
   });
 
@@ -72,7 +72,7 @@ export const cronWorkflowAlertController: ControllerDefinition = controller(Cron
     const { cache, clock } = context;
     const jobs = cache(Workflow).ownedBy(cron).filter(isScheduledRun);
     return recordNotifications(cron, { context, resource: CronWorkflow }, ({ lateAfterSeconds }) =>
-      evaluateCronJobHealth(asCronJob(cron), { jobs, lateAfterSeconds, nowMs: clock.now() }),
+      evaluateCronJobAlerts(asCronJob(cron), { jobs, lateAfterSeconds, nowMs: clock.now() }),
     );
   });
 
@@ -81,7 +81,7 @@ export const probeAlertController: ControllerDefinition = controller(Probe)
   .options({ name: 'probe-alarm' })
   .reconcile((probe, context) =>
     recordNotifications(probe, { context, resource: Probe }, () =>
-      evaluateProbeHealth(probe, context.clock.now()),
+      evaluateProbeAlerts(probe, context.clock.now()),
     ),
   );
 
@@ -128,7 +128,7 @@ const longestWaitMs = 600_000;
 export async function recordNotifications<T extends AlertingObject>(
   object: T,
   { context, resource }: { context: ReconcileContext; resource: Resource<T> },
-  evaluateHealth: (rule: NotifyRule) => ObjectHealth,
+  evaluateAlerts: (rule: NotifyRule) => AlertState,
 ): Promise<Result | undefined> {
   if (object.metadata.deletionTimestamp !== undefined) return undefined;
   const nowMs = context.clock.now();
@@ -136,7 +136,7 @@ export async function recordNotifications<T extends AlertingObject>(
   const notifications = decideNotifications(
     object,
     (rule) => {
-      const health = evaluateHealth(rule);
+      const health = evaluateAlerts(rule);
       nextMs = Math.min(nextMs, health.changesAtMs ?? nextMs);
       return health;
     },

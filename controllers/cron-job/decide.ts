@@ -6,6 +6,7 @@
  * previous job is still running. If it missed several, it starts a job only for the latest time. The status
  * records that time, so the job is not started again even after it has been deleted.
  */
+import { missReason } from '../../api/kinds/health/workloads.ts';
 import { lastTime, nextTime, runNameAt, scheduleOf } from '../../api/kinds/jobs/cron-schedule.ts';
 import { isFinished } from '../../api/kinds/jobs/job-state.ts';
 import { names } from '../../api/kinds/names.ts';
@@ -26,12 +27,6 @@ export interface CronJobFailure {
   reason: string;
   message: string;
 }
-
-/**
- * The `reason` string of the Warning event that a CronJob gets when one of its jobs could not start within
- * startingDeadlineSeconds.
- */
-export const missReason = 'MissSchedule';
 
 /** A job that a CronJob created. */
 export interface ScheduledJob extends KubeObject {

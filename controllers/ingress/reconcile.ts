@@ -3,6 +3,7 @@
  * writes the proxy addresses to each Ingress's status, and reports problems in an annotation and in events.
  * Each proxy computes its own routing configuration (see proxy/).
  */
+
 import { isDeepStrictEqual } from 'node:util';
 import { ingressProxy } from '../../api/kinds/networking/ingress-names.ts';
 import {
@@ -31,6 +32,7 @@ import { messageOf } from '../../lib/errors.ts';
 import { familyOf } from '../../lib/ip-address.ts';
 import { ignoringChanges, isApiRejection } from '../ignoring-changes.ts';
 import { blockingPolicies } from './blocking-policies.ts';
+import { changesListeningPorts, closedPortProblem } from './closed-ports.ts';
 import { decideRoutes } from './decide-routes.ts';
 import { destinationsKey } from './destinations/destination.ts';
 import { ensureMetricsToken, metricsSecretKey } from './metrics-token.ts';
@@ -81,7 +83,7 @@ export const ingressController = () => {
     .watches(
       Task,
       () => allIngressesKey,
-      ({ object }) => isProxy(object),
+      (change) => isProxy(change.object) || changesListeningPorts(change),
     )
     .watches(
       Job,
@@ -193,6 +195,8 @@ function clusterStateOf({ cache }: Context): IngressClusterState {
         policies: cache(NetworkPolicy).list(namespace),
         proxies,
       }),
+    closedPort: (namespace, servers) =>
+      closedPortProblem(servers, (name) => cache(Task).get({ namespace, name })),
     ingresses: cache(Ingress).list(),
     classes: cache(IngressClass).list(),
     service: (key) => cache(Service).get(key),

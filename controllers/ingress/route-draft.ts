@@ -35,6 +35,8 @@ export interface IngressClusterState {
    * method is optional. Only the ingress controller provides it, in order to warn users about such policies.
    */
   blockingPolicies?(namespace: string, servers: ReadonlyMap<string, Server>): readonly string[] | undefined;
+  /** Returns why none of these servers accepts connections. Only the ingress controller provides it. */
+  closedPort?(namespace: string, servers: ReadonlyMap<string, Server>): Problem | undefined;
 }
 
 export function takenMessage(site: string, { ingress, host }: Pick<HostClaim, 'ingress' | 'host'>): string {

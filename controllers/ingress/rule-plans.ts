@@ -58,7 +58,19 @@ export class RulePlans {
     const found = this.#found.get(place) ?? resolveIngressBackend(namespace, wanted, this.#draft.cluster);
     this.#found.set(place, found);
     const port = found.port ?? wanted.port?.name ?? wanted.port?.number;
-    this.#draft.summaries.get(keyOf(ingress))?.backends.set(`${key}:${port}`, found.servers.size > 0);
+    // The tasks behind an ExternalName Service may belong to another tenant, so their ports are not reported.
+    const closed = found.name.startsWith(`${namespace}:`)
+      ? this.#draft.cluster.closedPort?.(namespace, found.servers)
+      : undefined;
+    this.#draft.summaries
+      .get(keyOf(ingress))
+      ?.backends.set(`${key}:${port}`, found.servers.size > 0 && !closed);
+    if (closed)
+      this.#draft.report(
+        ingress,
+        closed.reason,
+        `Service ${wanted.name}: ${closed.message}: requests get 503`,
+      );
     if (found.problem)
       this.#draft.report(ingress, found.problem.reason, `${found.problem.message}: requests get 503`);
     if (found.port === undefined) return noBackend;

@@ -7,7 +7,7 @@
 import { minRepeatedOutages } from '../../api/kinds/jobs/job-health.ts';
 import { admittedTasks, desiredTaskCount, isFinished } from '../../api/kinds/jobs/job-state.ts';
 import type { Job } from '../../api/kinds/resources.ts';
-import { taskHealth } from '../../api/kinds/tasks/task-health.ts';
+import { taskHealth, unschedulableReasons } from '../../api/kinds/tasks/task-health.ts';
 import { disruptionCondition } from '../../api/kinds/tasks/task-phase.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import { isProblem } from '../../api/meta/health.ts';
@@ -63,7 +63,13 @@ function serviceProblem(observed: Observed): { cause?: Cause | undefined; outage
   const outages = outagesAfter(observed, hasLostTask ? current : undefined);
   const repeated = repeatedCause(outages);
   if (repeated && current?.reason === 'Evicted') return { cause: repeated, outages };
-  return { cause: current ?? repeated ?? (isShort ? job.status.problem : undefined), outages };
+  return { cause: current ?? repeated ?? (isShort ? lastingCause(job) : undefined), outages };
+}
+
+/** A problem lasts until the tasks are ready, except that a task which has found a node is simply starting. */
+function lastingCause({ status: { problem, outages } }: Job): Cause | undefined {
+  if (!unschedulableReasons.includes(problem?.reason ?? '')) return problem;
+  return outages?.endTime === undefined ? outages : undefined;
 }
 
 /** A Deployment with the Recreate strategy scales its ReplicaSets to zero without changing the job's size. */

@@ -60,7 +60,11 @@ export function serviceProgress(job: Job, counts: Counts, nowMs: number): Progre
   const isStuck = !isSettled && !isTriedOut && mayProgress(job) && lateMs >= 0;
   const { stableTemplate, condition: reverted } = revertStateOf(job, { isSettled, isStuck });
   const { canaryTraffic: traffic } = job.spec.update;
-  const count = `${updatedReplicas} of ${wanted} tasks are up to date.`;
+  const hasOldTasks = updatedReplicas < replicas;
+  const count =
+    hasOldTasks || isTriedOut
+      ? `${updatedReplicas} of ${wanted} tasks are up to date.`
+      : `${available} of ${wanted} tasks are available.`;
   const progressing = isSettled
     ? is('True', settledReason, 'All tasks are up to date.')
     : isTriedOut

@@ -39,7 +39,10 @@ async function writeJob(
   if (job) {
     // A recreated workload resumes managing its orphaned pods in the same write that sets its own spec.
     const managed = withOrphaned(job, owner.metadata.name, false);
-    return isWritten(() => client.update(Job, { ...managed, spec: spec as Job['spec'] }, parameters));
+    // Kubernetes workloads have no field for alert rules, so users set them on the job.
+    const { notify } = job.spec;
+    const next = { ...spec, ...(notify ? { notify } : {}) } as Job['spec'];
+    return isWritten(() => client.update(Job, { ...managed, spec: next }, parameters));
   }
   const { namespace } = owner.metadata;
   const ownerReferences = [ownerReference(owner)];

@@ -30,6 +30,8 @@ export function countOutcome(
 export interface Health {
   started: boolean;
   ready: boolean;
+  /** The error with which the readiness probe began to fail. */
+  readinessFailure?: string;
 }
 
 type Probed = Pick<Container, 'startupProbe' | 'livenessProbe' | 'readinessProbe'>;
@@ -47,6 +49,15 @@ export function healthAfter(
   if (verdict === 'open' || kind === 'liveness') return health;
   if (kind === 'readiness') return { ...health, ready: verdict === 'passed' };
   return verdict === 'passed' ? { started: true, ready: !container.readinessProbe } : health;
+}
+
+const maxFailureLength = 200;
+
+/** Records why a container is not ready. Later errors are ignored, because each would cause a status write. */
+export function withReadinessFailure({ readinessFailure, ...health }: Health, message: string): Health {
+  return health.ready
+    ? health
+    : { ...health, readinessFailure: readinessFailure ?? message.slice(0, maxFailureLength) };
 }
 
 /**

@@ -17,6 +17,7 @@ import {
   isFatalFailure,
   noOutcomes,
   type Tally,
+  withReadinessFailure,
 } from './decide-probe.ts';
 import type { Outcome } from './handler.ts';
 
@@ -107,7 +108,7 @@ export class ProbeWorker {
     this.#tallies.set(kind, tally);
     const health = healthAfter(container, this.health, kind, verdict);
     const hasChanged = health !== this.health;
-    this.health = health;
+    this.health = hasChanged && kind === 'readiness' ? withReadinessFailure(health, message) : health;
     if (isFatalFailure(kind, verdict)) this.fatal = { kind, message };
     if (hasChanged || this.fatal) onChange();
     this.#follow();

@@ -186,6 +186,7 @@ function containerStatus(record: TaskRecord, container: ContainerRecord): Contai
     restartCount,
     state: stateOf(container),
     ...(last ? { lastState: { terminated: terminated(last) } } : {}),
+    ...(running?.health?.readinessFailure ? { readinessFailure: running.health.readinessFailure } : {}),
     ...(ended?.failedProbe ? { failedProbe: ended.failedProbe } : {}),
     ...(ended?.peakMemoryBytes ? { peakMemory: formatRoundedBytes(ended.peakMemoryBytes) } : {}),
     ...(running && container.cpus !== undefined ? { cpus: container.cpus } : {}),

@@ -1,4 +1,5 @@
 /** The health of Services, Ingresses, Gateways, routes and their certificates. Pure functions. */
+
 import { NextDeadline } from '../../../lib/next-deadline.ts';
 import { type Health, health, isProblem, worstFirst } from '../../meta/health.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
@@ -6,6 +7,8 @@ import { certificateStatusAnnotation } from '../certificates/certificate-names.t
 import { jobHealth } from '../jobs/job-health.ts';
 import { type Gateway, type HTTPRoute, type Ingress, Job, Service, Task } from '../resources.ts';
 import { backendsCell, certificateExpiryAnnotation, problemsOf } from '../services/ingress-columns.ts';
+import { closedPortReason } from '../tasks/listening-ports.ts';
+import { targetPortNumber } from '../tasks/task-address.ts';
 import { taskHealth } from '../tasks/task-health.ts';
 import { isServing, isTerminal } from '../tasks/task-phase.ts';
 import { byConditions, byStandardConditions } from './conditions.ts';
@@ -29,7 +32,10 @@ function endpointsHealth(service: Service, { objects, nowMs }: Related): Health 
   const tasks = objects.selectedBy(Task, service).filter(({ status }) => !isTerminal(status.phase));
   const ready = tasks.filter(isServing);
   if (ready.length > 0)
-    return health('Healthy', 'Ready', `${ready.length} of ${tasks.length} tasks are ready`);
+    return (
+      portsHealth(service, ready) ??
+      health('Healthy', 'Ready', `${ready.length} of ${tasks.length} tasks are ready`)
+    );
   const jobs = objects.selectedBy(Job, service).map(jobHealth);
   const [worst] = [...jobs, ...tasks.map((task) => taskHealth(task, new NextDeadline(nowMs)))].sort(
     worstFirst,
@@ -47,6 +53,21 @@ function endpointsHealth(service: Service, { objects, nowMs }: Related): Health 
   return isIdle
     ? health('Suspended', worst.reason, 'no task is running')
     : health('Progressing', 'Starting', 'no task is ready yet');
+}
+
+/** Reports a port of the Service on which none of the ready tasks accepts connections. */
+function portsHealth({ spec: { ports = [] } }: Service, ready: readonly Task[]): Health | undefined {
+  const closed = ports.flatMap(({ port, targetPort = port, protocol = 'TCP' }) => {
+    const causeIn = (task: Task): Pick<Health, 'reason' | 'message'> | undefined => {
+      const number = targetPortNumber(task.spec, { targetPort, protocol });
+      if (number === undefined) return { reason: 'PortNotFound', message: `has no port named ${targetPort}` };
+      return protocol === 'TCP' ? closedPortReason(task, number) : undefined;
+    };
+    return (ready[0] && ready.every(causeIn) && causeIn(ready[0])) || [];
+  });
+  const [first] = closed;
+  const state = closed.length < ports.length ? 'Degraded' : 'Unavailable';
+  return first && health(state, first.reason, `task ${ready[0]?.metadata.name} ${first.message}`);
 }
 
 export function ingressHealth(ingress: Ingress, related: Related): Health {
@@ -108,7 +129,9 @@ function backendsHealth(from: KubeObject, names: readonly string[], related: Rel
   });
   const worst = worstOf(all);
   if (!worst || worst.state === 'Healthy') return undefined;
-  return isProblem(worst) && !all.every(isProblem) ? { ...worst, state: 'Degraded' } : worst;
+  return isProblem(worst) && all.some(({ state }) => state !== 'Unavailable')
+    ? { ...worst, state: 'Degraded' }
+    : worst;
 }
 
 function certificateHealth(

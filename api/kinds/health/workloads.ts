@@ -77,6 +77,9 @@ export function batchJobHealth(job: BatchJob, related: Related): Health {
   );
 }
 
+/** The reason of a scheduled run that could not start within `startingDeadlineSeconds`. */
+export const missReason = 'MissSchedule';
+
 export function cronHealth(cron: CronJob | CronWorkflow): Health {
   if (cron.spec.suspend) return health('Suspended', 'Suspended');
   return (
@@ -99,7 +102,7 @@ export function lastRunFailure(
   return {
     state: 'Degraded',
     reason,
-    message: reason === 'MissSchedule' ? message : `${noun} ${run} failed: ${message}`,
+    message: reason === missReason ? message : `${noun} ${run} failed: ${message}`,
     since: time,
   };
 }

@@ -13,10 +13,14 @@ export interface JournalEntry {
    * - For an Event, the Event's reason.
    * - For a write to an object, `Created`, `Changed` or `Deleted`.
    * - For a task that terminated, `Ended`.
+   * - For a change of readiness, `NotReady` or `Ready`.
+   * - For a change of health, the new state or `Recovered`.
    */
   what: string;
   message?: string;
   isWarning?: true;
+  /** For a change of health, the object's controller, such as `Deployment/web`. */
+  owner?: string;
   /** The user who made the change, and the client program used. */
   user?: string;
   program?: string;
@@ -48,6 +52,7 @@ function isTaskOf(task: string, job: string): boolean {
  * job and the task's node.
  */
 export function isAbout(entry: JournalEntry, { kind, name }: Pick<JournalEntry, 'kind' | 'name'>): boolean {
+  if (entry.owner === `${kind}/${name}`) return true;
   if (entry.kind === kind) return entry.name === name;
   if (kind === 'Node') return entry.node === name;
   return entry.job === name || (entry.kind === 'Task' && isTaskOf(entry.name, name));

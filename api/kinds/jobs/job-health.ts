@@ -5,7 +5,7 @@
 import { type Condition, conditionOf } from '../../meta/conditions.ts';
 import { fromCondition, type Health, type HealthState, health, isProblem } from '../../meta/health.ts';
 import type { ObjectMeta } from '../../meta/object-meta.ts';
-import { desiredTaskCount } from './job-state.ts';
+import { dependencyWait, desiredTaskCount } from './job-state.ts';
 
 type JobState = Parameters<typeof desiredTaskCount>[0] & {
   metadata: ObjectMeta;
@@ -48,15 +48,23 @@ function problemOf({ spec, status }: JobState): Health | undefined {
   if (refusal?.status === 'True' && refusal.reason !== 'Conflict')
     return { ...fromCondition(state, refusal), reason: 'FailedCreate' };
   if (status.problem) return status.problem;
+  const dependency = dependencyProblem({ status });
+  if (dependency) return fromCondition(state, dependency);
   const stalled = conditionOf(status.conditions, 'Stalled');
   return stalled?.status === 'True' ? fromCondition(state, stalled) : undefined;
+}
+
+/** Returns the condition that says why a job in `spec.after` will not let this job proceed. */
+export function dependencyProblem(job: Parameters<typeof dependencyWait>[0]): Condition | undefined {
+  const wait = dependencyWait(job);
+  return wait?.reason === 'WaitingForDependency' ? undefined : wait;
 }
 
 function progressOf(job: JobState): Health {
   const { phase, conditions, readyReplicas = 0, succeeded = 0 } = job.status;
   if (phase === undefined) return health('Progressing', 'Pending');
   const wanted = desiredTaskCount(job);
-  const reconciling = conditionOf(conditions, 'Reconciling');
+  const reconciling = dependencyWait(job) ?? conditionOf(conditions, 'Reconciling');
   if (reconciling && reconciling.reason !== 'TasksUpdating') return fromCondition('Progressing', reconciling);
   if (job.spec.type === 'Batch')
     return health(

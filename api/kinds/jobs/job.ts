@@ -12,6 +12,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
+import { whyCell } from '../../meta/health.ts';
 import { dnsLabelError, labelValueError, qualifiedNameError } from '../../meta/names.ts';
 import { notificationsShape, notifyShape } from '../alerts/notify.ts';
 import { notifyCauses } from '../alerts/notify-rules.ts';
@@ -46,6 +47,7 @@ import { withClaims } from './claim-names.ts';
 import { distributedCauses, distributedShape, distributedStatusShape } from './distributed.ts';
 import { afterCauses, afterShape, releasedShape } from './job-after.ts';
 import { jobDataCauses, jobDataFields } from './job-data.ts';
+import { jobHealth, jobStatusCell } from './job-health.ts';
 import {
   jobNameLabel,
   maxJobNameLength,
@@ -312,9 +314,8 @@ export const jobKind = defineKind<Job>({
     {
       name: 'Status',
       type: 'string',
-      description: 'A one-word summary of the state of the job.',
-      cell: ({ metadata, status }) =>
-        metadata.deletionTimestamp ? 'Terminating' : (status.phase ?? 'Pending'),
+      description: 'The phase of the job, or the cause of its problem, such as CrashLoopBackOff.',
+      cell: jobStatusCell,
     },
     ageColumn,
     {
@@ -358,6 +359,13 @@ export const jobKind = defineKind<Job>({
       priority: 1,
       description: "The label selector that matches the job's tasks.",
       cell: ({ metadata }) => `${jobNameLabel}=${metadata.name}`,
+    },
+    {
+      name: 'Why',
+      type: 'string',
+      priority: 1,
+      description: 'What is wrong with the job, or what it waits for.',
+      cell: (job) => whyCell(jobHealth(job)),
     },
   ],
   strategy: {

@@ -17,6 +17,8 @@ const hiddenFields = [
   'listeningPorts',
 ];
 
+const hiddenContainerFields = ['pid', 'failedProbe', 'peakMemory', 'readinessFailure'];
+
 const statusLists = ['containerStatuses', 'initContainerStatuses', 'ephemeralContainerStatuses'];
 
 export function podStatus(status: Json): Json {
@@ -45,10 +47,8 @@ function mapped(status: Json, field: string, change: (item: Json) => Json): Json
  * Converts a container status to its Pod form. Always sets `image`, `imageID` and `lastState`, because
  * Kubernetes clients rely on them.
  */
-function podContainerStatus(
-  { pid: _pid, failedProbe: _probe, peakMemory: _peak, state, ...status }: Json,
-  { initContainerStatuses }: Json,
-): Json {
+function podContainerStatus({ state, ...status }: Json, { initContainerStatuses }: Json): Json {
+  for (const field of hiddenContainerFields) delete status[field];
   const isInitialised = ((initContainerStatuses ?? []) as Json[]).every(({ ready }) => ready);
   return {
     image: '',
@@ -126,17 +126,11 @@ const isEmpty = (value: unknown): boolean =>
 const derivedFields: ReadonlySet<string> = new Set(['podIP', 'podIPs', 'hostIPs', 'nominatedNodeName']);
 
 /**
- * Prevents a status update through the Pod API from erasing a container's `pid`, `failedProbe` and
- * `peakMemory`. Only Tasks have these fields, so a client that writes a Pod never sends them. Returns the new
- * container status with them copied from the stored container statuses (`before`).
+ * Prevents a status update through the Pod API from erasing the container fields that only Tasks have. Returns
+ * the new container status with them copied from the stored container statuses (`before`).
  */
 function withTaskOnlyFields(status: Json, before: unknown): Json {
   const known = Array.isArray(before) ? before.find(({ name }: Json) => name === status['name']) : undefined;
-  const { pid, failedProbe, peakMemory } = known ?? {};
-  return {
-    ...status,
-    ...(pid === undefined ? {} : { pid }),
-    ...(failedProbe === undefined ? {} : { failedProbe }),
-    ...(peakMemory === undefined ? {} : { peakMemory }),
-  };
+  const hidden = Object.entries(known ?? {}).filter(([field]) => hiddenContainerFields.includes(field));
+  return { ...status, ...Object.fromEntries(hidden) };
 }

@@ -80,19 +80,23 @@ export function crashLoopOf(task: Task, container: ContainerStatus, time: NextDe
   if (!crash)
     return isBackingOff ? health('Unavailable', 'CrashLoopBackOff', state.waiting?.message) : undefined;
   const lastRunMs = Date.parse(crash.finishedAt ?? '') - Date.parse(crash.startedAt ?? '') || 0;
-  if (state.terminated || lastRunMs >= stableRunMs.most) return undefined;
-  const stableMs = Math.min(stableRunMs.most, Math.max(stableRunMs.least, 2 * lastRunMs));
+  if (state.terminated) return undefined;
+  const isLoop = lastRunMs < stableRunMs.most;
+  const stableMs = Math.min(stableRunMs.most, Math.max(stableRunMs.least, isLoop ? 2 * lastRunMs : 0));
   const startedMs = Date.parse(state.running?.startedAt ?? crash.finishedAt ?? '') || 0;
   if (state.running && time.hasPassed(startedMs + stableMs)) return undefined;
   const { reason, message } = exitHealth(task, container, crash);
   return health(
     ready ? 'Degraded' : 'Unavailable',
-    reason === 'Error' ? 'CrashLoopBackOff' : reason,
+    reason !== 'Error' ? reason : isLoop ? 'CrashLoopBackOff' : 'Restarted',
     `${message}; restarted ${restartCount === 1 ? 'once' : `${restartCount} times`}`,
   );
 }
 
-/** Explains why a container terminated. */
+/**
+ * Explains why a container terminated. The container's own termination message is left out, because it can
+ * hold log lines, and health is sent to alert receivers.
+ */
 export function exitHealth(task: Task, { name, failedProbe }: ContainerStatus, end: Termination): Health {
   const isInit = task.spec.initContainers?.some((container) => container.name === name);
   const down = (reason: string, what: string): Health =>
@@ -101,14 +105,14 @@ export function exitHealth(task: Task, { name, failedProbe }: ContainerStatus, e
     const limit = specOf(task, name)?.resources?.limits?.['memory'];
     return down('OOMKilled', `ran out of memory${limit === undefined ? '' : ` (limit ${limit})`}`);
   }
+  const failure = `${failedProbe} probe failed`;
   if (failedProbe)
     return down(
       failedProbe === 'startup' ? 'StartupProbeFailed' : 'LivenessProbeFailed',
-      `was killed: ${end.message ?? `${failedProbe} probe failed`}`,
+      `was killed: ${end.message?.startsWith(failure) ? end.message : failure}`,
     );
   if (end.reason === 'ContainerCannotRun')
     return down(end.reason, `cannot run: ${end.message ?? 'unknown error'}`);
-  // The termination message is left out, because it can hold log lines, and health is sent to alert receivers.
   return down('Error', `exited with code ${end.exitCode}`);
 }
 
@@ -120,14 +124,14 @@ function probeHealth(task: Task, container: ContainerStatus, time: NextDeadline)
     return health('Progressing', 'Starting', `container ${name} has not passed its startup probe yet`);
   if (!probe) return undefined;
   const startedMs = Date.parse(state.running?.startedAt ?? '');
-  const wasReady =
-    Date.parse(conditionOf(task.status.conditions, 'Ready')?.lastTransitionTime ?? '') > startedMs;
+  const unreadyMs = Date.parse(conditionOf(task.status.conditions, 'Ready')?.lastTransitionTime ?? '');
   const { initialDelaySeconds = 0, periodSeconds, failureThreshold } = probe;
-  const graceMs =
-    initialDelaySeconds * 1000 + Math.max(readinessGraceMs, periodSeconds * failureThreshold * 1000);
+  const thresholdMs = periodSeconds * failureThreshold * 1000;
+  const hasFailed = readinessFailure !== undefined;
+  const wasReady = hasFailed && unreadyMs - startedMs >= thresholdMs;
+  const graceEndMs = startedMs + initialDelaySeconds * 1000 + Math.max(readinessGraceMs, thresholdMs);
   // A startup probe may have used up the grace period before the readiness probe has run at all.
-  const isFailing =
-    wasReady || ((!startupProbe || readinessFailure !== undefined) && time.hasPassed(startedMs + graceMs));
+  const isFailing = wasReady || ((hasFailed || !startupProbe) && time.hasPassed(graceEndMs));
   const detail = readinessFailure ? `: ${readinessFailure}` : '';
   return isFailing
     ? health('Unavailable', 'ReadinessProbeFailed', `container ${name} fails its readiness probe${detail}`)

@@ -8,7 +8,7 @@ import type { Task } from './task-schema.ts';
 /** How long batch work may wait for free capacity before that counts as a problem. */
 const capacityGraceMs = 600_000;
 /** The scheduler's reasons that mean that no node can run the task. The others are steps of a placement. */
-const unschedulableReasons = ['Unschedulable', 'NoNodes', 'BindFailed'];
+export const unschedulableReasons = ['Unschedulable', 'NoNodes', 'BindFailed'];
 
 export function taskHealth(task: Task, time: NextDeadline): Health {
   const { metadata, spec, status } = task;

@@ -4,10 +4,13 @@
  *   Pending ──▶ Running ──▶ Succeeded | Failed      (terminal; the task's resources are released)
  *      └───────────┴──▶ Unknown ──▶ any other phase (Unknown: the node is unreachable)
  */
+
 import { isDeepStrictEqual } from 'node:util';
 import { JsonMemo } from '../../../lib/memo.ts';
+import { NextDeadline } from '../../../lib/next-deadline.ts';
 import type { Cause } from '../../meta/api-error.ts';
 import { isConditionTrue } from '../../meta/conditions.ts';
+import { isProblem, whyCell } from '../../meta/health.ts';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
 import { names, podAnnotation } from '../names.ts';
 import { rateWarnings } from './bandwidth.ts';
@@ -19,7 +22,8 @@ import {
   preserveReadinessGates,
 } from './task-changes.ts';
 import { validateEphemeral } from './task-ephemeral.ts';
-import { isTerminal, type TaskPhase, taskPhases, taskTransitions, whyNotRunning } from './task-phase.ts';
+import { taskHealth } from './task-health.ts';
+import { isTerminal, type TaskPhase, taskPhases, taskTransitions } from './task-phase.ts';
 import { qosClass } from './task-qos.ts';
 import { preserveResizeConditions } from './task-resize.ts';
 import { type Task, type TaskSpec, taskShape } from './task-schema.ts';
@@ -87,8 +91,8 @@ export const taskKind = defineKind<Task>({
       name: 'Why',
       type: 'string',
       priority: 1,
-      description: 'The reason why the task is not running.',
-      cell: ({ status }) => whyNotRunning(status) ?? '',
+      description: 'What is wrong with the task, or what it waits for.',
+      cell: (task, nowMs) => whyCell(taskHealth(task, new NextDeadline(nowMs))),
     },
   ],
   strategy: {
@@ -128,21 +132,17 @@ function preservePodAnnotation({ metadata }: Task, old: Task | undefined): void 
   else if (old || metadata.uid === undefined) delete metadata.annotations?.[podAnnotation];
 }
 
-/** Returns the STATUS column of a task: the most informative reason, or else its phase. */
-export function statusCell({ metadata, spec, status }: Task): string {
+/** Returns the STATUS column of a task: the reason of its problem, or else the step that it has reached. */
+export function statusCell(task: Task, nowMs: number): string {
+  const { metadata, spec, status } = task;
   if (metadata.deletionTimestamp) return status.phase === 'Unknown' ? 'Unknown' : 'Terminating';
   const initial = initialCell(status);
+  const health = taskHealth(task, new NextDeadline(nowMs));
+  if (isProblem(health)) return initial ? `Init:${health.reason}` : health.reason;
   if (initial) return initial;
-  const reasons = (status.containerStatuses ?? []).flatMap(({ state }) => [
-    state.waiting?.reason,
-    state.terminated?.reason,
-  ]);
-  const reason = reasons.find((word) => word !== undefined && word !== 'Completed');
   if (status.phase === 'Succeeded') return 'Succeeded';
-  // When the node kills a task, its containers report only `Error`. Prefer the task's reason, such as
-  // Evicted.
-  if (reason === 'Error' && status.phase === 'Failed') return status.reason ?? reason;
-  if (reason) return reason;
+  const [waiting] = (status.containerStatuses ?? []).flatMap(({ state }) => state.waiting?.reason ?? []);
+  if (waiting) return waiting;
   if (spec.reservation !== undefined && spec.nodeName !== undefined) return 'Reserved';
   if (status.phase === 'Pending') return spec.nodeName === undefined ? pendingCell(spec) : 'Starting';
   return status.reason ?? status.phase;

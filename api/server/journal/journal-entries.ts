@@ -2,6 +2,7 @@
  * Converts API writes to entries of the cluster journal, which `gantry timeline` shows. Routine writes are
  * skipped. Pure functions.
  */
+
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import type { Event } from '../../kinds/history/event.ts';
 import type { JournalEntry } from '../../kinds/history/journal-entry.ts';
@@ -16,14 +17,17 @@ import type { CachedObject } from '../objects/cached-object.ts';
 import { kindId } from '../objects/keys.ts';
 import type { WriteObserver } from '../writes/object-store.ts';
 import type { Author, ObjectChange } from '../writes/versions.ts';
+import { healthEntry, readinessEntry } from './health-entries.ts';
 
 export type Write = Parameters<WriteObserver['note']>[0];
 
 const eventKind = kindId(names.Event);
 const taskKind = kindId(names.Task);
+/** The kinds whose changes of health are recorded. A job stands for the Kubernetes workload that owns it. */
+const healthKinds = new Set([names.Job, names.Node, names.Probe].map(kindId));
 /**
  * The reasons of routine task lifecycle Events, which the journal omits. Of a task's lifecycle, the journal
- * records only the placement and the termination.
+ * records only the placement, changes of readiness and the termination.
  */
 const routineReasons = new Set([
   'Pulling',
@@ -42,7 +46,8 @@ export function journalEntry(
   const id = kindId(kind);
   if (id === eventKind) return next && !current ? ofEvent(toCoreEvent(next), nowMs) : undefined;
   if (id === taskKind) return current && ofTask(kind, current, next, nowMs);
-  return author && ofChange(kind, { current, next }, author);
+  if (author) return ofChange(kind, { current, next }, author);
+  return current && next && healthKinds.has(id) ? healthEntry(current.parse(), next, nowMs) : undefined;
 }
 
 /** Converts an events.k8s.io Event to the field names of a core/v1 Event. */
@@ -72,7 +77,8 @@ function ofEvent(
 }
 
 /**
- * Returns a journal entry if the task has just reached a terminal phase, or was deleted before reaching one.
+ * Returns a journal entry if the task's readiness has changed, if it has just reached a terminal phase, or if
+ * it was deleted before reaching one.
  */
 function ofTask(
   kind: AnyKind,
@@ -82,7 +88,11 @@ function ofTask(
 ): JournalEntry | undefined {
   const phase = next && String(next.status?.['phase']);
   const isOver = phase === undefined || isTerminal(phase as Task['status']['phase']);
-  if (!isOver || isTerminal(current.field(kind, 'status.phase') as Task['status']['phase'])) return undefined;
+  if (phase === 'Pending') return undefined;
+  const phaseBefore = current.field(kind, 'status.phase') as Task['status']['phase'];
+  if (isTerminal(phaseBefore)) return undefined;
+  if (!isOver)
+    return phaseBefore === 'Pending' ? undefined : readinessEntry(current.parse<Task>(), next as Task, nowMs);
   // Pods are stored as Tasks. If the request was for a Pod, read the stored Task, because the journal entry
   // needs `spec.job` and a Pod has no such field.
   const task = (kind.view || !next ? current.parse() : next) as Task;

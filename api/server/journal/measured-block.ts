@@ -72,8 +72,8 @@ export function withSample({ times, objects }: Block, atMs: number, sample: Samp
 
 /**
  * Merges consecutive metrics samples into a single sample, to lower the resolution. For CPU and memory usage,
- * the merged sample keeps the mean, the minimum and the maximum. For every other metric, it keeps the last
- * value.
+ * the merged sample keeps the mean, the minimum and the maximum. For ready tasks it keeps the minimum, so
+ * that an outage stays visible. For every other metric, it keeps the last value.
  */
 function oneStepOf(columns: Columns, from: number, to: number): Measured {
   const within = (measure: Measure): number[] =>
@@ -83,7 +83,7 @@ function oneStepOf(columns: Columns, from: number, to: number): Measured {
     const values = within(measure);
     if (values.length === 0 || /(Least|Most)$/.test(measure)) continue;
     if (measure !== 'cpu' && measure !== 'memory') {
-      step[measure] = values.at(-1)!;
+      step[measure] = measure === 'ready' ? Math.min(...values) : values.at(-1)!;
       continue;
     }
     step[measure] = rounded(values.reduce((sum, value) => sum + value, 0) / values.length);

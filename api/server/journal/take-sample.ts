@@ -9,7 +9,7 @@ import { names } from '../../kinds/names.ts';
 import type { Node } from '../../kinds/nodes/node.ts';
 import { simulatedLabel } from '../../kinds/nodes/node-labels.ts';
 import type { Task } from '../../kinds/tasks/task.ts';
-import { isTerminal } from '../../kinds/tasks/task-phase.ts';
+import { isServing, isTerminal } from '../../kinds/tasks/task-phase.ts';
 import { taskRequests } from '../../kinds/tasks/task-request.ts';
 import { isConditionTrue } from '../../meta/conditions.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
@@ -41,6 +41,7 @@ interface TaskFacts {
    */
   groups: [MeasurementScope, string][];
   state: 'pending' | 'running' | 'succeeded' | 'failed' | 'unknown';
+  ready: 0 | 1;
   /** The task's requests and limits. Empty unless the task is bound to a node and has not terminated. */
   held: Measured;
 }
@@ -63,14 +64,14 @@ export async function takeSample(
   }
   let tasks = 0;
   for (const object of cache.kind(names.Task).list()) {
-    const { uid, node, groups, state, held } = object.fact(readTask);
+    const { uid, node, groups, state, ready, held } = object.fact(readTask);
     const used = state === 'running' ? usedOf(usage.get(uid)) : {};
-    const measured = { ...held, ...used, [state]: 1 };
+    const measured = { ...held, ...used, [state]: 1, ready };
     for (const [thing, key] of groups) sums.add(thing, key, measured);
     // Do not add the task's measured usage to the cluster and node totals, because the usage that the node
     // reports already includes it.
-    sums.add('cluster', clusterKey, { ...held, [state]: 1 });
-    if (node !== undefined) sums.add('node', node, { ...held, [state]: 1 });
+    sums.add('cluster', clusterKey, { ...held, [state]: 1, ready });
+    if (node !== undefined) sums.add('node', node, { ...held, [state]: 1, ready });
     if (state === 'running' && tasks++ < maxTaskSeries) sums.add('task', object.key, { ...held, ...used });
   }
   return sums.samples();
@@ -122,6 +123,7 @@ function readTask(object: AnyObject): TaskFacts {
         : ([['job', `${namespace}/${spec.job}`]] as [MeasurementScope, string][])),
     ],
     state: status.phase.toLowerCase() as TaskFacts['state'],
+    ready: isServing({ metadata, status }) ? 1 : 0,
     held: holdsResources ? heldBy(spec) : {},
   };
 }

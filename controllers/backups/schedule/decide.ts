@@ -10,7 +10,7 @@ import type { VolumeBackup, VolumeBackupSchedule } from '../../../api/kinds/reso
 import { type NewCondition, withCondition } from '../../../api/meta/conditions.ts';
 import { compactTimestamp, timestamp } from '../../../api/meta/object-meta.ts';
 import type { Draft } from '../../../client/client.ts';
-import type { ActiveAlert } from '../../alerts/health.ts';
+import type { ActiveAlert } from '../../alerts/alert-state.ts';
 import { evaluateScheduleHealth } from './health.ts';
 import { expiredBackups } from './retention.ts';
 import { type ScheduledClaim, timesOf } from './scheduled-claims.ts';

@@ -5,7 +5,7 @@ import type { VolumeBackupSchedule } from '../../../api/kinds/resources.ts';
 import { conditionOf } from '../../../api/meta/conditions.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
 import { NextDeadline } from '../../../lib/next-deadline.ts';
-import type { ActiveAlert, ObjectHealth } from '../../alerts/health.ts';
+import type { ActiveAlert, AlertState } from '../../alerts/alert-state.ts';
 import { type ScheduledClaim, timesOf } from './scheduled-claims.ts';
 
 export interface ScheduleHealthInput {
@@ -18,7 +18,7 @@ export interface ScheduleHealthInput {
 export function evaluateScheduleHealth(
   schedule: VolumeBackupSchedule,
   input: ScheduleHealthInput,
-): ObjectHealth {
+): AlertState {
   const { claims, lateAfterSeconds, nowMs } = input;
   const next = new NextDeadline(nowMs);
   const times = timesOf(schedule);

@@ -132,9 +132,11 @@ test('a crash-looping service sends one failure notification and one recovery no
     await world.passes(120);
   }
   expect(world.titles).toEqual(['job default/web failed']);
-  expect(world.messages[0]?.text).toContain(
-    'container main of task web-0-0 exited with code 137 (OOMKilled)',
-  );
+  expect(world.messages[0]?.text).toContain('task web-0-0: container main ran out of memory');
+  const state = { running: { startedAt: new Date(world.cluster.clock.now()).toISOString() } };
+  await world.setTask('web', {
+    containerStatuses: [{ ...ended(5).containerStatuses[0], ready: true, state }],
+  });
   await world.passes(900);
   expect(world.titles).toEqual(['job default/web failed', 'job default/web recovered']);
 });

@@ -3,10 +3,10 @@ import { expect, test } from 'vitest';
 import { alertTypes } from '../../../api/kinds/alerts/alert-types.ts';
 import type { Notification, NotifyRule } from '../../../api/kinds/alerts/notify.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
+import type { ActiveAlert } from '../../../controllers/alerts/alert-state.ts';
 import { type AlertingObject, decideNotifications } from '../../../controllers/alerts/decide.ts';
 import { afterAttempt, decideDelivery } from '../../../controllers/alerts/delivery/decide.ts';
 import { buildAlertMessage } from '../../../controllers/alerts/delivery/message.ts';
-import type { ActiveAlert } from '../../../controllers/alerts/health.ts';
 
 const startMs = Date.parse('2030-01-01T00:00:00Z');
 const rules = (count: number): NotifyRule[] =>

@@ -197,7 +197,7 @@ export class World {
   crash(name: string): void {
     this.report(name, 'Running', { ready: false });
     const task = this.tasks.get(name)!;
-    const containerStatuses = [{ restartCount: 1 }] as Task['status']['containerStatuses'];
+    const containerStatuses = [{ restartCount: 1, state: {} }] as Task['status']['containerStatuses'];
     this.put({ ...task, status: { ...task.status, containerStatuses } } as Task);
   }
 

@@ -107,7 +107,7 @@ describe('ProbeWorker', () => {
     await clock.advance(500);
     expect(worker.health.ready).toBe(false);
     await clock.advance(1000);
-    expect(worker.health.ready).toBe(true);
+    expect(worker.health).toEqual({ started: true, ready: true });
     await clock.advance(60_000);
     expect(worker.health.ready).toBe(false);
     expect(worker.fatal).toBeUndefined();

@@ -139,7 +139,7 @@ describe('a task', () => {
       'Terminating',
     ],
   ])('that %s shows that state in the Status column', (_name, subject, cell) => {
-    expect(statusCell(subject)).toBe(cell);
+    expect(statusCell(subject, 0)).toBe(cell);
   });
 
   test('has requests that default to its limits', () => {

@@ -96,6 +96,7 @@ it('records the usage, requests and limits of nodes, jobs and tasks', async () =
         memoryLimits: mebibytes(256),
         memory: Number(mebibytes(64).toPrecision(3)),
         running: 2,
+        ready: 2,
       },
     ],
   ]);

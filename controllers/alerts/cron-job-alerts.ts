@@ -1,43 +1,47 @@
-/** Evaluates the health of a CronJob or CronWorkflow from its status and its remaining runs. Pure functions. */
+/** Derives the alerts of a CronJob or CronWorkflow from its status and its remaining runs. Pure functions. */
 
+import { lastRunFailure, missReason } from '../../api/kinds/health/workloads.ts';
 import { nextTime, scheduleOf } from '../../api/kinds/jobs/cron-schedule.ts';
 import { scheduledAtAnnotation } from '../../api/kinds/jobs/job-labels.ts';
 import { isFinished } from '../../api/kinds/jobs/job-state.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
 import { NextDeadline } from '../../lib/next-deadline.ts';
-import {
-  type AnyCronJob,
-  type CronJobFailure,
-  missReason,
-  runNoun,
-  type ScheduledJob,
-} from '../cron-job/decide.ts';
-import type { ActiveAlert, ObjectHealth } from './health.ts';
+import { type AnyCronJob, runNoun, type ScheduledJob } from '../cron-job/decide.ts';
+import type { ActiveAlert, AlertState } from './alert-state.ts';
 
-export interface CronJobHealthInput {
+export interface CronJobAlertInput {
   jobs: readonly ScheduledJob[];
   lateAfterSeconds?: number | undefined;
   nowMs: number;
 }
 
-export function evaluateCronJobHealth(
+export function evaluateCronJobAlerts(
   cronJob: AnyCronJob,
-  { jobs, lateAfterSeconds, nowMs }: CronJobHealthInput,
-): ObjectHealth {
+  { jobs, lateAfterSeconds, nowMs }: CronJobAlertInput,
+): AlertState {
   const next = new NextDeadline(nowMs);
-  const { lastFailure, lastSuccessfulTime = '' } = cronJob.status;
-  const hasFailed = lastFailure !== undefined && lastFailure.time > lastSuccessfulTime;
+  const { lastSuccessfulTime = '' } = cronJob.status;
   const activeAlerts: ActiveAlert[] = [
-    ...(hasFailed ? [failure(lastFailure, runNoun(cronJob))] : []),
+    ...failure(cronJob),
     ...late(cronJob, jobs, { lateAfterSeconds, next }),
   ];
   const isHealthy = activeAlerts.length === 0 && lastSuccessfulTime !== '' && jobs.every(isFinished);
   return { activeAlerts, isHealthy, changesAtMs: next.ms };
 }
 
-function failure({ job, time, reason, message }: CronJobFailure, noun: string): ActiveAlert {
-  if (reason === missReason) return { on: 'Late', reason, message, since: time, job };
-  return { on: 'Failed', reason, message: `${noun} ${job} failed: ${message}`, since: time, job };
+function failure(cronJob: AnyCronJob): ActiveAlert[] {
+  const failed = lastRunFailure(cronJob.status, runNoun(cronJob));
+  if (!failed) return [];
+  const { reason, message, since } = failed;
+  return [
+    {
+      on: reason === missReason ? 'Late' : 'Failed',
+      reason,
+      message,
+      since,
+      job: cronJob.status.lastFailure?.job,
+    },
+  ];
 }
 
 /**

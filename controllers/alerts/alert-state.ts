@@ -1,5 +1,8 @@
 /** Types shared by all kinds that raise alerts: Job, CronJob, CronWorkflow, Probe and VolumeBackupSchedule. */
+
 import type { AlertType } from '../../api/kinds/alerts/alert-types.ts';
+import type { Health } from '../../api/meta/health.ts';
+import { timestamp } from '../../api/meta/object-meta.ts';
 
 export interface ActiveAlert {
   on: Exclude<AlertType, 'Recovered'>;
@@ -15,8 +18,16 @@ export interface ActiveAlert {
   job?: string;
 }
 
-/** The health of an object, derived from its status and the objects that it owns. */
-export interface ObjectHealth {
+export function alertOf(
+  on: ActiveAlert['on'],
+  { reason, message, since }: Health,
+  nowMs: number,
+): ActiveAlert {
+  return { on, reason, message, since: since ?? timestamp(nowMs) };
+}
+
+/** The alerts that follow from an object's health and from the deadlines of a notify rule. */
+export interface AlertState {
   activeAlerts: ActiveAlert[];
   /**
    * Whether there is positive evidence that the object is healthy. This value is independent of

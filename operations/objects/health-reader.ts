@@ -1,0 +1,43 @@
+/** Derives the health of objects, and reads the related objects that this needs. */
+import {
+  type Health,
+  healthOf,
+  type Related,
+  relatedIn,
+  relatedKindsOf,
+} from '../../api/kinds/health/health.ts';
+import { hasReason } from '../../api/meta/api-error.ts';
+import type { KubeObject } from '../../api/meta/object-meta.ts';
+import type { Client } from '../../client/client.ts';
+
+/** Returns a function that lists the related objects only once for each kind and namespace. */
+export function healthReader(
+  client: Client,
+  nowMs: number,
+): (object: KubeObject) => Promise<Health | undefined> {
+  const known = new Map<string, Related>();
+  return async (object) => {
+    const key = `${object.apiVersion} ${object.kind} ${object.metadata.namespace}`;
+    const related = known.get(key) ?? (await readRelated(client, object, nowMs));
+    known.set(key, related);
+    return healthOf(object, related);
+  };
+}
+
+async function readRelated(client: Client, object: KubeObject, nowMs: number): Promise<Related> {
+  const { namespace } = object.metadata;
+  const scope = namespace === undefined ? {} : { namespace };
+  try {
+    const lists = await Promise.all(
+      relatedKindsOf(object).map(async (resource) => {
+        const { apiVersion, kind } = resource;
+        return (await client.list(resource, scope)).items.map((item) => ({ ...item, apiVersion, kind }));
+      }),
+    );
+    return relatedIn(lists.flat(), nowMs);
+  } catch (error) {
+    // Objects that the user may not read must not count as missing.
+    if (hasReason(error, 'Forbidden')) return { nowMs };
+    throw error;
+  }
+}
