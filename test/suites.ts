@@ -33,6 +33,7 @@ const slow = [
   'test/api/store/embedded-store.test.ts',
   'test/cli/backup.test.ts',
   'test/cli/cron-runs.test.ts',
+  'test/cli/health.test.ts',
   'test/cli/login.test.ts',
   'test/cli/nodes/drain-volumes.test.ts',
   'test/cli/process.test.ts',

@@ -4,7 +4,7 @@
  * the task's ports.
  */
 import { Service, Task } from '../../api/kinds/resources.ts';
-import { targetPortNumber } from '../../api/kinds/tasks/task-address.ts';
+import { targetPortNumber } from '../../api/kinds/tasks/target-port.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { taskNamed } from '../../operations/objects/task-name.ts';
 import type { Session } from '../session.ts';

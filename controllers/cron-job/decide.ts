@@ -21,7 +21,7 @@ export interface AnyCronJob extends KubeObject {
 }
 
 /** Describes a scheduled job that failed or was never started. */
-export interface CronJobFailure {
+interface CronJobFailure {
   job: string;
   time: string;
   reason: string;

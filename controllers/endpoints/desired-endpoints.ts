@@ -11,7 +11,8 @@ import { tasksWithReadyReplacement } from '../../api/kinds/disruptions/surge-rep
 import type { EndpointSlice, Endpoints, Service, Task } from '../../api/kinds/resources.ts';
 import type { Endpoint, EndpointPort } from '../../api/kinds/services/endpoint-slice.ts';
 import type { EndpointAddress } from '../../api/kinds/services/endpoints.ts';
-import { memberHostName, targetPortNumber, taskAddress } from '../../api/kinds/tasks/task-address.ts';
+import { targetPortNumber } from '../../api/kinds/tasks/target-port.ts';
+import { memberHostName, taskAddress } from '../../api/kinds/tasks/task-address.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { listeningPort } from '../../api/kinds/tasks/task-request.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';

@@ -3,7 +3,8 @@
  * not use the cluster DNS.
  */
 import { Service, Task } from '../../api/kinds/resources.ts';
-import { targetPortNumber, taskAddress } from '../../api/kinds/tasks/task-address.ts';
+import { targetPortNumber } from '../../api/kinds/tasks/target-port.ts';
+import { taskAddress } from '../../api/kinds/tasks/task-address.ts';
 import { isServing } from '../../api/kinds/tasks/task-phase.ts';
 import { listeningPort } from '../../api/kinds/tasks/task-request.ts';
 import { ApiError } from '../../api/meta/api-error.ts';

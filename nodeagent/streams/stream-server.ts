@@ -13,7 +13,7 @@
 import type { IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { type WebSocket, WebSocketServer } from 'ws';
-import { targetPortNumber } from '../../api/kinds/tasks/task-address.ts';
+import { targetPortNumber } from '../../api/kinds/tasks/target-port.ts';
 import { ApiError, asApiError } from '../../api/meta/api-error.ts';
 import { socketOptions, streamProtocols } from '../../api/meta/streams/stream-channels.ts';
 import {

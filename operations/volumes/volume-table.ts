@@ -2,15 +2,11 @@
  * Builds the table of `gantry get volumes`: the size, usage, place, health and last backup of each
  * PersistentVolumeClaim. It uses only the claims, because tenants cannot read PersistentVolumes.
  */
+
+import { claimHealth } from '../../api/kinds/health/storage.ts';
 import { names } from '../../api/kinds/names.ts';
 import type { PersistentVolumeClaim } from '../../api/kinds/resources.ts';
-import {
-  almostFullCondition,
-  sizeLimitAnnotation,
-  usageText,
-  volumeNodeAnnotation,
-} from '../../api/kinds/storage/volume-size.ts';
-import { isConditionTrue } from '../../api/meta/conditions.ts';
+import { sizeLimitAnnotation, usageText, volumeNodeAnnotation } from '../../api/kinds/storage/volume-size.ts';
 import { humanDuration } from '../../lib/duration.ts';
 import type { Discovery } from '../objects/discovery.ts';
 import type { Table, TableColumn, TableRow } from '../objects/table-source.ts';
@@ -31,21 +27,17 @@ export async function claimArguments(
   );
 }
 
-/** The conditions that make a volume less than healthy, with the word for each, worst first. */
-const problems = {
-  Degraded: 'Degraded',
-  ControllerResizeError: 'ResizeFailed',
-  NodeResizeError: 'ResizeFailed',
-  [almostFullCondition]: 'AlmostFull',
-  Resizing: 'Resizing',
-  FileSystemResizePending: 'Resizing',
-};
+/** The column's shorter words for some reasons of a claim's health. */
+const healthWords = new Map([
+  ['Bound', 'Healthy'],
+  ['VolumeAlmostFull', 'AlmostFull'],
+  ['CopiesMissing', 'Degraded'],
+]);
 
-function healthOf({ metadata, status }: PersistentVolumeClaim): string {
-  if (metadata.deletionTimestamp !== undefined) return 'Terminating';
-  if (status.phase !== 'Bound') return status.phase;
-  const found = Object.entries(problems).filter(([type]) => isConditionTrue(status.conditions, type));
-  return [...new Set(found.map(([, word]) => word))].join(',') || 'Healthy';
+function healthCell(claim: PersistentVolumeClaim, nowMs: number): string {
+  if (claim.metadata.deletionTimestamp !== undefined) return 'Terminating';
+  const { reason } = claimHealth(claim, { nowMs });
+  return healthWords.get(reason) ?? reason;
 }
 
 function lastBackupOf({ metadata }: PersistentVolumeClaim, nowMs: number): string | undefined {
@@ -61,7 +53,7 @@ const columns: Record<string, (claim: PersistentVolumeClaim, nowMs: number) => s
   Limit: ({ metadata }) => metadata.annotations?.[sizeLimitAnnotation],
   Nodes: ({ metadata: { annotations = {} } }) =>
     annotations['gantry.dev/replicas'] ?? annotations[volumeNodeAnnotation],
-  Health: healthOf,
+  Health: healthCell,
   'Last Backup': lastBackupOf,
 };
 

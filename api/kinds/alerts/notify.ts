@@ -62,7 +62,7 @@ const ruleShape = closedObject({
     list(
       oneOf(
         alertTypes,
-        "An alert type. Failed: a Batch job or a volume backup failed, tasks of a long-running job are crashing, or the target of a Probe object (an uptime check) is down. Stuck: a rollout is not progressing, or a task has been pending for too long. Late: a job or a volume backup did not start or finish on time. AtRisk: a volume that a job mounts is almost full, a Probe is on course to miss the SLO in its spec.objective, or its target's certificate is about to expire. Recovered: one of these problems has cleared.",
+        "An alert type. Failed: a Batch job or a volume backup failed, a long-running job is unavailable or keeps crashing or going down, or the target of a Probe object (an uptime check) is down. Stuck: a rollout is not progressing, a job in spec.after blocks this one, or a task has been pending for too long. Late: a job or a volume backup did not start or finish on time. AtRisk: a volume that a job mounts is almost full, a Probe is on course to miss the SLO in its spec.objective, or its target's certificate is about to expire. Recovered: one of these problems has cleared.",
       ),
       'The alert types to send to the receivers of this rule. Defaults to all types.',
       { minItems: 1, maxItems: alertTypes.length },

@@ -8,7 +8,7 @@ import { jobHealth } from '../jobs/job-health.ts';
 import { type Gateway, type HTTPRoute, type Ingress, Job, Service, Task } from '../resources.ts';
 import { backendsCell, certificateExpiryAnnotation, problemsOf } from '../services/ingress-columns.ts';
 import { closedPortReason } from '../tasks/listening-ports.ts';
-import { targetPortNumber } from '../tasks/task-address.ts';
+import { targetPortNumber } from '../tasks/target-port.ts';
 import { taskHealth } from '../tasks/task-health.ts';
 import { isServing, isTerminal } from '../tasks/task-phase.ts';
 import { byConditions, byStandardConditions } from './conditions.ts';

@@ -15,17 +15,22 @@ import type { Related } from './related.ts';
 export function claimHealth(claim: PersistentVolumeClaim, { objects, nowMs }: Related): Health {
   const { spec, status } = claim;
   if (status.phase === 'Lost') return health('Failed', 'Lost', `volume ${spec.volumeName} is lost`);
-  const known = byConditions(status, {
-    'Degraded=True/Unavailable': 'Unavailable',
-    'ProvisioningFailed=True': 'Unavailable',
+  const resizeError = byConditions(status, {
     'ControllerResizeError=True': 'Degraded',
     'NodeResizeError=True': 'Degraded',
-    'AlmostFull=True': 'Degraded',
-    'Degraded=True': 'Degraded',
-    'Populated=False': 'Progressing',
+  });
+  const resize = byConditions(status, {
     'Resizing=True': 'Progressing',
     'FileSystemResizePending=True': 'Progressing',
   });
+  const known =
+    byConditions(status, {
+      'Degraded=True/Unavailable': 'Unavailable',
+      'ProvisioningFailed=True': 'Unavailable',
+    }) ??
+    (resizeError && { ...resizeError, reason: 'ResizeFailed' }) ??
+    byConditions(status, { 'AlmostFull=True': 'Degraded', 'Degraded=True': 'Degraded' }) ??
+    (resize && { ...resize, reason: 'Resizing' });
   if (known) return known;
   if (status.phase === 'Bound') return health('Healthy', 'Bound');
   // Most claims get a volume only when a task needs one, so waiting is not a problem in itself.
@@ -38,7 +43,8 @@ export function claimHealth(claim: PersistentVolumeClaim, { objects, nowMs }: Re
         'Unbound',
         `the claim has no volume, and task ${blocked.metadata.name} cannot be scheduled: ${blocked.status.pending?.message}`,
       )
-    : health('Progressing', 'Pending', 'the claim has no volume yet');
+    : (byConditions(status, { 'Populated=False': 'Progressing' }) ??
+        health('Progressing', 'Pending', 'the claim has no volume yet'));
 }
 
 export function volumeHealth({ status }: PersistentVolume): Health {

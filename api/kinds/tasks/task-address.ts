@@ -1,14 +1,10 @@
 /**
- * Computes the addresses, ports and hostname at which a task is reachable. Shared by the endpoints
+ * Computes the addresses and hostname at which a task is reachable. Shared by the endpoints
  * controller, which publishes them to clients, and the node agent, which passes them to the task itself.
  */
 import { createHash } from 'node:crypto';
 import { type Family, familyOf } from '../../../lib/ip-address.ts';
-import { listeningPort } from './task-request.ts';
 import type { Task } from './task-schema.ts';
-import type { TemplateSpec } from './task-spec.ts';
-
-type PortSpec = Pick<TemplateSpec, 'containers' | 'initContainers' | 'hostNetwork'>;
 
 /**
  * Returns the task's IP addresses, at most one per IP family. The list is empty until a node has accepted the
@@ -27,25 +23,6 @@ export function taskAddress(task: Pick<Task, 'status'>, family?: Family): string
 /** Returns the IP addresses of the task's node. */
 export function hostAddresses({ status }: Pick<Task, 'status'>): readonly string[] {
   return status.hostIPs ?? (status.hostIP === undefined ? [] : [status.hostIP]);
-}
-
-/**
- * Resolves a Service's `targetPort` to the port that the task listens on. `targetPort` is matched against the
- * names and numbers of the container ports. If no container port matches, a number is returned unchanged, and
- * a name yields undefined.
- */
-export function targetPortNumber(
-  spec: PortSpec,
-  { targetPort, protocol }: { targetPort: number | string; protocol: string },
-): number | undefined {
-  const ports = [...spec.containers, ...(spec.initContainers ?? [])].flatMap(
-    (container) => container.ports ?? [],
-  );
-  const found = ports.find(
-    (port) => port.protocol === protocol && (port.name === targetPort || port.containerPort === targetPort),
-  );
-  if (found) return listeningPort(found, spec);
-  return typeof targetPort === 'number' ? targetPort : undefined;
 }
 
 /**

@@ -140,10 +140,12 @@ function fieldsOf({ object, notification, expiryMs }: ObjectNotification): Alert
   };
 }
 
-function commandFor({ kind, metadata }: AlertingObject, { on, job }: Notification): string {
+function commandFor({ kind, metadata, spec }: AlertingObject, { on, job }: Notification): string {
   const { namespace = '', name } = metadata;
   const place = namespaceFlag(namespace);
   if (on === 'Failed' && kind === 'CronWorkflow') return `gantry why workflow/${job}${place}`;
+  // A service can be down without having written a log.
+  if (on === 'Failed' && 'type' in spec && spec.type !== 'Batch') return `gantry why job/${name}${place}`;
   if (on === 'Failed' && (kind === 'Job' || job !== undefined))
     return `gantry logs job/${job ?? name}${place}`;
   if (on === 'Stuck') return `gantry why job/${name}${place}`;

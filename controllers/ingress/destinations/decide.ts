@@ -8,7 +8,8 @@ import { ownAddresses, type PeerGroup } from '../../../api/kinds/networking/poli
 import { allowedBy } from '../../../api/kinds/networking/policies/rule-match.ts';
 import { rangeOrNone } from '../../../api/kinds/nodes/node-ranges.ts';
 import { Namespace, NetworkPolicy, Node, Service, Task } from '../../../api/kinds/resources.ts';
-import { targetPortNumber, taskAddress } from '../../../api/kinds/tasks/task-address.ts';
+import { targetPortNumber } from '../../../api/kinds/tasks/target-port.ts';
+import { taskAddress } from '../../../api/kinds/tasks/task-address.ts';
 import { matchesLabels, requirementsOf } from '../../../api/meta/label-selector.ts';
 import type { Caches } from '../../../client/controller.ts';
 import { AddressGuard } from '../../../lib/address-guard.ts';

@@ -68,7 +68,9 @@ describe('the newest kubectl', needs(supportedKubectl()), () => {
     expect(await kubectl('get', 'gj')).toMatch(
       /^NAME +TYPE +READY +STATUS +AGE\nweb +Service +0\/2 +Pending +\d+s\n$/,
     );
-    expect(await kubectl('get', 'gj', '-o', 'wide')).toMatch(/SELECTOR\n.*busybox +gantry\.dev\/job=web\n$/);
+    expect(await kubectl('get', 'gj', '-o', 'wide')).toMatch(
+      /SELECTOR +WHY\n.*busybox +gantry\.dev\/job=web *\n$/,
+    );
     expect(await kubectl('get', 'gj', 'web', '-o', 'yaml')).toMatch(/memory: 1Mi/);
     expect(await kubectl('scale', 'gj', 'web', '--replicas', '4')).toBe('job.gantry.dev/web scaled\n');
     await kubectl('label', 'gj', 'web', 'team=a');

@@ -109,7 +109,7 @@ describe('ProbeWorker', () => {
     await clock.advance(1000);
     expect(worker.health).toEqual({ started: true, ready: true });
     await clock.advance(60_000);
-    expect(worker.health.ready).toBe(false);
+    expect(worker.health).toMatchObject({ ready: false, readinessFailure: expect.any(String) });
     expect(worker.fatal).toBeUndefined();
   });
 

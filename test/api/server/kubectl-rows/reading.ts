@@ -89,7 +89,7 @@ export const gets: Row[] = [
     verb: 'get -o',
     act: async (k) => {
       await k.create(job('shapes'));
-      await k.says(/SELECTOR\n.*busybox +gantry\.dev\/job=shapes\n$/, 'get gj shapes -o wide');
+      await k.says(/SELECTOR +WHY\n.*busybox +gantry\.dev\/job=shapes *\n$/, 'get gj shapes -o wide');
       await k.says(/^kind: Job$/m, 'get gj shapes -o yaml');
       await k.says(/"kind": "Job"/, 'get gj shapes -o json');
       await k.says(/^job\.gantry\.dev\/shapes\n$/, 'get gj shapes -o name');

@@ -1,0 +1,187 @@
+import { build } from 'esbuild';
+import { expect, test } from 'vitest';
+import { healthOf, relatedIn } from '../../../../api/kinds/health/health.ts';
+import { type KubeObject, timestamp } from '../../../../api/meta/object-meta.ts';
+import { root } from '../../../structure/source-tree.ts';
+
+const nowMs = Date.UTC(2030, 0, 1);
+const ago = (seconds: number): string => timestamp(nowMs - seconds * 1000);
+
+function object(type: string, fields: object = {}, metadata: object = {}): KubeObject {
+  const [apiVersion = '', kind = ''] = type.split(' ');
+  const meta = { name: 'web', namespace: 'default', creationTimestamp: ago(60), ...metadata };
+  return { apiVersion, kind, metadata: meta, ...{ spec: {}, ...fields } };
+}
+
+function summary(subject: KubeObject, ...others: KubeObject[]): string | undefined {
+  const health = healthOf(subject, relatedIn(others, nowMs));
+  return health && `${health.state} ${health.reason}`;
+}
+
+function conditions(...texts: string[]): object {
+  return {
+    conditions: texts
+      .map((text) => text.split(/[=/]/))
+      .map(([type, status, reason]) => ({ type, status, reason })),
+  };
+}
+
+function task(status: object, spec: object = {}, metadata: object = {}): KubeObject {
+  const containers = [{ name: 'main', readinessProbe: { periodSeconds: 1, failureThreshold: 3 } }];
+  return object(
+    'gantry.dev/v1 Task',
+    {
+      spec: { nodeName: 'n1', restartPolicy: 'Always', containers, ...spec },
+      status: { phase: 'Running', ...status },
+    },
+    { labels: { app: 'web' }, ...metadata },
+  );
+}
+
+function running(seconds: number, fields: object, changedSeconds = seconds): KubeObject {
+  const container = {
+    name: 'main',
+    ready: true,
+    restartCount: 0,
+    state: { running: { startedAt: ago(seconds) } },
+    ...fields,
+  };
+  const ready = {
+    type: 'Ready',
+    status: container.ready ? 'True' : 'False',
+    lastTransitionTime: ago(changedSeconds),
+  };
+  return task({ containerStatuses: [container], conditions: [ready] });
+}
+
+function crashed(reason: string, ranSeconds = 5): object {
+  const terminated = {
+    exitCode: 1,
+    reason,
+    startedAt: ago(1000 + ranSeconds),
+    finishedAt: ago(1000),
+    message: 'a log line',
+  };
+  return { restartCount: 2, lastState: { terminated } };
+}
+
+const unready = { ready: false, readinessFailure: 'HTTP 500' };
+const unschedulable = (spec: object, seconds: number): KubeObject =>
+  task(
+    { phase: 'Pending', pending: { reason: 'Unschedulable', closest: {} } },
+    { nodeName: undefined, ...spec },
+    { creationTimestamp: ago(seconds) },
+  );
+
+test.each<[string, string, KubeObject]>([
+  ['is up between two crashes', 'Degraded CrashLoopBackOff', running(3, crashed('Error'))],
+  ['has outlived its crashes', 'Healthy Running', running(61, crashed('Error'))],
+  ['leaks memory slowly', 'Degraded OOMKilled', running(250, crashed('OOMKilled', 200))],
+  ['crashes once a day', 'Degraded Restarted', running(3, crashed('Error', 86_400))],
+  ['crashed once', 'Healthy Running', running(3, { ...crashed('Error'), restartCount: 1 })],
+  ['was restarted with its machine', 'Healthy Running', running(3, crashed('StoppedWithMachine'))],
+  ['hangs', 'Degraded LivenessProbeFailed', running(3, { ...crashed('Error'), failedProbe: 'liveness' })],
+  ['starts slowly', 'Progressing Starting', running(20, unready, 19)],
+  ['never becomes ready', 'Unavailable ReadinessProbeFailed', running(31, unready)],
+  ['loses its readiness', 'Unavailable ReadinessProbeFailed', running(20, unready, 1)],
+  ['waits briefly for a node', 'Progressing Unschedulable', unschedulable({}, 2)],
+  ['finds no node', 'Unavailable Unschedulable', unschedulable({}, 60)],
+  [
+    'is batch work in a full cluster',
+    'Progressing Unschedulable',
+    unschedulable({ restartPolicy: 'Never' }, 60),
+  ],
+  ['was evicted', 'Failed Evicted', task({ phase: 'Failed', reason: 'Evicted' })],
+])('a task that %s is %s', (_fact, expected, subject) => {
+  expect(summary(subject)).toBe(expected);
+  expect(healthOf(subject, { nowMs })?.message).not.toContain('a log line');
+});
+
+const service = object('v1 Service', {
+  spec: { selector: { app: 'web' }, ports: [{ port: 80, targetPort: 8080 }] },
+});
+const ingress = (annotations: object): KubeObject =>
+  object(
+    'networking.k8s.io/v1 Ingress',
+    { spec: { defaultBackend: { service: { name: 'web' } } } },
+    { annotations },
+  );
+const job = (replicas: number, status: object): KubeObject =>
+  object('gantry.dev/v1 Job', {
+    spec: { type: 'Service', replicas, template: { metadata: { labels: { app: 'web' } } } },
+    status: { phase: 'Pending', ...status },
+  });
+
+test.each<[string, string, KubeObject]>([
+  ['starts', 'Progressing Starting', running(5, unready)],
+  [
+    'waits for a dependency',
+    'Progressing Starting',
+    job(1, conditions('DependenciesMet=False/WaitingForDependency')),
+  ],
+  [
+    'has a failed dependency',
+    'Unavailable NoEndpoints',
+    job(1, conditions('DependenciesMet=False/DependencyFailed')),
+  ],
+  ['is scaled to zero', 'Suspended ScaledToZero', job(0, {})],
+  ['is down', 'Unavailable NoEndpoints', running(60, unready)],
+  ['listens on another port', 'Unavailable PortNotListening', task({ listeningPorts: [{ port: 8081 }] })],
+  ['is in another namespace', 'Unavailable NoMatchingTasks', task({}, {}, { namespace: 'other' })],
+])('a Service, Ingress and route whose backend %s are %s', (_fact, expected, backend) => {
+  const route = object('gateway.networking.k8s.io/v1 HTTPRoute', {
+    spec: { rules: [{ backendRefs: [{ name: 'web' }] }] },
+    status: { parents: [conditions('Accepted=True')] },
+  });
+  for (const subject of [service, ingress({ 'gantry.dev/problems': 'NoEndpoints: none' }), route])
+    expect(summary(subject, service, backend)).toBe(expected);
+});
+
+test.each([
+  [{}, 'Healthy Ready'],
+  [{ 'gantry.dev/certificate-end': '2029-12-31' }, 'Degraded CertificateExpired'],
+  [{ 'gantry.dev/certificate-status': 'failed: refused' }, 'Degraded CertificateFailed'],
+  [{ 'gantry.dev/problems': 'HostTaken: host shop.example: taken' }, 'Degraded HostTaken'],
+])('an Ingress with a ready backend and %j is %s', (annotations, expected) => {
+  expect(summary(ingress({ 'gantry.dev/ready-backends': '1/1', ...annotations }), service, task({}))).toBe(
+    expected,
+  );
+});
+
+test.each<[string, string | undefined, unknown]>([
+  ['v1 Node', 'Degraded DiskPressure', conditions('Ready=True', 'DiskPressure=True')],
+  ['v1 PersistentVolumeClaim', 'Progressing Pending', { phase: 'Pending' }],
+  ['v1 PersistentVolumeClaim', 'Degraded ResizeFailed', conditions('NodeResizeError=True')],
+  ['gantry.dev/v1 NodePool', 'Progressing Arriving', conditions('Provisioned=False/Arriving')],
+  ['gantry.dev/v1 NodePool', 'Degraded ProviderFails', conditions('Provisioned=False/ProviderFails')],
+  ['gantry.dev/v1 Queue', 'Unavailable Cycle', conditions('ParentValid=False/Cycle')],
+  ['gantry.dev/v1 VolumeBackup', 'Progressing Running', { phase: 'Running', ...conditions('Ready=False') }],
+  ['gantry.dev/v1 CronJob', 'Degraded Late', { lastFailure: { time: ago(5), reason: 'Late' } }],
+  [
+    'gantry.dev/v1 CronJob',
+    'Healthy Scheduled',
+    { lastFailure: { time: ago(5) }, lastSuccessfulTime: ago(1) },
+  ],
+  ['autoscaling/v2 HorizontalPodAutoscaler', 'Degraded NoData', conditions('ScalingActive=False/NoData')],
+  ['example.com/v1 Job', 'Unavailable NotReady', conditions('Ready=False')],
+  ['example.com/v1 Job', 'Progressing Reconciling', conditions('Ready=False', 'Reconciling=True')],
+  [
+    'example.com/v1 Odd',
+    'Healthy Ready',
+    { conditions: [null, 3, { type: 'Ready', status: 'True', reason: {} }] },
+  ],
+  ['example.com/v1 Odd', undefined, 'text'],
+  ['v1 ConfigMap', undefined, undefined],
+])('%s can be %s', (type, expected, status) => {
+  expect(summary(object(type, { status }))).toBe(expected);
+});
+
+test('the model bundles for a browser without any package', async () => {
+  const { metafile } = await build({
+    entryPoints: [`${root}/api/kinds/health/health.ts`],
+    bundle: true,
+    write: false,
+    metafile: true,
+  });
+  expect(Object.keys(metafile.inputs).filter((file) => file.includes('node_modules'))).toEqual([]);
+});
