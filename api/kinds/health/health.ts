@@ -93,8 +93,11 @@ function ruleOf({ apiVersion, kind }: TypeMeta): Rule {
   return rules[`${apiVersion.split('/').at(-2) ?? ''}/${kind}`] ?? [genericHealth];
 }
 
-/** Returns undefined for an object that has no health, such as a ConfigMap. */
-export function healthOf(object: KubeObject, related: Related = { nowMs: Date.now() }): Health | undefined {
+/**
+ * Returns undefined for an object that has no health, such as a ConfigMap. Omit `related` only for a kind whose
+ * health does not depend on the time, such as Job or Node.
+ */
+export function healthOf(object: KubeObject, related: Related = { nowMs: 0 }): Health | undefined {
   const [derive] = ruleOf(object);
   const found = derive(((object as AnyObject).status ? object : { ...object, status: {} }) as never, related);
   const isTerminating = found?.state === 'Healthy' && object.metadata.deletionTimestamp !== undefined;

@@ -71,7 +71,7 @@ function portsHealth({ spec: { ports = [] } }: Service, ready: readonly Task[]):
 }
 
 export function ingressHealth(ingress: Ingress, related: Related): Health {
-  const { defaultBackend, rules = [] } = ingress.spec;
+  const { defaultBackend, rules = [] } = ingress.spec ?? {};
   const names = [
     defaultBackend,
     ...rules.flatMap(({ http }) => http?.paths.map(({ backend }) => backend) ?? []),
