@@ -60,7 +60,7 @@ async function lastExit(
   const exits = items.filter((task) => controllerOf(task)?.uid === uid).flatMap(failedContainers);
   const [last] = exits.sort((left, right) => right.finishedAt.localeCompare(left.finishedAt));
   if (!last) return [];
-  const head = `task/${last.task.metadata.name}: container ${last.container} exited with code ${last.exitCode}${last.reason === 'Error' ? '' : ` (${last.reason})`}`;
+  const head = `task/${last.task.metadata.name}: ${exitText(last)}`;
   try {
     const lines = await logTail(context, last);
     return lines.length === 0
@@ -77,6 +77,13 @@ interface Exit extends LogSource {
   finishedAt: string;
   /** Whether the container has been restarted since. */
   previous: boolean;
+}
+
+function exitText({ task, container, exitCode, reason }: Exit): string {
+  const { message } = task.status;
+  if (!message)
+    return `container ${container} exited with code ${exitCode}${reason === 'Error' ? '' : ` (${reason})`}`;
+  return message.includes(`code ${exitCode}`) ? message : `${message} (exit code ${exitCode})`;
 }
 
 function failedContainers(task: Task): Exit[] {

@@ -133,9 +133,9 @@ export function rolloutUpdates(context: WatchContext, rollout: Rollout): Observa
   );
 }
 
-/** Formats an update as its summary, followed by each reason on an indented line. */
+/** Formats an update as its summary, followed by each reason that it lacks on an indented line. */
 export function formatUpdate({ summary, reasons }: RolloutUpdate): string {
-  return [summary, ...reasons].join('\n  ');
+  return [summary, ...reasons.filter((reason) => !summary.includes(reason))].join('\n  ');
 }
 
 interface Poll {

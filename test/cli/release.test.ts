@@ -46,7 +46,12 @@ async function actAsAgent(): Promise<void> {
 async function reportExit(metadata: Task['metadata']): Promise<void> {
   line.logs.set(`${metadata.name}/main`, 'column "price" already exists\n');
   const state = { terminated: { exitCode: 3, reason: 'Error' } };
-  const body = { status: { containerStatuses: [{ name: 'main', ready: false, restartCount: 0, state }] } };
+  const body = {
+    status: {
+      message: 'a container exited with code 3',
+      containerStatuses: [{ name: 'main', ready: false, restartCount: 0, state }],
+    },
+  };
   await plane.client.patch(Task, metadata, { type: 'merge', body }, { subresource: 'status' });
 }
 
@@ -86,7 +91,7 @@ test.each(['--wait', '--wait --server-side'])(
     const failed = await apply(release('v2'), flags);
     expect(failed.code).toBe(1);
     expect(failed.err.split('\n').slice(1)).toEqual([
-      '  task/migrate-0-1: container main exited with code 3; its last log lines:',
+      '  task/migrate-0-1: a container exited with code 3; its last log lines:',
       '    column "price" already exists',
       'error: job/api: dependency job/migrate failed',
       '  The previous version is still running: 1 of 1 tasks are ready.',

@@ -58,7 +58,10 @@ export async function syncRelease(
 
 function reportChange(job: Job, status: Job['status'], events: ReconcileContext['events']): void {
   const wait = dependencyWait({ status });
-  if (wait?.reason === dependencyWait(job)?.reason) return;
+  const before = dependencyWait(job)?.reason;
+  // A retry deletes the failed job just before it creates the new one, which is no cause for a warning.
+  const isRetry = before === 'DependencyFailed' && wait?.reason === 'DependencyNotFound';
+  if (wait?.reason === before || isRetry) return;
   const { reason = 'Released', message = 'The job no longer waits for its dependencies.' } = wait ?? {};
   events.record(job, {
     type: wait && reason !== waitingForDependency ? 'Warning' : 'Normal',
