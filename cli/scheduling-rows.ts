@@ -8,13 +8,14 @@ import { moveFlags } from './nodes/node-rows.ts';
 export const schedulingRows: readonly CommandRow[] = [
   {
     name: 'why',
-    arguments: '[task...]',
-    summary: 'explain why a task is pending, and what would allow it to run',
+    arguments: '[type-or-name...]',
+    summary: 'find out why an object does not work and what would help, or list all problems',
     flags: [{ flags: '-o, --output <format>', description: 'output format: json' }, profile],
-    examples: `  gantry why task/huge-0-0
-  gantry why job/huge                      explain the job's first pending task
+    examples: `  gantry why                               list what is wrong in the cluster; -n limits it to a namespace
+  gantry why job/web                       show why it crashes, is pending or is not ready
+  gantry why task/web-0-0                  for a healthy task, show how its node scored
   gantry why workflow/etl                  show what it waits for, and when it should finish
-  gantry why ingress/shop                  show its addresses, ready backends and problems
+  gantry why ingress/shop                  follow a 503 through the Service to the task or volume
   gantry why hpa/shop                      explain the replica count; for an autoscaled job, use job/web
   gantry why reservation/night             show whether its capacity is reserved; use nodepool/big to explain a pool's size
   gantry why connection web db 5432        show whether network policies let web connect to db, and which rule decides`,

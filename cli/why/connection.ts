@@ -16,7 +16,9 @@ export async function whyConnection(
   { session, json }: { session: Session; json: boolean },
 ): Promise<string> {
   if (server === '' || more.length > 0)
-    throw new UsageError(`specify a client and a server, each a task, a job or an IP address: ${usage}`);
+    throw new UsageError(
+      `specify a client and a server, each a task, a job, a Service or an IP address: ${usage}`,
+    );
   const { from, to, ports } = await explainConnection({ from: client, to: server, port }, session);
   if (ports.length === 0) throw new UsageError(`${server} declares no ports; specify one: ${usage}`);
   if (json) return jsonText({ from: nameOf(from), to: nameOf(to), ports });
@@ -28,11 +30,13 @@ function nameOf({ task, address }: ConnectionEndpoint): string {
 }
 
 function verdictText(
-  { allowed, sides, protocol, port }: ConnectionExplanation['ports'][number],
+  { allowed, sides, protocol, port, servicePort, closed }: ConnectionExplanation['ports'][number],
   from: ConnectionEndpoint,
   to: ConnectionEndpoint,
 ): string {
-  const head = `${nameOf(from)} to ${nameOf(to)}, port ${port}/${protocol}: ${allowed ? 'allowed' : 'refused'}`;
+  const via = servicePort === undefined ? '' : ` (the target of Service port ${servicePort})`;
+  const but = closed ? `, but the task ${closed}` : '';
+  const head = `${nameOf(from)} to ${nameOf(to)}, port ${port}/${protocol}${via}: ${allowed ? `allowed${but}` : 'refused'}`;
   return [
     head,
     ...sides.map((side) => `  ${side.direction.toLowerCase().padEnd(8)} ${reasonOf(side, from, to)}`),

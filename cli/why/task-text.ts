@@ -1,6 +1,5 @@
 /** Formats the output of `gantry why` for a bound or pending task. */
 import type { Task } from '../../api/kinds/resources.ts';
-import { whyNotRunning } from '../../api/kinds/tasks/task-phase.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
 import type { GpuExplanation } from '../../operations/why/gpu-why.ts';
@@ -32,8 +31,6 @@ function placementText(task: Task, nodes: readonly RankedNode[]): string {
   const lines = [
     `task ${keyOf(task)} is bound to ${nodeName}; if the scheduler had to place it again now, ${place}`,
   ];
-  const delay = whyNotRunning(task.status);
-  if (delay !== undefined) lines.unshift(`task ${keyOf(task)} is ${task.status.phase}: ${delay}`);
   const shown = nodes.filter((_node, at) => at < shownNodes || at === position);
   if (shown.length > 0) {
     const plugins = shown[0]!.scores.map(scoreHead);

@@ -1,44 +1,63 @@
-/** `gantry why`: explains the state of a task, workload, workflow, autoscaler, node pool or other object. */
-import { UsageError } from '../../lib/usage-error.ts';
+/** `gantry why`: explains the state of any object, or lists what is wrong in the cluster. */
+import { shellWord } from '../../lib/shell-quote.ts';
 import { parseReference } from '../../operations/objects/task-name.ts';
-import { explain } from '../../operations/why/explain.ts';
-import { explanationJson } from '../../operations/why/explanation-json.ts';
+import { diagnoseInDetail } from '../../operations/why/diagnose.ts';
+import { diagnosisJson, type Remedy } from '../../operations/why/diagnosis.ts';
+import { listProblems } from '../../operations/why/problems.ts';
 import type { CommandFunction } from '../command.ts';
-import { printWarnings, wantsJson } from '../output/report.ts';
+import { jsonText, printWarnings, wantsJson } from '../output/report.ts';
+import type { GlobalOptions } from '../session.ts';
 import { whyConnection } from './connection.ts';
-import { explanationText, noteText } from './explanation-text.ts';
+import { diagnosisText, problemsText } from './diagnosis-text.ts';
 
-export interface WhyOptions {
+export interface WhyOptions extends GlobalOptions {
   output?: string;
   profile?: string;
 }
 
-/**
- * Prints the explanation. The exit code is 0 whenever the command produces an explanation, even if it says
- * that the task fits on no node.
- */
-export const why: CommandFunction<WhyOptions> = async (context, args, { output, profile }) => {
-  if (args.length === 0)
-    throw new UsageError('specify what to explain, such as gantry why task/NAME or job/NAME');
-  const json = wantsJson(output);
+/** The exit code is 0 whenever the command has an answer, even if the answer is that something is broken. */
+export const why: CommandFunction<WhyOptions> = async (context, args, options) => {
+  const json = wantsJson(options.output);
   const { io, clock } = context;
   const session = await context.session();
+  const { client, namespace, namespaceFlag = '', discovery } = session;
   const [first, ...parties] = args;
-  if (first === 'connection' && parties.length > 0) {
+  if (first === undefined) {
+    const list = await listProblems({
+      client,
+      clock,
+      namespace: namespaceFlag ? namespace : undefined,
+      ownNamespace: namespace,
+    });
+    for (const problem of list.problems) problem.remedies = inSameCluster(problem.remedies, options);
+    list.warnings.forEach(printWarnings(io));
+    io.out(json ? jsonText(list) : problemsText(list, clock.now()));
+  } else if (first === 'connection' && parties.length > 0) {
     io.out(await whyConnection(parties, { session, json }));
-    return 0;
+  } else {
+    // Join the arguments with a slash, so that `task NAME` is parsed like `task/NAME`.
+    const reference = await parseReference(args.join('/'), discovery);
+    const request = {
+      client,
+      clock,
+      discovery,
+      namespace,
+      namespaceFlag,
+      profile: options.profile,
+      withPlacement: json,
+    };
+    const { diagnosis, details } = await diagnoseInDetail(reference, request);
+    diagnosis.remedies = inSameCluster(diagnosis.remedies, options);
+    diagnosis.warnings.forEach(printWarnings(io));
+    io.out(json ? diagnosisJson(diagnosis) : diagnosisText(diagnosis, details, clock.now()));
   }
-  const { client, namespace, namespaceFlag, discovery } = session;
-  // Join the arguments with a slash, so that `task NAME` is parsed like `task/NAME`.
-  const explanation = await explain(await parseReference(args.join('/'), discovery), {
-    client,
-    clock,
-    namespace,
-    namespaceFlag,
-    profile,
-    onWarning: printWarnings(io),
-    onNote: json ? undefined : (note) => io.out(noteText(note, clock.now())),
-  });
-  io.out(json ? explanationJson(explanation) : explanationText(explanation, clock.now()));
   return 0;
 };
+
+/** Repeats the flags that chose the cluster, so that a pasted command cannot change another one. */
+function inSameCluster(remedies: readonly Remedy[], { kubeconfig, context, name }: GlobalOptions): Remedy[] {
+  const flags = Object.entries({ kubeconfig, context, name }).map(([flag, value]) =>
+    value ? ` --${flag} ${shellWord(value)}` : '',
+  );
+  return remedies.map((remedy) => ({ ...remedy, command: `${remedy.command}${flags.join('')}` }));
+}

@@ -33,8 +33,8 @@ import {
   queryOf,
 } from '../../client/transport/http-server.ts';
 import type { Clock } from '../../lib/clock.ts';
-import { explain } from '../../operations/why/explain.ts';
-import { explanationJson } from '../../operations/why/explanation-json.ts';
+import { diagnose } from '../../operations/why/diagnose.ts';
+import { diagnosisJson } from '../../operations/why/diagnosis.ts';
 import { actionResponse } from './action-response.ts';
 import { type Authenticator, keyOf } from './authenticator.ts';
 import { maxActionBytes, readAction } from './read-action.ts';
@@ -208,9 +208,7 @@ function servePerUserRoutes(
   const serveWhy = (path: string, { group, kind }: { group: string; kind: string }) =>
     serve<Record<'namespace' | 'name', string>>(path, async ({ params: { namespace, name } }, { client }) => {
       const object = { group, kind, name, text: `${kind.toLowerCase()}/${name}` };
-      const warnings: string[] = [];
-      const onWarning = (message: string): void => void warnings.push(message);
-      return explanationJson(await explain(object, { client, clock, namespace, onWarning }), warnings);
+      return diagnosisJson(await diagnose(object, { client, clock, namespace, withPlacement: true }));
     });
   serveWhy('/why/:namespace/:name', Task);
   serveWhy('/why/:namespace/job/:name', Job);

@@ -84,7 +84,7 @@ export async function parseReference(text: string, discovery: Discovery): Promis
   checkName(second ?? first);
   if (second === undefined) return { name: first, text };
   const { group, kind } = await discovery.one(first);
-  if (more.length > 0) throw new UsageError(expectedForms);
+  if (more.length > 0) throw new UsageError(`specify one object, as NAME or TYPE/NAME, not ${text}`);
   return { group, kind, name: second, text };
 }
 

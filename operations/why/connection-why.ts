@@ -7,17 +7,20 @@ import {
 } from '../../api/kinds/networking/policies/connection.ts';
 import type { Protocol } from '../../api/kinds/networking/policies/network-policy.ts';
 import { ownAddresses } from '../../api/kinds/networking/policies/peer-groups.ts';
-import { Namespace, NetworkPolicy, Task } from '../../api/kinds/resources.ts';
-import { taskAddress, taskAddresses } from '../../api/kinds/tasks/task-address.ts';
+import { Namespace, NetworkPolicy, Service, Task } from '../../api/kinds/resources.ts';
+import { closedPortReason } from '../../api/kinds/tasks/listening-ports.ts';
+import { targetPortNumber, taskAddress, taskAddresses } from '../../api/kinds/tasks/task-address.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import { canonicalAddress, familyOf } from '../../lib/ip-address.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import type { Discovery } from '../objects/discovery.ts';
-import { type NamespaceScope, taskNamed } from '../objects/task-name.ts';
+import { type NamespaceScope, parseReference, taskNamed } from '../objects/task-name.ts';
 
 interface Port {
   protocol: Protocol;
   port: number;
+  /** If the destination is a Service, its port that leads to `port` of the task. */
+  servicePort?: number;
 }
 
 type Scope = NamespaceScope & { discovery: Discovery };
@@ -40,7 +43,11 @@ export interface ConnectionExplanation {
    * The network policy decision for each port. Empty if the query names no port and the destination declares
    * no ports.
    */
-  ports: (Port & ConnectionVerdict)[];
+  ports: (Port &
+    ConnectionVerdict & {
+      /** Why the destination does not accept connections to the port, whatever the policies allow. */
+      closed?: string | undefined;
+    })[];
 }
 
 export async function explainConnection(
@@ -48,13 +55,19 @@ export async function explainConnection(
   scope: Scope,
 ): Promise<ConnectionExplanation> {
   const [from, to] = inOneFamily(await partyNamed(query.from, scope), await partyNamed(query.to, scope));
-  const ports = query.port === undefined ? declaredPorts(to) : [portNamed(query.port, to)];
+  const ports =
+    (await servicePorts(query, to, scope)) ??
+    (query.port === undefined ? declaredPorts(to) : [portNamed(query.port, to)]);
   if (ports.length === 0) return { from, to, ports: [] };
   const { items: policies } = await scope.client.list(NetworkPolicy);
   return {
     from,
     to,
-    ports: ports.map((each) => ({ ...each, ...evaluateConnection({ from, to, ...each }, policies) })),
+    ports: ports.map((each) => ({
+      ...each,
+      ...evaluateConnection({ from, to, ...each }, policies),
+      closed: to.task && each.protocol === 'TCP' ? closedPortReason(to.task, each.port)?.message : undefined,
+    })),
   };
 }
 
@@ -99,6 +112,37 @@ function inOneFamily(
     return address === undefined ? party : { ...party, address };
   };
   return from.task ? [like(from, to), to] : [from, like(to, from)];
+}
+
+/**
+ * Returns the target ports of a destination that is a Service, because policies apply to those. Returns undefined
+ * for other destinations, and for a port that the Service does not have, which is then a port of the task.
+ */
+async function servicePorts(
+  query: ConnectionQuery,
+  { task }: ConnectionEndpoint,
+  { client, discovery }: Scope,
+): Promise<Port[] | undefined> {
+  if (!task) return undefined;
+  const reference = await parseReference(query.to, discovery);
+  if (reference.kind !== Service.kind) return undefined;
+  const [name = ''] = reference.name.split('.');
+  const { spec } = await client.get(Service, { namespace: task.metadata.namespace, name });
+  const [word, wanted = 'TCP'] = query.port?.split('/') ?? [];
+  const chosen = (spec.ports ?? []).filter(
+    (each) =>
+      word === undefined ||
+      each.name === word ||
+      (`${each.port}` === word && each.protocol === wanted.toUpperCase()),
+  );
+  if (chosen.length === 0) return undefined;
+  return chosen.map(({ port: servicePort, targetPort = servicePort, protocol }) => {
+    const port = targetPortNumber(task.spec, { targetPort, protocol });
+    if (port !== undefined) return { protocol, port, servicePort };
+    throw new UsageError(
+      `Service ${name} has targetPort "${targetPort}", but task ${task.metadata.name} has no port with that name`,
+    );
+  });
 }
 
 function declaredPorts({ task }: ConnectionEndpoint): Port[] {

@@ -5,10 +5,10 @@ import { isLeaseHeld } from '../../api/kinds/control-plane/lease-state.ts';
 import { queueLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { queueGate } from '../../api/kinds/jobs/queued-task.ts';
 import { frameworkScheduler, systemNamespace } from '../../api/kinds/names.ts';
-import { Lease, NodePool, Task } from '../../api/kinds/resources.ts';
+import { Lease, NodePool, type Task } from '../../api/kinds/resources.ts';
 import { isTerminal, whyNotRunning } from '../../api/kinds/tasks/task-phase.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
-import type { Client, ObjectKey } from '../../client/client.ts';
+import type { Client } from '../../client/client.ts';
 import { masterLease } from '../../client/framework/master-address.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { RankedNode } from '../../scheduler/core/schedule.ts';
@@ -88,9 +88,8 @@ export interface PendingTaskExplanation {
 
 export type TaskExplanation = TaskStatusExplanation | BoundTaskExplanation | PendingTaskExplanation;
 
-export async function explainTask(key: ObjectKey, options: ExplainOptions): Promise<TaskExplanation> {
+export async function explainTask(task: Task, options: ExplainOptions): Promise<TaskExplanation> {
   const { client, clock, onWarning } = options;
-  const task = await client.get(Task, key);
   const { phase } = task.status;
   const read = isTerminal(phase) ? undefined : await ifReadable(readClusterSnapshot(client), onWarning);
   if (!read) {

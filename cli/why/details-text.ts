@@ -1,7 +1,6 @@
-/** Formats the explanations of `gantry why` as text. */
-import { keyOf } from '../../api/meta/object-meta.ts';
+/** Formats the details of a diagnosis, which depend on the object's kind. */
 import { formatTable } from '../../lib/terminal/table.ts';
-import type { Explanation, Note } from '../../operations/why/explain.ts';
+import type { Details } from '../../operations/why/details.ts';
 import type { IngressExplanation } from '../../operations/why/ingress-why.ts';
 import type { PoolExplanation } from '../../operations/why/pool-why.ts';
 import type { QueueExplanation } from '../../operations/why/queue-why.ts';
@@ -10,12 +9,14 @@ import { machineRows } from '../describe/node-pool.ts';
 import { boundTaskText, pendingTaskText } from './task-text.ts';
 import { workflowSourceText, workflowText } from './workflow-text.ts';
 
-export function explanationText(explanation: Explanation | Note, nowMs: number): string {
+export function detailsText(explanation: Details, nowMs: number): string {
   switch (explanation.type) {
     case 'Autoscaler':
       return `${explanation.message.join('\n  ')}\n`;
+    // The diagnosis has stated these as its cause or health.
     case 'ReplicaFailure':
-      return `${explanation.kind?.toLowerCase() ?? 'job'} ${explanation.job} ${explanation.message}\n`;
+    case 'TaskStatus':
+      return '';
     case 'JobScale':
       return `job ${explanation.job} has ${explanation.message.join('\n  ')}\n`;
     case 'GroupRestart':
@@ -34,8 +35,6 @@ export function explanationText(explanation: Explanation | Note, nowMs: number):
       return workflowSourceText(explanation, nowMs);
     case 'QueuedJob':
       return queuedJobText(explanation);
-    case 'TaskStatus':
-      return `task ${keyOf(explanation.task)} ${explanation.message}\n`;
     case 'BoundTask':
       return boundTaskText(explanation);
     case 'PendingTask':
@@ -43,21 +42,11 @@ export function explanationText(explanation: Explanation | Note, nowMs: number):
   }
 }
 
-/**
- * Formats a note, which is a finding that `gantry why` prints before its main explanation. Normally a blank
- * line follows the note. No blank line follows a note about autoscaling (type JobScale), because the main
- * explanation reads as a continuation of that note.
- */
-export function noteText(note: Note, nowMs: number): string {
-  return `${explanationText(note, nowMs)}${note.type === 'JobScale' ? '' : '\n'}`;
-}
-
 function ingressText({ ingress, addresses, backends, problems }: IngressExplanation): string {
   const state = addresses.length > 0 ? `is at ${addresses.join(', ')}` : 'has no address';
   const ready = backends === undefined ? '' : `; ready backends: ${backends}`;
-  const isUnexplained = addresses.length === 0 && problems.length === 0;
-  const details = isUnexplained ? ['no proxy serves it yet; its events may say why'] : problems;
-  return `${[`ingress ${ingress} ${state}${ready}`, ...details].join('\n  ')}\n`;
+  // A single problem is already the cause.
+  return `${[`ingress ${ingress} ${state}${ready}`, ...(problems.length > 1 ? problems : [])].join('\n  ')}\n`;
 }
 
 function poolText(

@@ -1,0 +1,92 @@
+/** Formats a diagnosis and the list of problems. A diagnosis starts with the cause and ends with the best command. */
+import { isProblem } from '../../api/meta/health.ts';
+import { age } from '../../lib/terminal/age.ts';
+import { formatTable } from '../../lib/terminal/table.ts';
+import type { Details } from '../../operations/why/details.ts';
+import {
+  type ChainLink,
+  type Diagnosis,
+  type ObjectId,
+  type Problem,
+  referenceTo,
+} from '../../operations/why/diagnosis.ts';
+import type { ProblemList } from '../../operations/why/problems.ts';
+import { detailsText } from './details-text.ts';
+
+const maxProblems = 30;
+const maxAffected = 5;
+
+export function diagnosisText(diagnosis: Diagnosis, details: readonly Details[], nowMs: number): string {
+  const { chain, evidence, remedies } = diagnosis;
+  const sections = [
+    summaryLines(diagnosis, nowMs).join('\n'),
+    chain.length > 1 ? formatTable(chain.map(chainRow)) : '',
+    ...details.map((each) => detailsText(each, nowMs)),
+    // The summary has already shown a log of one line.
+    ...evidence
+      .filter(({ type, lines }) => type !== 'Log' || lines.length > 1)
+      .map(({ title, lines }) => [`${title}:`, ...lines].join('\n  ')),
+    remedies
+      .toReversed()
+      .map(({ description, command }) => `${description}:\n  ${command}`)
+      .join('\n'),
+  ];
+  return `${sections
+    .map((section) => section.trimEnd())
+    .filter(Boolean)
+    .join('\n\n')}\n`;
+}
+
+function summaryLines({ object, health, cause, evidence }: Diagnosis, nowMs: number): string[] {
+  const state = `${referenceTo(object)} ${stateText({ object, health }, nowMs)}`;
+  if (cause === undefined) return [health?.message ? `${state}: ${health.message}` : state];
+  const log = evidence.find(({ type }) => type === 'Log')?.lines ?? [];
+  // A stack trace or a version banner often follows the line that says what went wrong. Their lines are indented.
+  const telling =
+    log.findLast((line) => !/^\s/.test(line) && /error|fatal|panic|exception/i.test(line)) ?? log.at(-1);
+  return [
+    state,
+    `${health?.state === 'Healthy' ? 'Warning' : 'Cause'}: ${cause}`,
+    ...(telling ? [`Log: ${telling}`] : []),
+  ];
+}
+
+function stateText({ health }: ChainLink, nowMs: number): string {
+  if (!health) return 'exists, and reports no health';
+  return `is ${health.state}${health.since && isProblem(health) ? ` (for ${age(health.since, nowMs)})` : ''}`;
+}
+
+function chainRow({ object, health }: ChainLink, at: number): string[] {
+  return [`${at === 0 ? '  ' : '->'} ${referenceTo(object)}`, health?.state ?? '', health?.reason ?? ''];
+}
+
+export function problemsText({ problems, namespace }: ProblemList, nowMs: number): string {
+  const place = namespace === undefined ? 'the cluster' : `namespace ${namespace}`;
+  const { length } = problems;
+  if (length === 0) return `No problems found in ${place}.\n`;
+  const sections = [
+    `${length} ${length === 1 ? 'problem' : 'problems'} in ${place}`,
+    ...problems.slice(0, maxProblems).map((problem) => problemText(problem, namespace, nowMs)),
+    ...(length > maxProblems ? [`and ${length - maxProblems} more; -o json lists all`] : []),
+  ];
+  return `${sections.join('\n\n')}\n`;
+}
+
+function problemText(problem: Problem, namespace: string | undefined, nowMs: number): string {
+  const { object, cause, affected, remedies } = problem;
+  const names = affected
+    .slice(0, maxAffected)
+    .map((link) => nameOf(link.object, object.namespace ?? namespace));
+  const more = affected.length > maxAffected ? ` and ${affected.length - maxAffected} more` : '';
+  return [
+    `${nameOf(object, namespace)} ${stateText(problem, nowMs)}`,
+    `Cause: ${cause}`,
+    ...(names.length > 0 ? [`Affects: ${names.join(', ')}${more}`] : []),
+    ...remedies.slice(-1).map(({ command }) => `Details: ${command}`),
+  ].join('\n  ');
+}
+
+function nameOf(object: ObjectId, knownNamespace: string | undefined): string {
+  const { namespace = knownNamespace } = object;
+  return `${referenceTo(object)}${namespace === knownNamespace ? '' : ` in ${namespace}`}`;
+}

@@ -1,0 +1,46 @@
+/** What the rule for a kind finds out about one object, and helpers that the rules share. Pure functions. */
+import { type Health, worstFirst } from '../../../api/meta/health.ts';
+import type { KubeObject } from '../../../api/meta/object-meta.ts';
+import type { Remedy } from '../diagnosis.ts';
+import type { ObjectGraph } from '../object-graph.ts';
+
+export interface Cause {
+  reason: string;
+  /** A sentence that makes sense by itself, wherever the chain started. */
+  message: string;
+  /** A command that removes the cause. */
+  fix?: Remedy | undefined;
+  /** A command that shows more. */
+  inspect?: Remedy | undefined;
+}
+
+export interface Finding {
+  /** Applies unless an object further along the chain has a cause. */
+  cause?: Cause | undefined;
+  next?: KubeObject | undefined;
+  /** Introduces a cause further along the chain, such as `job api depends on job db`. */
+  context?: string | undefined;
+}
+
+export function suggestion(guess: string | undefined): string {
+  return guess === undefined ? '' : ` (did you mean "${guess}"?)`;
+}
+
+export function labelsText(labels: Readonly<Record<string, string | undefined>>): string {
+  return Object.entries(labels)
+    .map(([key, value]) => `${key}=${value}`)
+    .join(',');
+}
+
+export function newestFirst(left: KubeObject, right: KubeObject): number {
+  return (right.metadata.creationTimestamp ?? '').localeCompare(left.metadata.creationTimestamp ?? '');
+}
+
+/** Returns the object in the worst health, or the first of several. */
+export function leastHealthy<T extends KubeObject>(objects: readonly T[], graph: ObjectGraph): T | undefined {
+  const of = (object: T): Pick<Health, 'state'> => graph.health(object) ?? { state: 'Healthy' };
+  return objects.reduce<T | undefined>(
+    (worst, each) => (worst && worstFirst(of(worst), of(each)) <= 0 ? worst : each),
+    undefined,
+  );
+}

@@ -1,0 +1,100 @@
+/** Builds the commands that a diagnosis suggests. No command deletes data. Pure functions. */
+import { isKind } from '../../../api/kinds/health/related.ts';
+import {
+  BatchJob,
+  DaemonSet,
+  Deployment,
+  Job,
+  ReplicaSet,
+  ReplicationController,
+  StatefulSet,
+  Task,
+} from '../../../api/kinds/resources.ts';
+import { type AnyObject, controllerOf, type KubeObject } from '../../../api/meta/object-meta.ts';
+import { shellWord } from '../../../lib/shell-quote.ts';
+import { idOf, type Remedy, referenceTo } from '../diagnosis.ts';
+import type { Kind, ObjectGraph } from '../object-graph.ts';
+
+/** The Kubernetes kinds whose pods a Gantry Job runs. */
+export const workloadKinds: readonly Kind[] = [
+  Deployment,
+  StatefulSet,
+  DaemonSet,
+  BatchJob,
+  ReplicaSet,
+  ReplicationController,
+];
+
+/** Returns the workload that the user created for a task or a job, or else the object itself. */
+export function workloadOf(object: KubeObject, graph: ObjectGraph): KubeObject {
+  const job = (isKind(object, Task) && graph.ownerOf(object, [Job])) || object;
+  return (isKind(job, Job) && graph.ownerOf(job, workloadKinds)) || job;
+}
+
+/** Returns the commands for the workload of a task or job, unless its template is immutable or has an owner. */
+export function templateRemedies(object: KubeObject, graph: ObjectGraph): Remedies | undefined {
+  const workload = workloadOf(object, graph);
+  const isImmutable = isKind(workload, Job)
+    ? workload.spec.type === 'Batch'
+    : [Task.kind, BatchJob.kind].includes(workload.kind);
+  return isImmutable || controllerOf(workload) ? undefined : new Remedies(workload, graph);
+}
+
+/** The commands for one object. */
+export class Remedies {
+  readonly #object: AnyObject;
+  readonly #namespaceFlag: string[];
+
+  constructor(object: KubeObject, { defaultNamespace }: ObjectGraph) {
+    const { namespace } = object.metadata;
+    this.#object = object as AnyObject;
+    this.#namespaceFlag = namespace === undefined || namespace === defaultNamespace ? [] : ['-n', namespace];
+  }
+
+  /** Returns `gantry WORDS` for the object's namespace. */
+  inNamespace(description: string, ...words: string[]): Remedy {
+    return { description, command: ['gantry', ...words, ...this.#namespaceFlag].map(shellWord).join(' ') };
+  }
+
+  /** Returns `gantry VERB TYPE/NAME FLAGS`. */
+  run(description: string, verb: string, ...flags: string[]): Remedy {
+    return this.inNamespace(description, ...verb.split(' '), referenceTo(idOf(this.#object)), ...flags);
+  }
+
+  list({ plural, namespaced }: Kind): Remedy {
+    const description = `List the ${plural} that exist`;
+    return namespaced
+      ? this.inNamespace(description, 'get', plural)
+      : { description, command: `gantry get ${plural}` };
+  }
+
+  patch(description: string, spec: object): Remedy {
+    return this.run(description, 'patch', '-p', JSON.stringify({ spec }));
+  }
+
+  /**
+   * Replaces a value in each field of the spec whose JSON pointer matches `field`. Returns undefined if there is
+   * no such field, or no new value.
+   */
+  replace(field: RegExp, from: unknown, to: string | number | undefined): Remedy | undefined {
+    if (to === undefined) return undefined;
+    const paths = pointersTo(from, this.#object.spec, '/spec').filter((path) => field.test(path));
+    if (paths.length === 0) return undefined;
+    const patch = JSON.stringify(paths.map((path) => ({ op: 'replace', path, value: to })));
+    return this.run(
+      `Use ${JSON.stringify(to)} instead of ${JSON.stringify(from)}`,
+      'patch',
+      '--type',
+      'json',
+      '-p',
+      patch,
+    );
+  }
+}
+
+function pointersTo(wanted: unknown, value: unknown, path: string): string[] {
+  if (typeof value !== 'object' || value === null) return value === wanted ? [path] : [];
+  return Object.entries(value).flatMap(([key, member]) =>
+    pointersTo(wanted, member, `${path}/${key.replaceAll('~', '~0').replaceAll('/', '~1')}`),
+  );
+}

@@ -1,0 +1,117 @@
+/** Finds why a Service reaches no task: its selector, its target port, or the workload behind it. Pure functions. */
+import { jobNameLabel } from '../../../api/kinds/jobs/job-labels.ts';
+import { isFinished } from '../../../api/kinds/jobs/job-state.ts';
+import { Job, type Service, Task } from '../../../api/kinds/resources.ts';
+import { closedPortReason } from '../../../api/kinds/tasks/listening-ports.ts';
+import { targetPortNumber } from '../../../api/kinds/tasks/task-address.ts';
+import { isServing, isTerminal } from '../../../api/kinds/tasks/task-phase.ts';
+import { didYouMean } from '../../../api/meta/field-path.ts';
+import { isProblem } from '../../../api/meta/health.ts';
+import type { Labels } from '../../../api/meta/label-selector.ts';
+import { idOf, referenceTo } from '../diagnosis.ts';
+import { maxCandidates, type ObjectGraph } from '../object-graph.ts';
+import { type Cause, type Finding, labelsText, leastHealthy, suggestion } from './finding.ts';
+import { Remedies, workloadOf } from './remedies.ts';
+import { onlyOpenPort } from './tasks.ts';
+
+type ServicePort = NonNullable<Service['spec']['ports']>[number];
+
+export function examineService(service: Service, graph: ObjectGraph): Finding {
+  const health = graph.health(service);
+  if (health?.reason === 'NoSelector') return {};
+  if (health?.reason === 'NoMatchingTasks') return { cause: selectorCause(service, graph) };
+  const related = graph.related(Job, Task);
+  const tasks = related.selectedBy(Task, service).filter(({ status }) => !isTerminal(status.phase));
+  const ready = tasks.filter(isServing);
+  for (const port of ready.length > 0 ? (service.spec.ports ?? []) : []) {
+    const causeAt = (task: Task): Cause | undefined => portCause({ service, port, task }, graph);
+    if (ready.every(causeAt)) return { cause: causeAt(ready[0]!) };
+  }
+  if (ready.length > 0 && isProblem(health)) return {};
+  const backend = leastHealthy(tasks, graph) ?? leastHealthy(related.selectedBy(Job, service), graph);
+  return { next: backend && workloadOf(backend, graph) };
+}
+
+function portCause(
+  { service, port, task }: { service: Service; port: ServicePort; task: Task },
+  graph: ObjectGraph,
+): Cause | undefined {
+  const { targetPort = port.port, protocol } = port;
+  const start = `Service ${service.metadata.name} has targetPort ${JSON.stringify(targetPort)}, but task ${task.metadata.name}`;
+  const field = new RegExp(`^/spec/ports/${service.spec.ports?.indexOf(port)}/targetPort$`);
+  const remedies = new Remedies(service, graph);
+  // With several ports, the one that is open probably belongs to another of them.
+  const open = service.spec.ports?.length === 1 ? onlyOpenPort(task) : undefined;
+  const number = targetPortNumber(task.spec, { targetPort, protocol });
+  if (number === undefined) {
+    const names = task.spec.containers
+      .flatMap(({ ports = [] }) => ports)
+      .flatMap((each) => (each.protocol === protocol && each.name) || []);
+    const guess = names.length === 1 ? names[0] : didYouMean(`${targetPort}`, names);
+    const message = `${start} has no ${protocol} port with that name${suggestion(guess)}`;
+    return { reason: 'PortNotFound', message, fix: remedies.replace(field, targetPort, guess ?? open) };
+  }
+  const closed = protocol === 'TCP' ? closedPortReason(task, number) : undefined;
+  if (!closed) return undefined;
+  const { reason, message } = closed;
+  if (reason === 'PortNotListening')
+    return { reason, message: `${start} ${message}`, fix: remedies.replace(field, targetPort, open) };
+  const inspect = new Remedies(task, graph).run("Show the program's command and environment", 'describe');
+  return { reason, message: `${start} ${message}; make the program listen on 0.0.0.0`, inspect };
+}
+
+function selectorCause(service: Service, graph: ObjectGraph): Cause {
+  const { selector = {} } = service.spec;
+  const remedies = new Remedies(service, graph);
+  const cause = {
+    reason: 'NoMatchingTasks',
+    message: `the selector ${labelsText(selector)} of Service ${service.metadata.name} matches no task`,
+    inspect: remedies.inNamespace('List the labels of the tasks', 'get', 'tasks', '--show-labels'),
+  };
+  const [best] = [
+    ...graph
+      .list(Job, service)
+      .slice(0, maxCandidates)
+      .filter((job) => !isFinished(job)),
+    ...graph
+      .list(Task, service)
+      .slice(0, maxCandidates)
+      .filter(({ spec }) => spec.job === undefined),
+  ]
+    .map((candidate) => ({ candidate, ...nearMiss(service, candidate) }))
+    .filter(({ labels }) => Object.keys(labels).length > 0)
+    .sort((left, right) => right.score - left.score);
+  if (!best) return cause;
+  const name = referenceTo(idOf(workloadOf(best.candidate, graph)));
+  const removed = Object.fromEntries(Object.keys(selector).map((key) => [key, null]));
+  return {
+    ...cause,
+    message: `${cause.message}; the closest is ${name}, with ${labelsText(best.labels)}`,
+    fix: remedies.patch(`Select ${name}`, { selector: { ...removed, ...best.labels } }),
+  };
+}
+
+/** Returns the candidate's labels that resemble the selector, and a score for the resemblance. */
+function nearMiss({ metadata, spec }: Service, candidate: Job | Task): { labels: Labels; score: number } {
+  const { name } = candidate.metadata;
+  const own: Labels =
+    'template' in candidate.spec
+      ? { ...candidate.spec.template.metadata?.labels, [jobNameLabel]: name }
+      : (candidate.metadata.labels ?? {});
+  const isNamesake = name === metadata.name;
+  const similar = new Map<string, string>();
+  const different = new Map<string, string>();
+  let score = isNamesake ? 2 : 0;
+  for (const [key, value] of Object.entries(spec.selector ?? {})) {
+    const actual = Object.hasOwn(own, key) ? own[key] : undefined;
+    const otherKey = Object.keys(own).find((each) => own[each] === value);
+    if (actual !== undefined && didYouMean(value, [actual]) !== undefined) similar.set(key, actual);
+    else if (otherKey !== undefined) similar.set(otherKey, value);
+    else if (actual !== undefined) different.set(key, actual);
+    if (actual === value) score++;
+  }
+  score += similar.size;
+  const labels = score > 0 ? Object.fromEntries([...similar, ...different]) : {};
+  const hasOnlyName = isNamesake && Object.keys(labels).length === 0 && jobNameLabel in own;
+  return { labels: hasOnlyName ? { [jobNameLabel]: name } : labels, score };
+}

@@ -1,0 +1,184 @@
+/** Finds why a task does not work: its node, its volumes, or one of its containers. Pure functions. */
+import { Node, PersistentVolumeClaim, type Task } from '../../../api/kinds/resources.ts';
+import { containerStatusesOf } from '../../../api/kinds/tasks/container-health.ts';
+import { closedPortReason } from '../../../api/kinds/tasks/listening-ports.ts';
+import { targetPortNumber } from '../../../api/kinds/tasks/task-address.ts';
+import { listeningPort } from '../../../api/kinds/tasks/task-request.ts';
+import type { ContainerStatus } from '../../../api/kinds/tasks/task-schema.ts';
+import type { Container } from '../../../api/kinds/tasks/task-spec.ts';
+import { isProblem } from '../../../api/meta/health.ts';
+import { formatRoundedBytes, wholeUnits } from '../../../api/meta/quantity.ts';
+import type { Remedy } from '../diagnosis.ts';
+import type { ObjectGraph } from '../object-graph.ts';
+import type { Cause, Finding } from './finding.ts';
+import { brokenReference } from './references.ts';
+import { Remedies, templateRemedies } from './remedies.ts';
+import { claimNamesOf, examineUnscheduled, hostPortAdvice } from './scheduling.ts';
+import { claimCause } from './storage.ts';
+
+/** The health reasons of a program that starts and then fails, which something outside the task can cause. */
+export const programFailures = [
+  'Error',
+  'CrashLoopBackOff',
+  'ReadinessProbeFailed',
+  'LivenessProbeFailed',
+  'StartupProbeFailed',
+];
+
+export interface FailingContainer {
+  task: Task;
+  spec: Container;
+  status: ContainerStatus;
+  /** Which run's log shows the failure. Unset if the container has never run. */
+  log: 'current' | 'previous' | undefined;
+}
+
+export function examineTask(task: Task, graph: ObjectGraph): Finding {
+  const { metadata, spec, status } = task;
+  const health = graph.health(task);
+  if (!health || health.state === 'Complete') return {};
+  if (status.phase === 'Pending' && spec.nodeName === undefined) return examineUnscheduled(task, graph);
+  if (health.state === 'Healthy') return { next: faultyClaim(task, graph) };
+  if (health.message === '' && !isProblem(health)) return {};
+  const own = { reason: health.reason, message: `task ${metadata.name}: ${health.message || health.reason}` };
+  if (status.phase === 'Unknown') return { cause: own, next: graph.get(Node, task, spec.nodeName) };
+  const container = failingContainer(task, graph);
+  const advice = container ? adviceFor(container, health.reason, graph) : {};
+  const cause = brokenReference(task, health.message, graph) ?? {
+    ...own,
+    inspect: container && logRemedy(container, graph),
+    ...advice,
+    message: [own.message, advice.message ?? []].flat().join('; '),
+  };
+  const claim = [...programFailures, 'Evicted', 'FailedMount'].includes(health.reason)
+    ? faultyClaim(task, graph)
+    : undefined;
+  // A volume that still has space does not explain a failure.
+  return {
+    cause,
+    next: claim && claimCause(claim, graph)?.reason !== 'VolumeAlmostFull' ? claim : undefined,
+  };
+}
+
+function faultyClaim(task: Task, graph: ObjectGraph): PersistentVolumeClaim | undefined {
+  return claimNamesOf(task)
+    .flatMap((name) => graph.get(PersistentVolumeClaim, task, name) ?? [])
+    .find((claim) => claimCause(claim, graph));
+}
+
+/** Returns the container that the task's health is about. */
+export function failingContainer(task: Task, graph: ObjectGraph): FailingContainer | undefined {
+  const { state, reason, message = '' } = graph.health(task) ?? {};
+  if (state === 'Healthy' || state === 'Complete') return undefined;
+  const all = containerStatusesOf(task);
+  const status =
+    all.find(({ name }) => message.replace(/^init /, '').startsWith(`container ${name} `)) ??
+    all.find((each) => each.state.waiting?.reason === reason) ??
+    all.find(({ ready }) => !ready);
+  const spec = [...task.spec.containers, ...(task.spec.initContainers ?? [])].find(
+    ({ name }) => name === status?.name,
+  );
+  if (!status || !spec) return undefined;
+  const { running, waiting, terminated = status.lastState?.terminated } = status.state;
+  const hasRun = running !== undefined || terminated?.startedAt !== undefined;
+  const hasRestarted = terminated && (running || waiting?.reason === 'ContainerCreating');
+  const run = hasRestarted && reason !== 'ReadinessProbeFailed' ? 'previous' : 'current';
+  return { task, spec, status, log: hasRun ? run : undefined };
+}
+
+function logRemedy({ task, spec, log }: FailingContainer, graph: ObjectGraph): Remedy | undefined {
+  const flags = ['-c', spec.name, ...(log === 'previous' ? ['--previous'] : [])];
+  return log && new Remedies(task, graph).run('Read the whole log', 'logs', ...flags);
+}
+
+const exitCodeHints: Readonly<Record<number, string>> = {
+  0: 'a service must keep running, so run the program in the foreground, or use a Batch job',
+  126: 'a shell uses this code for a file that is not executable',
+  127: 'a shell uses this code for a command that does not exist',
+  137: 'the process was killed with SIGKILL',
+  139: 'the process had a segmentation fault',
+};
+
+/** The message of the result adds to that of the task's health. */
+function adviceFor(container: FailingContainer, reason: string, graph: ObjectGraph): Partial<Cause> {
+  const { spec, status } = container;
+  switch (reason) {
+    case 'OOMKilled':
+      return memoryAdvice(container, graph);
+    case 'LivenessProbeFailed':
+      return probeAdvice(container, 'livenessProbe', graph);
+    case 'StartupProbeFailed':
+      return probeAdvice(container, 'startupProbe', graph);
+    case 'ReadinessProbeFailed':
+    case 'Starting':
+      return status.state.running
+        ? probeAdvice(container, status.started ? 'readinessProbe' : 'startupProbe', graph)
+        : {};
+    case 'ErrImagePull':
+    case 'ErrImageNeverPull':
+    case 'ImagePullBackOff':
+      return { inspect: { description: 'List the images that are available', command: 'gantry image list' } };
+    case 'PortInUse':
+      return hostPortAdvice(container.task, graph);
+    case 'ContainerCannotRun':
+      return spec.command?.[0]?.includes(' ')
+        ? { message: 'command must be a list with one item for each word' }
+        : {};
+    case 'Error':
+    case 'CrashLoopBackOff':
+      return {
+        message: exitCodeHints[(status.state.terminated ?? status.lastState?.terminated)?.exitCode ?? 1],
+      };
+    default:
+      return {};
+  }
+}
+
+function memoryAdvice({ task, spec, status }: FailingContainer, graph: ObjectGraph): Partial<Cause> {
+  const limit = spec.resources.limits?.['memory'];
+  const peak = status.peakMemory && `its peak usage was ${status.peakMemory}`;
+  if (limit === undefined)
+    return {
+      message: [peak ?? [], 'it has no limit, so set a memory request that covers its usage']
+        .flat()
+        .join('; '),
+    };
+  const doubled = formatRoundedBytes(2 * wholeUnits(limit));
+  const remedies = templateRemedies(task, graph);
+  const description = `Raise the memory limit to ${doubled}`;
+  const fix = task.spec.containers.includes(spec)
+    ? remedies?.run(description, 'set resources', '-c', spec.name, '--limits', `memory=${doubled}`)
+    : remedies?.replace(/\/initContainers\/\d+\/resources\/limits\/memory$/, limit, doubled);
+  return { message: peak, fix };
+}
+
+function probeAdvice(
+  { task, spec }: FailingContainer,
+  field: 'readinessProbe' | 'livenessProbe' | 'startupProbe',
+  graph: ObjectGraph,
+): Partial<Cause> {
+  const { httpGet, tcpSocket, grpc } = spec[field] ?? {};
+  const targetPort = (httpGet ?? tcpSocket ?? grpc)?.port;
+  const port =
+    targetPort === undefined ? undefined : targetPortNumber(task.spec, { targetPort, protocol: 'TCP' });
+  if (port === undefined || (httpGet ?? tcpSocket)?.host) return {};
+  const closed = closedPortReason(task, port);
+  if (!closed)
+    return { message: `the probe checks ${httpGet ? `${httpGet.path ?? '/'} on ` : ''}port ${port}` };
+  // A program that is still starting may open the port later.
+  const isWrong = closed.reason === 'PortNotListening' && isProblem(graph.health(task));
+  const fix = isWrong
+    ? templateRemedies(task, graph)?.replace(/Probe\/\w+\/port$/, targetPort, onlyOpenPort(task))
+    : undefined;
+  return { message: `the task ${closed.message}`, fix };
+}
+
+/** Returns the port that a Service or probe must have meant, as the spec would name it, if there is just one. */
+export function onlyOpenPort({ spec, status }: Task): number | undefined {
+  const [open, ...others] = (status.listeningPorts ?? []).filter(({ loopbackOnly }) => !loopbackOnly);
+  if (!open || others.length > 0) return undefined;
+  const declared = spec.containers
+    .flatMap(({ ports = [] }) => ports)
+    .find((port) => listeningPort(port, spec) === open.port);
+  return declared?.containerPort ?? open.port;
+}

@@ -1,0 +1,141 @@
+/**
+ * Follows the chain from an object to its root cause, such as Ingress, Service, job, task, claim. The rule for
+ * each kind names a cause, the next object, or both, and the last cause wins. Pure functions.
+ */
+import {
+  BatchCronJob,
+  CronJob,
+  CronWorkflow,
+  Framework,
+  Gateway,
+  GRPCRoute,
+  HTTPRoute,
+  Ingress,
+  Job,
+  Node,
+  PersistentVolumeClaim,
+  Service,
+  Task,
+  TCPRoute,
+  TLSRoute,
+  Workflow,
+} from '../../../api/kinds/resources.ts';
+import { isProblem } from '../../../api/meta/health.ts';
+import type { KubeObject } from '../../../api/meta/object-meta.ts';
+import { idOf, referenceTo } from '../diagnosis.ts';
+import { type Kind, type ObjectGraph, typeOf } from '../object-graph.ts';
+import type { Cause, Finding } from './finding.ts';
+import { Remedies, workloadKinds } from './remedies.ts';
+import { examineGateway, examineIngress, examineRoute } from './routes.ts';
+import { examineService } from './services.ts';
+import { examineClaim } from './storage.ts';
+import { examineTask } from './tasks.ts';
+import {
+  examineFramework,
+  examineJob,
+  examineSchedule,
+  examineWorkflow,
+  examineWorkload,
+} from './workloads.ts';
+
+type Rule = (object: never, graph: ObjectGraph) => Finding;
+
+const kindsByRule: [Rule, ...Kind[]][] = [
+  [examineIngress, Ingress],
+  [examineRoute, HTTPRoute, GRPCRoute, TLSRoute, TCPRoute],
+  [examineGateway, Gateway],
+  [examineService, Service],
+  [examineSchedule, CronJob, BatchCronJob, CronWorkflow],
+  [examineWorkflow, Workflow],
+  [examineWorkload, ...workloadKinds],
+  [examineFramework, Framework],
+  [examineJob, Job],
+  [examineTask, Task],
+  [examineClaim, PersistentVolumeClaim],
+  [examineNode, Node],
+];
+const rules = new Map(
+  kindsByRule.flatMap(([rule, ...kinds]) => kinds.map((kind) => [typeOf(kind), rule] as const)),
+);
+
+/** Ends a very long chain of dependencies, which every job on it would otherwise follow to the end. */
+const maxChainLength = 32;
+
+export interface Trace {
+  /** Ends with the object that has the cause, if there is a cause. */
+  chain: KubeObject[];
+  cause: Cause | undefined;
+  /** How the first object depends on the cause, where the chain does not show that. */
+  context: string | undefined;
+}
+
+/** Returns a function that traces objects of the graph. It examines each object only once. */
+export function tracerOf(graph: ObjectGraph): (start: KubeObject) => Trace {
+  const known = new Map<KubeObject, Finding>();
+  return (start) => {
+    const chain: KubeObject[] = [];
+    const findings: Finding[] = [];
+    const isNew = ({ metadata }: KubeObject): boolean =>
+      chain.every((each) => each.metadata.uid !== metadata.uid);
+    for (
+      let object: KubeObject | undefined = start;
+      object && isNew(object) && chain.length < maxChainLength;
+    ) {
+      const finding: Finding = known.get(object) ?? examine(object, graph);
+      known.set(object, finding);
+      chain.push(object);
+      findings.push(finding);
+      object = finding.next;
+    }
+    const last = findings.findLastIndex(({ cause }) => cause);
+    if (last < 0) return { chain, cause: undefined, context: undefined };
+    const context = findings.slice(0, last).find((finding) => finding.context)?.context;
+    return { chain: chain.slice(0, last + 1), cause: findings[last]?.cause, context };
+  };
+}
+
+function examine(object: KubeObject, graph: ObjectGraph): Finding {
+  const finding = (rules.get(typeOf(object)) ?? examineOwner)(object as never, graph);
+  const cause = finding.cause ?? reportedCause(object, graph);
+  if (!cause || cause.fix || cause.inspect) return { ...finding, cause };
+  return {
+    ...finding,
+    cause: { ...cause, inspect: new Remedies(object, graph).run('Show its details and events', 'describe') },
+  };
+}
+
+/** Returns what the object itself reports, so that every unhealthy object has a cause. */
+function reportedCause(object: KubeObject, graph: ObjectGraph): Cause | undefined {
+  const { deletionTimestamp, finalizers = [] } = object.metadata;
+  const [name, health] = [referenceTo(idOf(object)), graph.health(object)];
+  if (health && isProblem(health))
+    return { reason: health.reason, message: `${name}: ${health.message || health.reason}` };
+  if (deletionTimestamp === undefined || finalizers.length === 0) return undefined;
+  return {
+    reason: 'Terminating',
+    message: `the deletion of ${name} waits for its finalizers: ${finalizers.join(', ')}`,
+  };
+}
+
+/** The rule for all other kinds, including custom ones, which often fail because a workload of theirs does. */
+function examineOwner(owner: KubeObject, graph: ObjectGraph): Finding {
+  if (owner.metadata.namespace === undefined || !isProblem(graph.health(owner))) return {};
+  const owned = [...workloadKinds, Job, Task].flatMap((kind: Kind) => graph.ownedBy(kind, owner));
+  return { next: owned.find((each) => isProblem(graph.health(each))) };
+}
+
+function examineNode(node: Node, graph: ObjectGraph): Finding {
+  const { name } = node.metadata;
+  const { state, reason = '', message } = graph.health(node) ?? {};
+  const remedies = new Remedies(node, graph);
+  if (state === 'Unavailable') {
+    const inspect = remedies.run(
+      'Check that the machine and its agent run, and see what happened before',
+      'timeline',
+    );
+    return { cause: { reason, message: `node ${name} is not ready: ${message || reason}`, inspect } };
+  }
+  if (reason !== 'Cordoned') return {};
+  const fix = remedies.inNamespace('Let the node accept tasks again', 'uncordon', name);
+  return { cause: { reason, message: `node ${name} is cordoned`, fix } };
+}

@@ -1,0 +1,191 @@
+/** Finds why a job, a Kubernetes workload, a schedule or a workflow does not work. Pure functions. */
+import { isKind } from '../../../api/kinds/health/related.ts';
+import { frameworkLabel, templateHashLabel } from '../../../api/kinds/jobs/job-labels.ts';
+import { dependencyWait } from '../../../api/kinds/jobs/job-state.ts';
+import {
+  BatchCronJob,
+  BatchJob,
+  type CronJob,
+  CronWorkflow,
+  Deployment,
+  type Framework,
+  Job,
+  type ReplicaSet,
+  Task,
+  Workflow,
+} from '../../../api/kinds/resources.ts';
+import { isServing, isTerminal } from '../../../api/kinds/tasks/task-phase.ts';
+import { conditionOf } from '../../../api/meta/conditions.ts';
+import { isProblem } from '../../../api/meta/health.ts';
+import type { KubeObject } from '../../../api/meta/object-meta.ts';
+import { replicaFailureOf } from '../../jobs/replica-failure.ts';
+import { idOf, referenceTo } from '../diagnosis.ts';
+import type { Kind, ObjectGraph } from '../object-graph.ts';
+import { type Cause, type Finding, leastHealthy, newestFirst } from './finding.ts';
+import { brokenReference, missingObject } from './references.ts';
+import { Remedies, templateRemedies, workloadOf } from './remedies.ts';
+import { programFailures } from './tasks.ts';
+
+export function examineJob(job: Job, graph: ObjectGraph): Finding {
+  const waiting = examineWait(job, graph);
+  if (waiting) return waiting;
+  const cause = jobCause(job, graph);
+  if (cause) return { cause };
+  const task = taskToExamine(job, graph);
+  const health = task && graph.health(task);
+  if (!task || !health) return {};
+  const down =
+    graph.health(job)?.state !== 'Failed' &&
+    programFailures.includes(health.reason) &&
+    dependenciesOf(job, graph).find((each) => graph.health(each)?.state === 'Unavailable');
+  if (down)
+    return {
+      next: down,
+      context: `job ${job.metadata.name} depends on job ${down.metadata.name}, which is down`,
+    };
+  const isStuck =
+    isProblem(health) &&
+    isCurrent(task, job) &&
+    graph.tasksOf(job).some((each) => isServing(each) && !isCurrent(each, job));
+  return {
+    next: task,
+    context: isStuck ? 'the rollout is stuck, and the old version still runs' : undefined,
+  };
+}
+
+function isCurrent({ metadata }: Task, { status }: Job): boolean {
+  return metadata.labels?.[templateHashLabel] === status.templateHash;
+}
+
+/** Prefers a task that fails now, and of those one with the current template, to one that failed earlier. */
+export function taskToExamine(job: Job, graph: ObjectGraph): Task | undefined {
+  const tasks = graph.tasksOf(job);
+  const live = tasks.filter(
+    ({ metadata, status }) =>
+      status.phase === 'Unknown' || !(isTerminal(status.phase) || metadata.deletionTimestamp),
+  );
+  const failing = live.filter((task) => isProblem(graph.health(task)));
+  const failed = isProblem(graph.health(job))
+    ? tasks.filter((task) => graph.health(task)?.state === 'Failed' && isCurrent(task, job))
+    : [];
+  return (
+    failing.find((task) => isCurrent(task, job)) ??
+    failing[0] ??
+    failed.sort(newestFirst)[0] ??
+    leastHealthy(live, graph) ??
+    tasks.find(({ status }) => status.phase === 'Succeeded')
+  );
+}
+
+function dependenciesOf(job: Job, graph: ObjectGraph): Job[] {
+  return (job.spec.after ?? []).flatMap((entry) => graph.get(Job, job, entry.job) ?? []);
+}
+
+/** Returns undefined unless `spec.after` holds the job back. */
+function examineWait(job: Job, graph: ObjectGraph): Finding | undefined {
+  const wait = dependencyWait(job);
+  if (!wait) return undefined;
+  const [missing] = (job.spec.after ?? []).flatMap(
+    ({ job: name }) => missingObject(job, { kind: Job, name, field: /^\/spec\/after\// }, graph) ?? [],
+  );
+  if (missing) return { cause: missing };
+  const { reason = 'WaitingForDependency', message = '' } = wait;
+  const cause = { reason, message: `job ${job.metadata.name}: ${message}` };
+  if (reason === 'DependencyCycle' || reason === 'DependencyInvalid') return { cause };
+  const next = leastHealthy(dependenciesOf(job, graph), graph);
+  const outcome = next && graph.health(next)?.state === 'Failed' ? ', which failed' : '';
+  return { cause, next, context: `job ${job.metadata.name} waits for job ${next?.metadata.name}${outcome}` };
+}
+
+/** Returns a cause that none of the job's tasks shows. */
+function jobCause(job: Job, graph: ObjectGraph): Cause | undefined {
+  const { spec, status } = job;
+  const { state, reason = '', message = '' } = graph.health(job) ?? {};
+  if (state === 'Complete') return undefined;
+  const workload = workloadOf(job, graph);
+  const [name, remedies] = [referenceTo(idOf(workload)), new Remedies(workload, graph)];
+  if (reason === 'FailedCreate')
+    return (
+      brokenReference(job, message, graph) ?? {
+        reason,
+        message: `${name} cannot create or update its tasks: ${message}`,
+      }
+    );
+  if (state === 'Failed')
+    return reason === 'DeadlineExceeded' ? { reason, message: `${name} failed: ${message}` } : undefined;
+  if (spec.suspend) return suspension(workload, graph);
+  if (reason === 'ScaledToZero' && !spec.scale)
+    return {
+      reason,
+      message: `${name} is scaled to 0 replicas`,
+      fix: templateRemedies(job, graph)?.run('Start a task', 'scale', '--replicas', '1'),
+    };
+  if (status.problem) return undefined;
+  const admitted = conditionOf(status.conditions, 'Admitted');
+  if (admitted?.status === 'False')
+    return {
+      reason: admitted.reason ?? 'Queued',
+      message: [`${name} waits in its queue`, admitted.message ?? []].flat().join(': '),
+      inspect: { description: 'Show the limits and usage of the queues', command: 'gantry get queues' },
+    };
+  const rollout = conditionOf(status.conditions, 'Progressing');
+  if (rollout?.reason !== 'AwaitingPromotion') return undefined;
+  return {
+    reason: rollout.reason,
+    message: `the canaries of ${name} are waiting to be promoted`,
+    fix: remedies.run('Update the remaining tasks', 'rollout promote'),
+  };
+}
+
+function suspension(object: KubeObject, graph: ObjectGraph): Cause {
+  const fix = new Remedies(object, graph).patch('Resume it', { suspend: false });
+  return { reason: 'Suspended', message: `${referenceTo(idOf(object))} is suspended`, fix };
+}
+
+/** Also for the other Kubernetes workloads. */
+export function examineWorkload(workload: Deployment | ReplicaSet, graph: ObjectGraph): Finding {
+  const name = referenceTo(idOf(workload));
+  const [job] = graph.ownedBy(Job, workload);
+  // The ReplicaSets of a Deployment share its job.
+  const next =
+    job ??
+    leastHealthy(
+      graph
+        .related(Task)
+        .ownedBy(Task, workload)
+        .filter(({ status }) => !isTerminal(status.phase)),
+      graph,
+    );
+  const refusal = replicaFailureOf(workload);
+  if (refusal !== undefined)
+    return { cause: { reason: 'FailedCreate', message: `${name} cannot create its pods: ${refusal}` }, next };
+  if (!isKind(workload, Deployment) || !workload.spec.paused) return { next };
+  const fix = new Remedies(workload, graph).run('Resume the rollout', 'rollout resume');
+  return { cause: { reason: 'Paused', message: `the rollout of ${name} is paused`, fix }, next };
+}
+
+export function examineSchedule(cron: CronJob | BatchCronJob | CronWorkflow, graph: ObjectGraph): Finding {
+  if (cron.spec.suspend) return { cause: suspension(cron, graph) };
+  const kind: Kind = isKind(cron, CronWorkflow) ? Workflow : isKind(cron, BatchCronJob) ? BatchJob : Job;
+  const runs = graph.ownedBy(kind, cron).toSorted(newestFirst);
+  const health = graph.health(cron);
+  const hasFailed = isProblem(health) && health?.reason !== 'MissSchedule';
+  return { next: (hasFailed ? runs : runs.slice(0, 1)).find((run) => isProblem(graph.health(run))) };
+}
+
+export function examineWorkflow(workflow: Workflow, graph: ObjectGraph): Finding {
+  const health = graph.health(workflow);
+  if (!isProblem(health) || workflow.status.stop) return {};
+  const children = [...graph.ownedBy(Job, workflow), ...graph.ownedBy(Workflow, workflow)];
+  const explains = (child: KubeObject): boolean =>
+    isProblem(graph.health(child)) &&
+    (graph.health(child)?.state === 'Failed') === (health?.state === 'Failed');
+  return { next: children.sort(newestFirst).find(explains) };
+}
+
+export function examineFramework(framework: Framework, graph: ObjectGraph): Finding {
+  const tasks = graph
+    .list(Task, framework)
+    .filter(({ metadata }) => metadata.labels?.[frameworkLabel] === framework.metadata.name);
+  return { next: leastHealthy(tasks, graph) };
+}

@@ -1,0 +1,122 @@
+/**
+ * The objects in which causes are searched, indexed in linear time. A lookup of a kind that has not been read
+ * finds nothing and is noted in `wanted`, so that the caller can read that kind and search again.
+ *
+ * Invariant: an object is reported as missing only if its kind has been read.
+ */
+import { type Health, healthOf, type Related, relatedKindsOf } from '../../api/kinds/health/health.ts';
+import { RelatedObjects } from '../../api/kinds/health/related.ts';
+import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
+import { type Job, type Resource, Task } from '../../api/kinds/resources.ts';
+import { didYouMean } from '../../api/meta/field-path.ts';
+import { controllerOf, type KubeObject } from '../../api/meta/object-meta.ts';
+import { groupBy } from '../../lib/group-by.ts';
+import { withoutProbeOutput } from './redaction.ts';
+
+export type Kind = Resource<KubeObject>;
+
+export interface GraphOptions {
+  nowMs: number;
+  /** The kinds that have been read. */
+  kinds: readonly Kind[];
+  /** The namespace for which suggested commands need no `-n`. */
+  defaultNamespace?: string | undefined;
+}
+
+/** Bounds the search for a near miss, so that many problems in a large namespace do not take quadratic time. */
+export const maxCandidates = 200;
+
+export const typeOf = ({ apiVersion, kind }: Pick<KubeObject, 'apiVersion' | 'kind'>): string =>
+  `${apiVersion} ${kind}`;
+
+export class ObjectGraph {
+  readonly wanted = new Set<Kind>();
+  readonly defaultNamespace: string | undefined;
+  readonly #read: Set<string>;
+  readonly #related: Required<Related>;
+  readonly #byScope: Map<string, KubeObject[]>;
+  readonly #byName: Map<string, KubeObject>;
+  readonly #byOwner: Map<string, KubeObject[]>;
+  readonly #byJob: Map<string, KubeObject[]>;
+  readonly #health = new Map<KubeObject, Health | undefined>();
+
+  constructor(objects: readonly KubeObject[], { nowMs, kinds, defaultNamespace }: GraphOptions) {
+    const scopeOf = (object: KubeObject): string => `${typeOf(object)} ${object.metadata.namespace}`;
+    this.defaultNamespace = defaultNamespace;
+    this.#read = new Set(kinds.map(typeOf));
+    this.#related = { nowMs, objects: new RelatedObjects(objects) };
+    this.#byScope = groupBy(objects, scopeOf);
+    this.#byName = new Map(objects.map((object) => [`${scopeOf(object)} ${object.metadata.name}`, object]));
+    this.#byOwner = groupBy(objects, (object) => `${scopeOf(object)} ${controllerOf(object)?.uid}`);
+    this.#byJob = groupBy(
+      objects,
+      (object) => `${scopeOf(object)} ${object.metadata.labels?.[jobNameLabel]}`,
+    );
+  }
+
+  hasRead(...kinds: Kind[]): boolean {
+    const unread = kinds.filter((kind) => !this.#read.has(typeOf(kind)));
+    for (const kind of unread) this.wanted.add(kind);
+    return unread.length === 0;
+  }
+
+  health(object: KubeObject): Health | undefined {
+    if (!this.#health.has(object)) {
+      const { nowMs } = this.#related;
+      const found = healthOf(object, this.hasRead(...relatedKindsOf(object)) ? this.#related : { nowMs });
+      this.#health.set(object, found && { ...found, message: withoutProbeOutput(found.message) });
+    }
+    return this.#health.get(object);
+  }
+
+  /** Returns the lookups by selector and claim, for use with the given kinds. */
+  related(...kinds: Kind[]): RelatedObjects {
+    this.hasRead(...kinds);
+    return this.#related.objects;
+  }
+
+  /** Like all lookups, this stays in the namespace of `from`. */
+  list<T extends KubeObject>(kind: Resource<T>, from: KubeObject): readonly T[] {
+    return (this.#byScope.get(this.#scope(kind, from)) ?? []) as T[];
+  }
+
+  get<T extends KubeObject>(kind: Resource<T>, from: KubeObject, name: string | undefined): T | undefined {
+    return name === undefined
+      ? undefined
+      : (this.#byName.get(`${this.#scope(kind, from)} ${name}`) as T | undefined);
+  }
+
+  isMissing(kind: Kind, from: KubeObject, name: string): boolean {
+    return this.hasRead(kind) && !this.get(kind, from, name);
+  }
+
+  similarName(kind: Kind, from: KubeObject, name: string): string | undefined {
+    const others = this.list(kind, from)
+      .slice(0, maxCandidates)
+      .filter(({ metadata }) => metadata.uid !== from.metadata.uid);
+    return didYouMean(
+      name,
+      others.map(({ metadata }) => metadata.name),
+    );
+  }
+
+  ownedBy<T extends KubeObject>(kind: Resource<T>, owner: KubeObject): readonly T[] {
+    return (this.#byOwner.get(`${this.#scope(kind, owner)} ${owner.metadata.uid}`) ?? []) as T[];
+  }
+
+  /** Returns the object's controller if it is of one of the given kinds. */
+  ownerOf<T extends KubeObject>(object: KubeObject, kinds: readonly Resource<T>[]): T | undefined {
+    const owner = controllerOf(object);
+    const kind = owner && kinds.find((each) => typeOf(each) === typeOf(owner));
+    return kind && this.get(kind, object, owner?.name);
+  }
+
+  tasksOf(job: Job): readonly Task[] {
+    return (this.#byJob.get(`${this.#scope(Task, job)} ${job.metadata.name}`) ?? []) as Task[];
+  }
+
+  #scope(kind: Kind, from: KubeObject): string {
+    this.hasRead(kind);
+    return `${typeOf(kind)} ${kind.namespaced ? from.metadata.namespace : undefined}`;
+  }
+}

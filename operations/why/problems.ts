@@ -1,0 +1,180 @@
+/** Lists what is wrong in a cluster or a namespace, grouped by root cause. */
+import {
+  Backfill,
+  BackupTarget,
+  BatchCronJob,
+  CronJob,
+  CronWorkflow,
+  Deployment,
+  Gateway,
+  GRPCRoute,
+  HorizontalPodAutoscaler,
+  HTTPRoute,
+  Ingress,
+  Job,
+  Namespace,
+  Node,
+  NodePool,
+  PersistentVolume,
+  PersistentVolumeClaim,
+  Probe,
+  Queue,
+  Reservation,
+  Service,
+  StorageClass,
+  Task,
+  TCPRoute,
+  TLSRoute,
+  VolumeBackupSchedule,
+  VolumeMove,
+  VolumeRestore,
+  Workflow,
+} from '../../api/kinds/resources.ts';
+import { ApiError, hasReason } from '../../api/meta/api-error.ts';
+import { type Health, isProblem, worstFirst } from '../../api/meta/health.ts';
+import type { KubeObject } from '../../api/meta/object-meta.ts';
+import type { Client } from '../../client/client.ts';
+import type { Clock } from '../../lib/clock.ts';
+import { groupBy } from '../../lib/group-by.ts';
+import { Remedies, workloadKinds, workloadOf } from './causes/remedies.ts';
+import { tracerOf } from './causes/trace.ts';
+import { idOf, type Problem } from './diagnosis.ts';
+import { type Kind, ObjectGraph, typeOf } from './object-graph.ts';
+import { ObjectReader } from './read-objects.ts';
+import { safeLine } from './redaction.ts';
+
+export type { Problem };
+
+/** The kinds that `findProblems` needs, in the order in which a bare name is looked up. */
+export const problemKinds: readonly Kind[] = [
+  ...workloadKinds,
+  Job,
+  Task,
+  CronJob,
+  BatchCronJob,
+  Workflow,
+  CronWorkflow,
+  Backfill,
+  Ingress,
+  HTTPRoute,
+  GRPCRoute,
+  TLSRoute,
+  TCPRoute,
+  Gateway,
+  Service,
+  PersistentVolumeClaim,
+  Node,
+  NodePool,
+  Queue,
+  Reservation,
+  HorizontalPodAutoscaler,
+  Probe,
+  PersistentVolume,
+  StorageClass,
+  BackupTarget,
+  VolumeBackupSchedule,
+  VolumeMove,
+  VolumeRestore,
+];
+
+/** These stand for their finished children, and a later run may have made up for a failed one. */
+const runOwners: readonly Kind[] = [CronJob, BatchCronJob, CronWorkflow, Workflow, Backfill];
+const forgetFailuresMs = 24 * 3600_000;
+
+/** Returns the problems, worst first. `unreadable` names the kinds of `problemKinds` that `objects` lacks. Pure. */
+export function findProblems(
+  objects: Iterable<KubeObject>,
+  nowMs: number,
+  unreadable: readonly Kind[] = [],
+): Problem[] {
+  const all = [...objects];
+  const kinds = problemKinds.filter((kind) => !unreadable.some((each) => typeOf(each) === typeOf(kind)));
+  const graph = new ObjectGraph(all, { nowMs, kinds });
+  const trace = tracerOf(graph);
+  const healthOf = (object: KubeObject): Health => graph.health(object)!;
+  const rootOf = (object: KubeObject): KubeObject =>
+    trace(object)
+      .chain.map((each) => workloadOf(each, graph))
+      .findLast((each) => isProblem(graph.health(each))) ?? object;
+  const unhealthy = all
+    .filter((object) => isListed(object, graph, nowMs))
+    .sort((left, right) => worstFirst(healthOf(left), healthOf(right)));
+  return [...groupBy(unhealthy, rootOf)].map(([root, members]): Problem => {
+    const { cause, context } = trace(root);
+    const { reason, message, fix } = cause!;
+    return {
+      object: idOf(root),
+      health: healthOf(root),
+      cause: safeLine(context ? `${context}: ${message}` : message),
+      causeReason: reason,
+      affected: members
+        .filter((each) => each !== root)
+        .map((each) => ({ object: idOf(each), health: healthOf(each) })),
+      remedies: [...(fix ? [fix] : []), new Remedies(root, graph).run('Show the evidence', 'why')],
+    };
+  });
+}
+
+function isListed(object: KubeObject, graph: ObjectGraph, nowMs: number): boolean {
+  if (workloadOf(object, graph) !== object || graph.ownerOf(object, [Deployment])) return false;
+  const health = graph.health(object);
+  if (health?.state !== 'Failed' || object.kind === PersistentVolume.kind) return isProblem(health);
+  const isOld = nowMs - Date.parse(health.since ?? '') > forgetFailuresMs;
+  return !isOld && !graph.ownerOf(object, runOwners);
+}
+
+export interface ProblemsRequest {
+  client: Client;
+  clock: Clock;
+  /** Unset for the whole cluster. */
+  namespace?: string | undefined;
+  /** The namespace to check instead if the user may not read the whole cluster. */
+  ownNamespace?: string | undefined;
+}
+
+export interface ProblemList {
+  problems: Problem[];
+  /** The namespace that was checked. Unset for the whole cluster. */
+  namespace?: string | undefined;
+  warnings: string[];
+}
+
+/** Throws ApiError Forbidden if the user may list neither jobs nor tasks, and NotFound for an unknown namespace. */
+export async function listProblems({
+  client,
+  clock,
+  namespace,
+  ownNamespace,
+}: ProblemsRequest): Promise<ProblemList> {
+  const reader = new ObjectReader(client, namespace);
+  await reader.read([Job, Task]);
+  if (reader.kinds.length === 0) {
+    if (namespace === undefined && ownNamespace !== undefined)
+      return listProblems({ client, clock, namespace: ownNamespace });
+    const place = namespace === undefined ? 'all namespaces' : `namespace ${namespace}`;
+    throw new ApiError(
+      'Forbidden',
+      `listing jobs and tasks in ${place} is forbidden; choose your namespace with -n`,
+    );
+  }
+  if (namespace !== undefined && reader.objects.length === 0) await checkNamespace(client, namespace);
+  await reader.read(
+    problemKinds.filter(
+      (kind) => namespace === undefined || kind.namespaced || kind === Node || kind === StorageClass,
+    ),
+  );
+  const problems = findProblems(reader.objects, clock.now(), reader.forbidden).filter(
+    ({ object, affected }) =>
+      namespace === undefined || object.namespace === namespace || affected.length > 0,
+  );
+  return { problems, namespace, warnings: reader.warnings };
+}
+
+/** A misspelt namespace must not look like a healthy one. */
+async function checkNamespace(client: Client, name: string): Promise<void> {
+  try {
+    await client.get(Namespace, { name });
+  } catch (error) {
+    if (!hasReason(error, 'Forbidden')) throw error;
+  }
+}

@@ -1,0 +1,56 @@
+/** Makes the output of users' programs safe to show, because people paste a diagnosis into chats and tickets. */
+import { stripVTControlCharacters } from 'node:util';
+import { Secret, type Task } from '../../api/kinds/resources.ts';
+import { parseConfigPins } from '../../api/kinds/tasks/config-pins.ts';
+import { taskReferences } from '../../api/kinds/tasks/task-references.ts';
+import { hasReason, undefinedIfNotFound } from '../../api/meta/api-error.ts';
+import type { Client } from '../../client/client.ts';
+import { printable } from '../../lib/terminal/output.ts';
+
+/** Hiding a value such as `1` or `on` would garble the text, and so give the value away. */
+const minSecretLength = 4;
+const maxLineLength = 600;
+
+/** Returns one line without control characters or any of `secrets`. */
+export function safeLine(text: string, secrets: readonly string[] = []): string {
+  const hidden = secrets.reduce(
+    (rest, value) => rest.replaceAll(value, '[redacted]'),
+    stripVTControlCharacters(text),
+  );
+  const line = printable(hidden.trimEnd().replace(/[\r\n]+/g, ' '), { isTerminal: true });
+  return line.length > maxLineLength ? `${line.slice(0, maxLineLength)}…` : line;
+}
+
+/** Removes the response body or command output from the message of a failed probe. */
+export function withoutProbeOutput(message: string): string {
+  return message.replace(/(probe[^:]{0,100}: (?:HTTP|exit code) \d+):.*/s, '$1');
+}
+
+/**
+ * Returns each line of each Secret that the task uses, longest first, from the current and the pinned version.
+ * Returns undefined if the user may not read them all.
+ */
+export async function secretValuesOf(
+  { metadata, spec }: Task,
+  client: Client,
+): Promise<string[] | undefined> {
+  const pins = parseConfigPins(metadata);
+  const reads = [...taskReferences({ ...spec, imagePullSecrets: [] }).secrets].flatMap((name) =>
+    [...new Set([undefined, pins.get(`secret/${name}`)?.revision])].map((asOf) =>
+      client.get(Secret, { namespace: metadata.namespace, name }, { asOf }).catch(undefinedIfNotFound),
+    ),
+  );
+  try {
+    const values = (await Promise.all(reads))
+      .flatMap((secret) => Object.values(secret?.data ?? {}))
+      .flatMap((encoded) => [encoded, ...Buffer.from(encoded, 'base64').toString().split('\n')])
+      .map((value) => value.trim())
+      // A user name such as `postgres` is often part of the task's name, which must stay readable.
+      .filter((value) => value.length >= minSecretLength && !metadata.name.includes(value))
+      .flatMap((value) => [value, encodeURIComponent(value), JSON.stringify(value).slice(1, -1)]);
+    return [...new Set(values)].sort((left, right) => right.length - left.length);
+  } catch (error) {
+    if (hasReason(error, 'Forbidden', 'Expired', 'Gone')) return undefined;
+    throw error;
+  }
+}
