@@ -38,6 +38,7 @@ const slow = [
   'test/cli/nodes/drain-volumes.test.ts',
   'test/cli/process.test.ts',
   'test/cli/release.test.ts',
+  'test/cli/why.test.ts',
   'test/cli/workflows/commands.test.ts',
   'test/cluster/credentials/rotate-ca.test.ts',
   'test/cluster/etcd/membership.test.ts',

@@ -2,11 +2,12 @@
  * Reads the version history that the API server records for an object, including the author of each change.
  * The history is retained for weeks, even after the object is deleted.
  */
+
+import type { Resource } from '../../api/kinds/resources.ts';
 import { undefinedIfNotFound } from '../../api/meta/api-error.ts';
-import type { AnyObject } from '../../api/meta/object-meta.ts';
-import type { Client } from '../../client/client.ts';
+import type { AnyObject, KubeObject } from '../../api/meta/object-meta.ts';
+import type { Client, ObjectKey } from '../../client/client.ts';
 import { objectPath, withQuery } from '../../client/resource-path.ts';
-import type { Located } from '../objects/object-source.ts';
 
 /** One recorded change to an object. */
 export interface Edit {
@@ -49,8 +50,10 @@ interface VersionList {
  * Returns the object's versions, newest first. Returns undefined if none are recorded, or if the API server
  * is too old to record them.
  */
-export async function recordedVersions(client: Client, located: Located): Promise<Version[] | undefined> {
-  const { resource, key } = located;
+export async function recordedVersions(
+  client: Client,
+  { resource, key }: { resource: Resource<KubeObject>; key: ObjectKey },
+): Promise<Version[] | undefined> {
   const path = withQuery(objectPath(resource, key), { versions: true });
   const answer = (await client.raw(path).catch(undefinedIfNotFound)) as VersionList | undefined;
   if (answer?.kind !== 'VersionList' || answer.items.length === 0) return undefined;

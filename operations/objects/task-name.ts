@@ -105,7 +105,7 @@ export async function taskNamed(
  * Throws UsageError for a kind that has no tasks, and ApiError NotFound if the object does not exist or no
  * task matches.
  */
-export async function findTask(
+async function findTask(
   { group, kind, name, text }: ObjectReference,
   scope: NamespaceScope,
   phases: readonly TaskPhase[],

@@ -9,7 +9,8 @@ import type { Protocol } from '../../api/kinds/networking/policies/network-polic
 import { ownAddresses } from '../../api/kinds/networking/policies/peer-groups.ts';
 import { Namespace, NetworkPolicy, Service, Task } from '../../api/kinds/resources.ts';
 import { closedPortReason } from '../../api/kinds/tasks/listening-ports.ts';
-import { targetPortNumber, taskAddress, taskAddresses } from '../../api/kinds/tasks/task-address.ts';
+import { targetPortNumber } from '../../api/kinds/tasks/target-port.ts';
+import { taskAddress, taskAddresses } from '../../api/kinds/tasks/task-address.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import { canonicalAddress, familyOf } from '../../lib/ip-address.ts';
 import { UsageError } from '../../lib/usage-error.ts';

@@ -10,7 +10,6 @@ import { lines } from '../../lib/terminal/lines.ts';
 import { authorOf } from '../history/change-summary.ts';
 import { recordedVersions } from '../history/recorded-versions.ts';
 import { changeLine, changesBetween } from '../objects/object-changes.ts';
-import type { Located } from '../objects/object-source.ts';
 import type { FailingContainer } from './causes/tasks.ts';
 import { type Evidence, idOf, referenceTo } from './diagnosis.ts';
 import { typeOf } from './object-graph.ts';
@@ -84,8 +83,7 @@ export async function readChange(
   { client, clock }: Source,
 ): Promise<RecentChange | undefined> {
   const resource = builtinResources.find((kind) => typeOf(kind) === typeOf(object));
-  const versions =
-    (resource && (await recordedVersions(client, { resource, key: idOf(object) } as Located))) ?? [];
+  const versions = (resource && (await recordedVersions(client, { resource, key: idOf(object) }))) ?? [];
   for (const [at, { object: after, edit }] of versions.entries()) {
     const before = versions[at + 1]?.object;
     if (!after || !before || !edit || clock.now() - Date.parse(edit.time) > recentChangeMs) break;

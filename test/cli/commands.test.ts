@@ -464,15 +464,13 @@ describe('resolving a task argument', () => {
     expect((await line.gantry(`why ${words}`)).out).toContain('task default/web-0-0 is pending');
   });
 
-  it('why and exec report that a job has no matching task', async () => {
+  it('why answers for a job without tasks, and exec reports that it has none', async () => {
     const template = { spec: { containers: [{ name: 'main', command: ['ls'] }] } };
     await line.cluster.client.create(Job, {
       metadata: { namespace: 'default', name: 'idle' },
       spec: { type: 'Service', replicas: 0, template },
     });
-    expect((await line.gantry('why job/idle')).err).toBe(
-      'error: job/idle has no task in namespace default\n',
-    );
+    expect((await line.gantry('why job/idle')).out).toBe('job/idle is Progressing\n');
     expect((await line.gantry('exec job/idle -- ls')).err).toContain('has no task that is Running');
   });
 
@@ -496,7 +494,7 @@ describe('resolving a task argument', () => {
     const status = { type: 'merge', body: { status: { containerStatuses } } } as const;
     await client.patch(Task, key, status, { subresource: 'status' });
     expect((await line.gantry('why web-0-0')).out).toMatch(
-      /^task default\/web-0-0 is Pending: nobody has the image/,
+      /^task\/web-0-0 is Unavailable.*\nCause: task web-0-0: nobody has the image/,
     );
     expect((await line.gantry('get task web-0-0 -o wide')).out).toContain('nobody has the image nope');
   });

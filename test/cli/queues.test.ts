@@ -42,7 +42,7 @@ test('why explains a job that its queue does not admit', async () => {
   const { code, out } = await line.gantry('why job/checkout');
   expect(code).toBe(0);
   expect(out).toMatch(
-    /^job default\/checkout is waiting: queue web currently admits 5 of the job's tasks, 0 of the cpu 1 that all queues share is left/,
+    /\njob default\/checkout is waiting: queue web currently admits 5 of the job's tasks, 0 of the cpu 1 that all queues share is left/,
   );
   expect(out).toMatch(/if job default\/training finished +8 tasks/);
 });
@@ -58,8 +58,8 @@ test('why reports task creation failures, with or without a pending task', async
   const report = (status: object): Promise<Job> =>
     client.patch(Job, key, { type: 'merge', body: { status } }, { subresource: 'status' });
   await report({ conditions });
-  const text = `job default/refused cannot create or update its tasks: ${message}\n`;
-  expect(await line.gantry('why job/refused')).toMatchObject({ code: 0, out: text });
+  const text = `Cause: job/refused cannot create or update its tasks: ${message}\n`;
+  expect(await line.gantry('why job/refused')).toMatchObject({ code: 0, out: expect.stringContaining(text) });
   const metadata = { ...key, name: 'refused-0-0', labels: { [jobNameLabel]: 'refused' } };
   await client.create(Task, { metadata, spec });
   await report({ pending: 1 });

@@ -44,7 +44,7 @@ describe('what-if on a cluster of three nodes', () => {
       async () => (await cluster.gantry(['get', 'task', 'huge-0-0'])).exitCode === 0,
     );
     const { stdout } = await cluster.succeed('why', 'task/huge-0-0');
-    expect(stdout).toMatch(/^task default\/huge-0-0 is pending: Unschedulable/);
+    expect(stdout).toMatch(/\nCause: task huge-0-0 is not scheduled: .*insufficient cpu/);
     expect(stdout).toMatch(/3 +NodeResourcesFit +insufficient cpu/);
     const { counterfactuals } = await cluster.json<Why>('why', 'huge-0-0');
     const [, cpu = ''] = /^if it requested cpu <= (\S+)$/.exec(counterfactuals[0]?.text ?? '') ?? [];

@@ -24,7 +24,7 @@ interface Backend {
 }
 
 export function examineIngress(ingress: Ingress, graph: ObjectGraph): Finding {
-  const { defaultBackend, rules = [], ingressClassName } = ingress.spec;
+  const { defaultBackend, rules = [], ingressClassName } = ingress.spec ?? {};
   const problems = problemsOf(ingress).map((line): Cause => {
     const [reason = '', ...rest] = line.split(': ');
     return { reason, message: rest.join(': ') };

@@ -3,7 +3,7 @@ import { jobNameLabel } from '../../../api/kinds/jobs/job-labels.ts';
 import { isFinished } from '../../../api/kinds/jobs/job-state.ts';
 import { Job, type Service, Task } from '../../../api/kinds/resources.ts';
 import { closedPortReason } from '../../../api/kinds/tasks/listening-ports.ts';
-import { targetPortNumber } from '../../../api/kinds/tasks/task-address.ts';
+import { targetPortNumber } from '../../../api/kinds/tasks/target-port.ts';
 import { isServing, isTerminal } from '../../../api/kinds/tasks/task-phase.ts';
 import { didYouMean } from '../../../api/meta/field-path.ts';
 import { isProblem } from '../../../api/meta/health.ts';

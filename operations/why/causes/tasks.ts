@@ -2,7 +2,7 @@
 import { Node, PersistentVolumeClaim, type Task } from '../../../api/kinds/resources.ts';
 import { containerStatusesOf } from '../../../api/kinds/tasks/container-health.ts';
 import { closedPortReason } from '../../../api/kinds/tasks/listening-ports.ts';
-import { targetPortNumber } from '../../../api/kinds/tasks/task-address.ts';
+import { targetPortNumber } from '../../../api/kinds/tasks/target-port.ts';
 import { listeningPort } from '../../../api/kinds/tasks/task-request.ts';
 import type { ContainerStatus } from '../../../api/kinds/tasks/task-schema.ts';
 import type { Container } from '../../../api/kinds/tasks/task-spec.ts';

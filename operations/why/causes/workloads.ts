@@ -1,5 +1,6 @@
 /** Finds why a job, a Kubernetes workload, a schedule or a workflow does not work. Pure functions. */
 import { isKind } from '../../../api/kinds/health/related.ts';
+import { unmetDependencies } from '../../../api/kinds/jobs/dependencies.ts';
 import { frameworkLabel, templateHashLabel } from '../../../api/kinds/jobs/job-labels.ts';
 import { dependencyWait } from '../../../api/kinds/jobs/job-state.ts';
 import {
@@ -36,7 +37,7 @@ export function examineJob(job: Job, graph: ObjectGraph): Finding {
   if (!task || !health) return {};
   const down =
     graph.health(job)?.state !== 'Failed' &&
-    programFailures.includes(health.reason) &&
+    [...programFailures, 'Starting'].includes(health.reason) &&
     dependenciesOf(job, graph).find((each) => graph.health(each)?.state === 'Unavailable');
   if (down)
     return {
@@ -92,7 +93,8 @@ function examineWait(job: Job, graph: ObjectGraph): Finding | undefined {
   const { reason = 'WaitingForDependency', message = '' } = wait;
   const cause = { reason, message: `job ${job.metadata.name}: ${message}` };
   if (reason === 'DependencyCycle' || reason === 'DependencyInvalid') return { cause };
-  const next = leastHealthy(dependenciesOf(job, graph), graph);
+  const [unmet] = unmetDependencies(job, (name) => graph.get(Job, job, name));
+  const next = graph.get(Job, job, unmet?.job);
   const outcome = next && graph.health(next)?.state === 'Failed' ? ', which failed' : '';
   return { cause, next, context: `job ${job.metadata.name} waits for job ${next?.metadata.name}${outcome}` };
 }
@@ -129,7 +131,7 @@ function jobCause(job: Job, graph: ObjectGraph): Cause | undefined {
       inspect: { description: 'Show the limits and usage of the queues', command: 'gantry get queues' },
     };
   const rollout = conditionOf(status.conditions, 'Progressing');
-  if (rollout?.reason !== 'AwaitingPromotion') return undefined;
+  if (rollout?.reason !== 'CanariesReady' || spec.update.keep) return undefined;
   return {
     reason: rollout.reason,
     message: `the canaries of ${name} are waiting to be promoted`,

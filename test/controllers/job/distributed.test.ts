@@ -1,9 +1,9 @@
 /** Tests distributed jobs against the real API server: validation, the members' specs, and `gantry why`. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { Job, Namespace, Queue, type Task } from '../../../api/kinds/resources.ts';
-import { explanationText } from '../../../cli/why/explanation-text.ts';
+import { diagnosisText } from '../../../cli/why/diagnosis-text.ts';
 import { systemClock as clock } from '../../../lib/clock.ts';
-import { explain } from '../../../operations/why/explain.ts';
+import { diagnoseInDetail } from '../../../operations/why/diagnose.ts';
 import { eventually, eventuallyPasses } from '../../kit/eventually.ts';
 import { ControlPlane } from '../control-plane.ts';
 
@@ -106,9 +106,10 @@ test('why names the member that caused the last restart', async () => {
   await members();
   await plane.report(['j-0-0', 'j-1-0'], 'Running');
   await plane.report(['j-1-0'], 'Failed');
-  const request = { client: plane.client, clock, namespace: 'default', onWarning: () => {} };
+  const request = { client: plane.client, clock, namespace: 'default' };
   await eventuallyPasses(async () => {
-    const text = explanationText(await explain({ kind: 'Job', name: 'j', text: 'j' }, request), clock.now());
+    const { diagnosis, details } = await diagnoseInDetail({ kind: 'Job', name: 'j', text: 'j' }, request);
+    const text = diagnosisText(diagnosis, details, clock.now());
     expect(text).toContain('job default/j is waiting for its old members to terminate (1 left)');
     expect(text).toContain('ago: member 1 (task j-1-0 on node n1) failed');
   });

@@ -21,7 +21,7 @@ import { daemonSetController } from '../../../controllers/daemon-set/reconcile.t
 import { deploymentController } from '../../../controllers/deployment/reconcile.ts';
 import { replicaSetController } from '../../../controllers/replica-set/reconcile.ts';
 import { statefulSetController } from '../../../controllers/stateful-set/reconcile.ts';
-import { explain } from '../../../operations/why/explain.ts';
+import { diagnose } from '../../../operations/why/diagnose.ts';
 import { WorkloadCluster, workloadCollectors } from './workload-cluster.ts';
 
 const namespace = 'default';
@@ -140,8 +140,9 @@ test.each([Deployment, ...kinds, BatchJob as never])(
       ),
     );
     const reference = { group: resource.group, kind: resource.kind, name: 'web', text: 'web' };
-    expect(await explain(reference, { client, clock, namespace, onWarning: () => {} })).toMatchObject({
-      message,
+    expect(await diagnose(reference, { client, clock, namespace })).toMatchObject({
+      cause: message,
+      details: { message },
     });
     const metadata = { labels: { 'pod-security.kubernetes.io/enforce': 'privileged' } };
     await client.patch(Namespace, { name: namespace }, { type: 'merge', body: { metadata } });

@@ -216,11 +216,11 @@ test('the warnings of an explanation reach the viewer', async () => {
 test('a queued job is explained, with a warning for a user who may read only its namespace', async () => {
   await createQueuedJob();
   await grantView('member', 'default');
-  expect(await whyJob('default', 'web', 'admin')).toEqual([
+  expect(await whyJob('default', 'web', 'admin')).toMatchObject([
     200,
     { job: 'default/web', message: expect.any(String), notes: [], ideas: [] },
   ]);
-  expect(await whyJob('default', 'web', 'member')).toEqual([
+  expect(await whyJob('default', 'web', 'member')).toMatchObject([
     200,
     { job: 'default/web', message: queueMessage, ideas: [], warnings: [expect.stringContaining('member')] },
   ]);

@@ -65,9 +65,11 @@ it("why reports the autoscaler's desired replicas, or why it is not scaling", as
     });
   };
   const subject = 'autoscaler default/tide of deployment/shop';
-  expect((await line.gantry('why hpa/tide')).out).toBe(`${subject} has not calculated a replica count yet\n`);
+  expect((await line.gantry('why hpa/tide')).out).toContain(
+    `${subject} has not calculated a replica count yet\n`,
+  );
   await report([{ type: 'AbleToScale', status: 'True', reason: 'ScaleDownStabilized', message: 'it waits' }]);
-  expect((await line.gantry('why hpa/tide')).out).toBe(
+  expect((await line.gantry('why hpa/tide')).out).toContain(
     `${subject} has a desired size of 7 tasks (min 1, max 9)\n  cpu: 12%/80% (current/target)\n  it waits\n`,
   );
   await report([

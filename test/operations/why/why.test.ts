@@ -2,10 +2,10 @@
 
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Ingress, Job, RoleBinding, Task, Workflow } from '../../../api/kinds/resources.ts';
-import { explanationText } from '../../../cli/why/explanation-text.ts';
+import { diagnosisText } from '../../../cli/why/diagnosis-text.ts';
 import type { Client } from '../../../client/client.ts';
 import { type TestCluster, testCluster } from '../../../cluster/testing/test-cluster.ts';
-import { explain } from '../../../operations/why/explain.ts';
+import { diagnoseInDetail } from '../../../operations/why/diagnose.ts';
 
 const namespace = 'default';
 const lastTransitionTime = '2030-01-01T00:00:00Z';
@@ -24,11 +24,11 @@ afterAll(() => cluster.stop());
 
 async function whyOutput(kind: string, name: string): Promise<string> {
   const { clock } = cluster;
-  const warnings: string[] = [];
-  const onWarning = (message: string) => warnings.push(message);
-  const explanation = await explain({ kind, name, text: name }, { client, clock, namespace, onWarning });
-  expect(warnings).toHaveLength(1);
-  return explanationText(explanation, clock.now());
+  const { diagnosis, details } = await diagnoseInDetail(
+    { kind, name, text: name },
+    { client, clock, namespace },
+  );
+  return diagnosisText(diagnosis, details, clock.now()) + diagnosis.warnings.join('\n');
 }
 
 const spec = { containers: [{ name: 'main', command: ['true'] }] };
@@ -37,7 +37,9 @@ test("for a task, why shows the scheduler's pending message", async () => {
   const task = await cluster.client.create(Task, { metadata: { namespace, name: 'web' }, spec });
   const pending = { message: '0/3 nodes are available', reason: 'Unschedulable', since: lastTransitionTime };
   await cluster.client.updateStatus(Task, { ...task, status: { ...task.status, pending } });
-  expect(await whyOutput(Task.kind, 'web')).toBe('task default/web is Pending: 0/3 nodes are available\n');
+  expect(await whyOutput(Task.kind, 'web')).toMatch(
+    /\nCause: task web is not scheduled: 0\/3 nodes are available\n.*cannot read enough/s,
+  );
 });
 
 test("for a queued job, why shows the queue's admission message", async () => {
@@ -49,7 +51,7 @@ test("for a queued job, why shows the queue's admission message", async () => {
   const conditions = [{ type: 'Admitted', status: 'False', reason: 'Full', message, lastTransitionTime }];
   const body = { status: { conditions } };
   await cluster.client.patch(Job, job.metadata, { type: 'merge', body }, { subresource: 'status' });
-  expect(await whyOutput(Job.kind, 'training')).toBe(`job default/training is waiting: ${message}\n`);
+  expect(await whyOutput(Job.kind, 'training')).toContain(`job default/training is waiting: ${message}\n`);
 });
 
 test('for a workflow, why shows what each step does or waits for', async () => {
@@ -72,15 +74,10 @@ test('for a workflow, why shows what each step does or waits for', async () => {
   await cluster.client.create(Job, { metadata: { namespace, name: 'etl-fetch' }, spec: job } as never);
   const key = { namespace, name: 'etl' };
   await cluster.client.patch(Workflow, key, { type: 'merge', body: { status } }, { subresource: 'status' });
-  const { clock } = cluster;
-  const reference = { group: Workflow.group, kind: Workflow.kind, name: 'etl', text: 'workflow/etl' };
-  const text = explanationText(
-    await explain(reference, { client, clock, namespace, onWarning() {} }),
-    clock.now(),
-  );
-  expect(text.replaceAll(/ +/g, ' ').split('\n')).toEqual([
+  const text = await whyOutput(Workflow.kind, 'etl');
+  expect(text.replaceAll(/ +/g, ' ').split('\n').slice(2)).toEqual([
     'workflow default/etl is Running',
-    ' fetch Running run: gantry why job/etl-fetch',
+    ' fetch Running run: gantry why job/etl-fetch -n default',
     ' check Failed too many failures',
     ' train Waiting waits for fetch',
     ' report Skipped depends on check, which did not complete',
@@ -96,14 +93,13 @@ test('for an Ingress, why shows its problems, or its addresses and backends', as
   const problem = 'ClassNotFound: IngressClass "nginx" does not exist';
   const metadata = { ...key, annotations: { 'gantry.dev/problems': problem } };
   await cluster.client.create(Ingress, { metadata, spec: { defaultBackend } });
-  const { clock } = cluster;
-  const reference = { group: Ingress.group, kind: Ingress.kind, name: 'shop', text: 'ingress/shop' };
-  const text = async () =>
-    explanationText(await explain(reference, { client, clock, namespace, onWarning() {} }), clock.now());
-  expect(await text()).toBe(`ingress default/shop has no address\n  ${problem}\n`);
+  const text = () => whyOutput(Ingress.kind, 'shop');
+  expect(await text()).toContain(
+    'Cause: IngressClass "nginx" does not exist\n\ningress default/shop has no address\n',
+  );
   const annotations = { 'gantry.dev/problems': null, 'gantry.dev/ready-backends': '1/2' };
   await cluster.client.patch(Ingress, key, { type: 'merge', body: { metadata: { annotations } } });
   const status = { loadBalancer: { ingress: [{ ip: '192.0.2.1' }] } };
   await cluster.client.patch(Ingress, key, { type: 'merge', body: { status } }, { subresource: 'status' });
-  expect(await text()).toBe('ingress default/shop is at 192.0.2.1; ready backends: 1/2\n');
+  expect(await text()).toContain('ingress default/shop is at 192.0.2.1; ready backends: 1/2\n');
 });
