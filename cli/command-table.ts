@@ -16,9 +16,9 @@ import {
   selector,
   validate,
 } from './command-flags.ts';
+import { imageRows } from './images/image-rows.ts';
 import { jobRows } from './jobs/job-rows.ts';
 import { localClusterRows, machineRows } from './local-cluster-rows.ts';
-import { imageRows } from './nodes/image-rows.ts';
 import { nodeRows } from './nodes/node-rows.ts';
 import { tokenRows } from './nodes/token-rows.ts';
 import { runRow } from './run/run-row.ts';

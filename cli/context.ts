@@ -79,6 +79,7 @@ async function sessionWith(
     discovery,
     server: config.server,
     cluster: addressOf(config),
+    config,
     clientCertificate: config.clientCertificate,
     ...(config.context === undefined ? {} : { contextName: config.context }),
     namespace: config.namespace,

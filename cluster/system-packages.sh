@@ -1,9 +1,11 @@
 #!/bin/sh
 # Installs the system packages that Gantry's components need. Without root or apt-get, names what is missing.
 #
-#   system-packages.sh [--list] [node] [cri] [etcd] [storage] [test]      default: all but storage
+#   system-packages.sh [--list] [SET...]      default: node cri etcd build test
 #
 #   node  the container runtime: runc, conmon, and the tools for images, networking and cgroups
+#   local-node  the same without the image registry, which a local cluster gets with its first build
+#   build  buildah and skopeo, for `gantry build`
 #   cri   containerd, for `gantry up --driver cri`
 #   etcd  the etcd server, for `gantry up --etcd`
 #   storage  Ceph, for `gantry storage enable`
@@ -12,12 +14,12 @@
 #
 #   --list  install nothing; print "PROGRAM PACKAGE" for each program of the sets
 #
-# Used by `gantry up`, `server`, `join`, `upgrade` and `doctor`, `npm test` and CI. Exits immediately and prints
+# Used by `gantry up`, `server`, `join`, `upgrade`, `build` and `doctor`, `npm test` and CI. Exits immediately and prints
 # nothing if all packages are installed.
 set -eu
 list=""
 if [ "${1:-}" = --list ]; then list=1; shift; fi
-[ $# -gt 0 ] || set -- node cri etcd test
+[ $# -gt 0 ] || set -- node cri etcd build test
 
 # Keep the CNI directories in step with nodeagent/network/cni-plugins.ts.
 installed() {
@@ -37,19 +39,20 @@ need() { # need PROGRAM PACKAGE [SERVICE that the package starts]
   if [ -n "$list" ]; then
     echo "$1 $2"
   elif ! installed "$1"; then
+    case "$programs " in *" $1 "*) return ;; esac
     programs="$programs $1" packages="$packages $2" services="$services${3:+ $3}"
   fi
 }
 
 # For a program that Gantry can do without. It is needed only where this script can install it.
-prefer() { # prefer PROGRAM PACKAGE
+prefer() { # prefer PROGRAM PACKAGE [SERVICE]
   if [ -z "$list" ] && command -v apt-get >/dev/null 2>&1 && [ "$(id -u)" = 0 ]; then need "$@"; fi
 }
 
 PATH="$PATH:/usr/local/sbin:/usr/sbin:/sbin:/usr/lib/google-cloud-sdk/bin"
 for set in "$@"; do
   case "$set" in
-    node)
+    node | local-node)
       need runc runc
       need conmon conmon
       need umoci umoci
@@ -69,6 +72,14 @@ for set in "$@"; do
       prefer rsync rsync
       prefer mkfs.xfs xfsprogs
       prefer restic restic
+      if [ "$set" = node ]; then prefer docker-registry docker-registry docker-registry; fi
+      ;;
+    build)
+      need buildah buildah
+      need skopeo skopeo
+      installed crun || need runc runc
+      # The nodes of a local cluster run this machine's programs.
+      prefer docker-registry docker-registry docker-registry
       ;;
     # containerd.service stays as the package sets it up: it takes no port, and Docker depends on it.
     cri) need containerd containerd ;;
@@ -95,7 +106,7 @@ for set in "$@"; do
       need modprobe kmod
       need systemctl systemd
       ;;
-    *) echo "system-packages.sh: unknown set '$set' (known: node, cri, etcd, storage, test)" >&2; exit 2 ;;
+    *) echo "system-packages.sh: unknown set '$set' (known: node, local-node, cri, etcd, storage, build, test)" >&2; exit 2 ;;
   esac
 done
 [ -n "$packages" ] || exit 0

@@ -154,7 +154,14 @@ async function createComponents(base: Omit<AgentContext, 'records'>) {
   const { runtime, cgroups, capacity, facts, cpus } = setup;
 
   const peers = new ImagePeers({ client, config, node, logger });
-  const images = await NodeImages.open(flags, { records, peers, onChange, clock: systemClock, logger });
+  const images = await NodeImages.open(flags, {
+    records,
+    peers,
+    cluster: config,
+    onChange,
+    clock: systemClock,
+    logger,
+  });
   const freeImageSpace = () => images.collector.freeSpace();
   const resources = cgroups
     ? await nodeResources({

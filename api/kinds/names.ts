@@ -100,6 +100,7 @@ export const names = {
   VolumeBackupSchedule: deriveNames('VolumeBackupSchedule', gantryOnly),
   VolumeRestore: deriveNames('VolumeRestore', gantryOnly),
   VolumeMove: deriveNames('VolumeMove', { ...gantry, shortNames: [], categories: ['gantry'] }),
+  StoredImage: deriveNames('StoredImage', { ...gantryOnly, categories: [] }),
   Upload: deriveNames('Upload', { ...gantryOnly, categories: [] }),
   Framework: deriveNames('Framework', { ...gantry, shortNames: ['fw'] }),
   Offer: deriveNames('Offer', { ...gantry, shortNames: [], categories: ['gantry'] }),

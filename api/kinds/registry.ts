@@ -32,6 +32,7 @@ import { httpRouteKind } from './gateways/http-route.ts';
 import { referenceGrantKind } from './gateways/reference-grant.ts';
 import { eventKind } from './history/event.ts';
 import { newerEventKind } from './history/events-v1.ts';
+import { storedImageKind } from './images/stored-image.ts';
 import { cronJobKind } from './jobs/cron-job.ts';
 import { jobKind } from './jobs/job.ts';
 import { frameworkKind } from './mesos/framework.ts';
@@ -111,6 +112,7 @@ export const builtinKinds: readonly AnyKind[] = [
   anyKind(volumeRestoreKind),
   anyKind(volumeMoveKind),
   anyKind(uploadKind),
+  anyKind(storedImageKind),
   anyKind(frameworkKind),
   anyKind(offerKind),
   anyKind(deploymentKind),

@@ -53,6 +53,8 @@ export type NodePool = import('./autoscaling/node-pool.ts').NodePool;
 export type Machine = import('./autoscaling/node-pool.ts').Machine;
 export const VolumeMove = resource<import('./storage/volume-move.ts').VolumeMove>(names.VolumeMove);
 export type VolumeMove = import('./storage/volume-move.ts').VolumeMove;
+export const StoredImage = resource<import('./images/stored-image.ts').StoredImage>(names.StoredImage);
+export type StoredImage = import('./images/stored-image.ts').StoredImage;
 export const Upload = resource<import('./storage/upload.ts').Upload>(names.Upload);
 export type Upload = import('./storage/upload.ts').Upload;
 export const Probe = resource<import('./probes/probe.ts').Probe>(names.Probe);
@@ -287,6 +289,7 @@ export const builtinResources: readonly Resource<KubeObject>[] = [
   VolumeRestore,
   VolumeMove,
   Upload,
+  StoredImage,
   Service,
   Endpoints,
   EndpointSlice,

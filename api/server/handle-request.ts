@@ -21,7 +21,7 @@ import { isDashboardPath } from './aggregation/dashboard-proxy.ts';
 import { proxyToAggregatedServer, remoteServiceOf } from './aggregation/proxy.ts';
 import type { Backend } from './call.ts';
 import { decodeYaml, yamlMediaType } from './http/decode-yaml.ts';
-import { type ApiRequest, type ApiResponse, jsonResponse } from './http/request.ts';
+import { type ApiRequest, type ApiResponse, jsonResponse, type RequestCredentials } from './http/request.ts';
 import {
   parseRequestPath,
   type RequestPath,
@@ -29,6 +29,7 @@ import {
   watchedCollection,
 } from './http/request-path.ts';
 import { methodNotAllowed } from './http/routing-errors.ts';
+import { asRegistryError, isRegistryPath, registryCredentials } from './images/registry-protocol.ts';
 import type { RequestLabels } from './metrics.ts';
 import {
   type AuthenticatedRequest,
@@ -73,12 +74,14 @@ export async function handleRequest(pipeline: Pipeline, request: ApiRequest): Pr
   let failure: unknown;
   try {
     response = await runPipeline(pipeline, facts, rawPath);
-    if (wantsReadableFormat(request)) text = await toReadableFormat(response, request);
+    if (wantsReadableFormat(request) && !isRegistryPath(rawPath))
+      text = await toReadableFormat(response, request);
   } catch (error) {
     const problem = hasReason(error, 'Unauthorized') && request.certificateProblem?.();
     failure = problem ? new ApiError('Unauthorized', `Unauthorized: ${problem}`) : error;
     response = statusResponse(failure, logger);
-    if (wantsReadableFormat(request)) text = await toReadableFormat(response, request);
+    if (isRegistryPath(rawPath)) response = asRegistryError(response);
+    else if (wantsReadableFormat(request)) text = await toReadableFormat(response, request);
   }
   count(pipeline.backend, facts, response.status);
   pipeline.auditor?.recordResponse(facts, response, failure);
@@ -104,7 +107,9 @@ async function runPipeline(pipeline: Pipeline, facts: RequestFacts, rawPath: str
     return pathRoute.lane === 'dashboard' ? limits.runDashboard(request, handle) : handle();
   }
   if (backend.cache.isRestoring) throw beingRestored();
-  const caller = request.user ?? (await issuedUser(pipeline, request)) ?? authenticate(pipeline, request);
+  const credentials = isRegistryPath(rawPath) ? registryCredentials(request) : request;
+  const caller =
+    request.user ?? (await issuedUser(pipeline, credentials)) ?? authenticate(pipeline, credentials);
   facts.caller = caller;
   const user = request.user ?? actingUser(caller, request.headers, backend.grants);
   facts.user = user;
@@ -115,9 +120,10 @@ async function runPipeline(pipeline: Pipeline, facts: RequestFacts, rawPath: str
       requireAuthorized({ user, verb: facts.verb, path: path.path }, backend.grants);
       return proxyWithinLimits(pipeline, remote, { request, path, user });
     }
-    const type = request.method === 'GET' ? 'read' : 'write';
+    const protectedRoute = pathRoute as ProtectedRoute;
+    const type = protectedRoute.isLongRunning ? 'long-running' : request.method === 'GET' ? 'read' : 'write';
     return limits.run({ request, path, user, type }, () =>
-      handleProtectedRoute(pipeline, pathRoute as ProtectedRoute, { request, path: path.path, query, user }),
+      handleProtectedRoute(pipeline, protectedRoute, { request, path: path.path, query, user }),
     );
   }
   if (!verb) throw methodNotAllowed(request.method);
@@ -167,7 +173,7 @@ async function handleProtectedRoute(
   pathRoute: ProtectedRoute,
   asked: AuthenticatedRequest,
 ): Promise<ApiResponse> {
-  const permission = pathRoute.permission(asked);
+  const permission = pathRoute.permission(asked, pipeline);
   if (permission !== 'granted') requireAuthorized(permission, pipeline.backend.grants);
   return pathRoute.handle(pipeline, asked);
 }
@@ -205,11 +211,14 @@ function splitUrl(url: string): { rawPath: string; query: URLSearchParams } {
  * Authenticates a request whose bearer token comes from an external token issuer. For any other request,
  * returns undefined immediately, so that other requests never wait for an external issuer.
  */
-function issuedUser({ issuers }: Pipeline, { certificate, headers }: ApiRequest): Promise<User> | undefined {
+function issuedUser(
+  { issuers }: Pipeline,
+  { certificate, headers }: RequestCredentials,
+): Promise<User> | undefined {
   return certificate ? undefined : issuers?.userOf(headers['authorization']);
 }
 
-function authenticate({ authenticator }: Pipeline, { certificate, headers }: ApiRequest): User {
+function authenticate({ authenticator }: Pipeline, { certificate, headers }: RequestCredentials): User {
   return authenticator.authenticate({ certificate, authorization: headers['authorization'] });
 }
 

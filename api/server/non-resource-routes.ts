@@ -5,6 +5,7 @@
  */
 
 import { controlPlanePath, serverPath } from '../kinds/control-plane/control-plane.ts';
+import { registryRoot } from '../kinds/images/registry-names.ts';
 import { loginPath, type RequestAttributes } from './access/authorize.ts';
 import type { TokenIssuers } from './access/issuers/token-issuers.ts';
 import { dashboardPath, proxyToDashboard } from './aggregation/dashboard-proxy.ts';
@@ -17,6 +18,8 @@ import { secretKeysPath } from './encryption/secret-keys.ts';
 import { type HealthCheck, healthResponse } from './health.ts';
 import { type ApiRequest, type ApiResponse, bytesResponse, jsonResponse } from './http/request.ts';
 import { methodNotAllowed, noSuchResource } from './http/routing-errors.ts';
+import { handleRegistry } from './images/registry-handler.ts';
+import { registryPermission } from './images/registry-permissions.ts';
 import { handleJournal, journalPermission } from './journal/journal-handler.ts';
 import { handleMeasurements, measurementsPermission } from './journal/measurements-handler.ts';
 import { stateMetrics, statePath } from './state-metrics/state-metrics.ts';
@@ -64,7 +67,9 @@ export interface ProtectedRoute extends Route<AuthenticatedRequest> {
    * Returns the permission that the request requires. Throws ApiError if the request is too malformed to
    * determine it.
    */
-  permission(request: AuthenticatedRequest): RequestAttributes | 'granted';
+  permission(request: AuthenticatedRequest, services: RouteServices): RequestAttributes | 'granted';
+  /** Whether requests count toward the limit of watches and logs instead. */
+  isLongRunning?: true;
 }
 
 export type NonResourceRoute = PublicRoute | ProtectedRoute;
@@ -140,6 +145,12 @@ export const nonResourceRoutes: readonly NonResourceRoute[] = [
     paths: ['/measurements'],
     permission: measurementsPermission,
     handle: ({ backend }, authenticated) => handleMeasurements(backend, authenticated),
+  },
+  {
+    paths: [registryRoot, `${registryRoot}/*`],
+    isLongRunning: true,
+    permission: (authenticated, { backend }) => registryPermission(backend.cache, authenticated),
+    handle: ({ backend }, authenticated) => handleRegistry(backend, authenticated),
   },
   readOnly(['/version'], ({ version }) => jsonResponse(200, version)),
   readOnly([loginPath], ({ issuers }) => jsonResponse(200, { providers: issuers?.providers ?? [] })),

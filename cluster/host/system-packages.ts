@@ -23,7 +23,7 @@ export async function installPackages(script: string, sets: readonly string[]): 
   if (exitCode !== 0)
     throw new ApiError(
       'ServiceUnavailable',
-      `required system packages are missing; install the packages listed above and try again${sets.includes('node') ? ', or pass --driver unconfined to run tasks without containers' : ''}`,
+      `required system packages are missing; install the packages listed above and try again${sets.some((set) => set.endsWith('node')) ? ', or pass --driver unconfined to run tasks without containers' : ''}`,
     );
   // The script prints nothing if all packages are installed.
   return stderr !== '';

@@ -36,7 +36,7 @@ export async function examineMachine({
     hasNodes && options.driver !== 'unconfined' && process.platform === 'linux' && isRoot;
   const wantsEngine = wantsContainers && options.driver === 'cri';
   const packages = [
-    ...(wantsContainers ? ['node'] : []),
+    ...(wantsContainers ? ['local-node'] : []),
     ...(wantsEngine ? ['cri'] : []),
     ...(options.etcd ? ['etcd'] : []),
   ];

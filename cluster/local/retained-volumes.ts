@@ -12,6 +12,7 @@
 
 import { mkdir, readdir, rename, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { imageRegistry } from '../../api/kinds/images/registry-names.ts';
 import { defaultNamespace } from '../../api/kinds/names.ts';
 import { affinityTo, localClassName } from '../../api/kinds/storage/volume-names.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
@@ -50,7 +51,7 @@ export async function clusterVolumes(home: ClusterHome, volumesOf = storedVolume
  * is, or an empty string if there are no volumes.
  */
 export async function keepVolumes(home: ClusterHome, record: ClusterRecord): Promise<string> {
-  const volumes = await clusterVolumes(home, volumesOfStoppedNode);
+  const volumes = (await clusterVolumes(home, volumesOfStoppedNode)).filter((volume) => !holdsImages(volume));
   if (volumes.length === 0) return '';
   const { mtime } = await stat(home.recordFile);
   const directory = join(`${home.directory}.volumes`, compactTimestamp(mtime.getTime()));
@@ -77,6 +78,11 @@ export async function keepVolumes(home: ClusterHome, record: ClusterRecord): Pro
     ? `To use the data again, run this before you apply your workloads:\n  ${up} -f ${directory}\n`
     : `To use the data again, run this command, then mount the data as a hostPath volume:\n  ${up}\n`;
   return `The data of these volumes was kept:\n${volumeLines(kept)}${again}To delete it:\n  rm -r ${directory}\n`;
+}
+
+/** Stored images go with their cluster, as loaded ones do. Their names and tags are in the cluster's objects. */
+function holdsImages({ spec }: NodeVolume): boolean {
+  return spec?.claimRef?.namespace === imageRegistry.namespace && spec.claimRef.name === imageRegistry.name;
 }
 
 /** The copy gets its name only when it is complete and on the disk. The image is deleted after that. */

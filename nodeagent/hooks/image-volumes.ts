@@ -2,7 +2,9 @@
  * Pulls the images of the container's `image` volumes. Must run before the volumes hook. As in Kubernetes, each
  * reference is resolved once for the task, so all containers and their restarts see the same files.
  */
+
 import { imageAt } from '../images/image-store.ts';
+import { storedSourceOf } from '../images/registry/cluster-registry.ts';
 import type { StartHook } from './hook.ts';
 import { imageOwner, loginsOf } from './image.ts';
 
@@ -18,6 +20,7 @@ export const imageVolumesHook: StartHook = async (start) => {
     const answer = await images.ensure({
       owner: volumeImageOwner(record.uid, name),
       image: image.reference,
+      stored: storedSourceOf(record.task, image.reference),
       ...(image.pullPolicy === undefined ? {} : { policy: image.pullPolicy }),
       logins: () => loginsOf(start),
       wake,

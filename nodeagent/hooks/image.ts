@@ -5,6 +5,7 @@
 
 import type { TaskSpec } from '../../api/kinds/tasks/task.ts';
 import { messageOf } from '../../lib/errors.ts';
+import { storedSourceOf } from '../images/registry/cluster-registry.ts';
 import type { Credential } from '../images/registry/credentials.ts';
 import { dockerConfigKeys, loginsInSecret } from '../images/registry/docker-config.ts';
 import type { Start, StartHook } from './hook.ts';
@@ -22,6 +23,7 @@ export const imageHook: StartHook = async (start) => {
   const answer = await images.ensure({
     owner: imageOwner(record.uid, container.name),
     image,
+    stored: storedSourceOf(record.task, image),
     ...(imagePullPolicy === undefined ? {} : { policy: imagePullPolicy }),
     logins: () => loginsOf(start),
     wake,

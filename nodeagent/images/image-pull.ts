@@ -4,8 +4,11 @@
  * Invariant: concurrent pulls of the same digest with the same credentials share one download. A pull has no
  * overall timeout; each step times out when it stops receiving data.
  */
+
 import { mkdir } from 'node:fs/promises';
 import { formatReference, type ImageName, pinToDigest } from '../../api/kinds/tasks/image-reference.ts';
+import { ApiError } from '../../api/meta/api-error.ts';
+import type { ClusterConfig } from '../../client/access/cluster-config.ts';
 import type { FreeDiskSpace } from './disk-space.ts';
 import { foreignBlobs } from './foreign-blobs.ts';
 import { grantPrivateAccess, isAllowed, makePublic, readAccess } from './image-access.ts';
@@ -14,6 +17,7 @@ import { lookUpImageName, writeName } from './image-names.ts';
 import { manifestOf, type ResolvedImage, resolveImage } from './image-resolve.ts';
 import { imageAt } from './image-store.ts';
 import type { ProgressReporter } from './progress-report.ts';
+import { namespaceFingerprint, resolveStoredImage, type StoredSource } from './registry/cluster-registry.ts';
 import { Connections } from './registry/connections.ts';
 import { type Credential, fingerprint } from './registry/credentials.ts';
 import type { ImagePeers } from './registry/image-peers.ts';
@@ -29,12 +33,16 @@ export interface PullOptions {
   freeDiskSpace?: FreeDiskSpace;
   /** Peer nodes that may have the image. If unset, only registries are used. */
   peers?: Pick<ImagePeers, 'fetcherFor'>;
+  /** The connection through which stored images are pulled. */
+  cluster?: ClusterConfig;
 }
 
 export interface PullParams {
   name: ImageName;
   /** The task's registry credentials. The node's own credentials are in `authFile`. */
   logins: readonly Credential[];
+  /** Set for an image in the cluster's registry. */
+  stored?: StoredSource;
   signal: AbortSignal;
   report: ProgressReporter;
 }
@@ -75,23 +83,39 @@ export class ImagePulls {
     }
   }
 
-  async #pull({ name, logins: taskLogins, signal, report }: PullParams): Promise<PulledImage> {
-    const { directory, registries, authFile } = this.#options;
-    await mkdir(directory, { recursive: true, mode: 0o711 });
+  async #resolve({
+    name,
+    logins,
+    stored,
+    signal,
+  }: PullParams): Promise<{ resolved: ResolvedImage; print: FetchParams['print'] }> {
+    const { directory, registries, authFile, cluster } = this.#options;
+    if (stored) {
+      if (!cluster)
+        throw new ApiError('ServiceUnavailable', "this agent has no connection to the cluster's registry");
+      return { resolved: resolveStoredImage(cluster, name), print: namespaceFingerprint(stored) };
+    }
     this.#connections ??= new Connections(registries);
-    report('contacting the registry');
-    const normal = formatReference(name);
     const resolved = await resolveImage(name, {
       registries,
       connections: this.#connections,
-      logins: [...taskLogins, ...(await nodeRegistryCredentials(authFile, name))],
+      logins: [...logins, ...(await nodeRegistryCredentials(authFile, name))],
       signal,
-      mayBeCached: (await lookUpImageName(directory, normal)) !== undefined,
+      mayBeCached: (await lookUpImageName(directory, formatReference(name))) !== undefined,
     });
-    const { namedDigest, from } = resolved;
+    const { login } = resolved.from;
     // An image pulled with the node's own credentials is available to every task on the node.
-    const isPrivate = from.login !== undefined && taskLogins.includes(from.login);
-    const print = isPrivate ? fingerprint(from.login!, name) : undefined;
+    return { resolved, print: login && logins.includes(login) ? fingerprint(login, name) : undefined };
+  }
+
+  async #pull(params: PullParams): Promise<PulledImage> {
+    const { name, signal, report } = params;
+    const { directory } = this.#options;
+    await mkdir(directory, { recursive: true, mode: 0o711 });
+    report('contacting the registry');
+    const normal = formatReference(name);
+    const { resolved, print } = await this.#resolve(params);
+    const { namedDigest } = resolved;
     const digest =
       (await this.#usable(pinToDigest(name, namedDigest), print)) ??
       (await this.#ensureLocal(resolved, { signal, report, print }));

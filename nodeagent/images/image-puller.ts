@@ -6,6 +6,7 @@
  *   requested ─▶ pulling ─▶ ready
  *                   └─▶ failed (ErrImagePull) ─▶ backing off (ImagePullBackOff, 10 s × 2 … 5 min) ─▶ pulling
  */
+
 import {
   formatReference,
   type ImageName,
@@ -20,7 +21,8 @@ import { lookUpImageName } from './image-names.ts';
 import { ImagePulls, type PulledImage, type PullOptions } from './image-pull.ts';
 import { findImage, imageAt, type ReadyImage, touchImage } from './image-store.ts';
 import { type ProgressReporter, silentReport } from './progress-report.ts';
-import { defaultPullPolicy, type PullPolicy } from './pull-policy.ts';
+import { defaultPullPolicy, type PullPolicy, storedPullPolicy } from './pull-policy.ts';
+import { namespaceFingerprint, type StoredSource, storedName } from './registry/cluster-registry.ts';
 import { type Credential, credentialsFor, fingerprint } from './registry/credentials.ts';
 
 export interface PullerOptions extends PullOptions {
@@ -35,6 +37,8 @@ export interface ImageRequest {
   owner: string;
   image: string;
   policy?: PullPolicy;
+  /** Set if the task's namespace stores images of this name. `policy` then does not apply. */
+  stored?: StoredSource;
   /** Returns the task's registry credentials. Called only when they are needed. */
   logins: () => Promise<Credential[]>;
   /** Called when the pull finishes, whether it succeeded or failed. */
@@ -78,8 +82,10 @@ export class ImagePuller {
    */
   async ensure(request: ImageRequest): Promise<EnsureImageResult> {
     const { directory, clock } = this.#options;
-    const name = parseReference(request.image);
-    if (name === undefined) return this.#refuse(request);
+    const { stored } = request;
+    const written = parseReference(request.image);
+    if (written === undefined) return this.#refuse(request);
+    const name = stored?.digest === undefined ? written : storedName(written, stored);
     const normal = formatReference(name);
     // If the container's image has changed, discard the state of its previous pull.
     if (this.#pulls.get(request.owner)?.image !== normal) this.#pulls.delete(request.owner);
@@ -91,9 +97,9 @@ export class ImagePuller {
     const here = await findImage(directory, normal);
     const isAllowed = here && (await this.#mayUse(here.digest, name, request));
     const known = await lookUpImageName(directory, normal);
-    const policy = request.policy ?? defaultPullPolicy(name, known);
+    const policy = stored ? storedPullPolicy(stored) : (request.policy ?? defaultPullPolicy(name, known));
     if (policy === 'Never' && !isAllowed) {
-      const message = neverMessage(normal, here);
+      const message = stored ? notStoredMessage(normal, stored) : neverMessage(normal, here);
       request.onEvent('Warning', 'ErrImageNeverPull', message);
       return this.#wait('ErrImageNeverPull', message);
     }
@@ -203,7 +209,7 @@ export class ImagePuller {
     const report: ProgressReporter = (progress) => {
       pull.progress = progress;
     };
-    void this.#queuePull(name, { logins: request.logins, report }).then(
+    void this.#queuePull(name, { ...request, report }).then(
       ({ digest, namedDigest }) => {
         const seconds = ((clock.monotonicMs() - startedMs) / 1000).toFixed(1);
         settle({ state: 'pulled', image, digest, imageID: pinToDigest(name, namedDigest) }, [
@@ -225,13 +231,13 @@ export class ImagePuller {
 
   async #queuePull(
     name: ImageName,
-    { logins, report }: { logins: ImageRequest['logins']; report: ProgressReporter },
+    { logins, stored, report }: Pick<ImageRequest, 'logins' | 'stored'> & { report: ProgressReporter },
   ): Promise<PulledImage> {
     const { signal } = this.#stopped;
     report('waiting for other image pulls to finish');
     const pulling = this.#slots.run(async () => {
       signal.throwIfAborted();
-      return this.#work.pull({ name, logins: await logins(), signal, report });
+      return this.#work.pull({ name, logins: await logins(), stored, signal, report });
     });
     this.#inFlight.add(pulling);
     try {
@@ -247,9 +253,10 @@ export class ImagePuller {
    * Reports whether the task may use an image that is already on the node. For a private image, the task must
    * have credentials that the registry has accepted for that image before.
    */
-  async #mayUse(digest: string, name: ImageName, { logins }: ImageRequest): Promise<boolean> {
+  async #mayUse(digest: string, name: ImageName, { logins, stored }: ImageRequest): Promise<boolean> {
     const access = await readAccess(this.#options.directory, digest);
     if (access === 'everybody') return true;
+    if (stored) return access.has(namespaceFingerprint(stored));
     const own = credentialsFor(await logins(), name);
     return own.some((login) => access.has(fingerprint(login, name)));
   }
@@ -261,6 +268,10 @@ export function backoffMs(failures: number): number {
 
 function notReference(image: string): string {
   return `${JSON.stringify(image)} is not a valid image reference; expected a name such as busybox, registry.example/app:1.2 or app@sha256:…`;
+}
+
+function notStoredMessage(normal: string, { namespace }: StoredSource): string {
+  return `image ${normal} is not stored in the namespace "${namespace}", and a name that the namespace has stored is never pulled from another registry; build it with 'gantry build', or see 'gantry image list'`;
 }
 
 function neverMessage(normal: string, here: ReadyImage | undefined): string {

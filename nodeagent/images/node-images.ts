@@ -1,4 +1,5 @@
 /** Wires together image management for a node: pulls, garbage collection, preloading and the admin API. */
+import type { ClusterConfig } from '../../client/access/cluster-config.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { containerSpec, type TaskRecord } from '../task/task-record.ts';
@@ -7,6 +8,7 @@ import { BlobUploads } from './blob-uploads.ts';
 import { ImageCollector } from './image-collector.ts';
 import { ImagePuller, type PullerOptions } from './image-puller.ts';
 import { ImageRequests, type ImageUse } from './image-requests.ts';
+import { referenceOnNode } from './registry/cluster-registry.ts';
 import type { ImagePeers } from './registry/image-peers.ts';
 import { readRegistries } from './registry/registries.ts';
 
@@ -26,6 +28,7 @@ export interface NodeImagesOptions {
 export interface NodeImagesDependencies {
   records: () => TaskRecord[];
   peers: ImagePeers;
+  cluster: ClusterConfig;
   /** Called after images are added or removed. */
   onChange: () => void;
   clock: Clock;
@@ -68,12 +71,13 @@ export class NodeImages {
   static async open(options: NodeImagesOptions, parts: NodeImagesDependencies): Promise<NodeImages> {
     const { imageDirectory: directory, registriesFile, registryAuthFile: authFile } = options;
     const registries = await readRegistries(registriesFile);
-    const { clock, peers, logger } = parts;
+    const { clock, peers, cluster, logger } = parts;
     for (const warning of registries.warnings) logger.warn({ file: registriesFile }, warning);
     return new NodeImages(options, parts, {
       directory,
       clock,
       peers,
+      cluster,
       registries,
       ...(authFile ? { authFile } : {}),
     });
@@ -106,6 +110,8 @@ function usesOf(record: TaskRecord): ImageUse[] {
     (volume) => volume.image && (record.volumeImages?.[volume.name] ?? volume.image.reference),
   );
   return [...ofContainers, ...ofVolumes].flatMap((reference) =>
-    reference === undefined ? [] : [{ user: `${namespace}/${name}`, reference }],
+    reference === undefined
+      ? []
+      : [{ user: `${namespace}/${name}`, reference: referenceOnNode(record.task, reference) }],
   );
 }

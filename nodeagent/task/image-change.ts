@@ -3,7 +3,9 @@
  * with the new image regardless of its restart policy, and a waiting one is retried immediately. These
  * functions modify the agent's task record in place.
  */
-import type { TaskSpec } from '../../api/kinds/tasks/task.ts';
+
+import type { Task } from '../../api/kinds/tasks/task.ts';
+import { referenceOnNode } from '../images/registry/cluster-registry.ts';
 import { type ContainerRecord, containerSpec, type TaskRecord } from './task-record.ts';
 
 /** Marks a running container for restart if its image has changed, and reports whether it did. */
@@ -21,13 +23,14 @@ export function stopForNewImage(record: TaskRecord, container: ContainerRecord, 
   return true;
 }
 
-/** Resets the backoff of waiting containers whose image differs from that in the previous spec, `before`. */
-export function retryWithNewImages(record: TaskRecord, before: TaskSpec): void {
+/** Resets the backoff of waiting containers whose image was changed or pushed since `before`. */
+export function retryWithNewImages(record: TaskRecord, before: Task): void {
   for (const container of record.containers) {
     const { life } = container;
     if (life.state !== 'waiting') continue;
-    const was = containerSpec({ task: { ...record.task, spec: before } }, container);
-    if (containerSpec(record, container).image === was.image) continue;
+    const imageIn = (task: Task): string =>
+      referenceOnNode(task, containerSpec({ task }, container).image ?? '');
+    if (imageIn(record.task) === imageIn(before)) continue;
     life.retryAtMs = 0;
     Object.assign(container, { failures: 0, refusals: 0 });
   }

@@ -23,7 +23,7 @@ export function applyTaskUpdate(
   addEphemeral(record);
   // A label change can alter which network policies select the task.
   if (!isDeepStrictEqual(task.metadata.labels, before.metadata.labels)) policies?.wake();
-  retryWithNewImages(record, before.spec);
+  retryWithNewImages(record, before);
   // A task can wait for an annotation in a downward API volume, as the sender of a volume move does.
   const isAnnotated = !isDeepStrictEqual(task.metadata.annotations, before.metadata.annotations);
   if (isAnnotated || !isDeepStrictEqual(spec, before.spec)) runner.wake();

@@ -85,6 +85,7 @@ export async function commandLine(options: TestClusterOptions = {}): Promise<Com
         discovery: new Discovery(cluster.client, cluster.clock),
         server: 'https://in-process',
         cluster: { server: 'https://in-process', ca: 'the authority' },
+        config: { server: 'https://in-process', namespace },
         withWarningHandler: (onWarning) => cluster.client.withWarningHandler(onWarning),
         openStream: () => Promise.reject(new Error('no streams here')),
         requestNode: () => Promise.reject(new Error('no nodes here')),

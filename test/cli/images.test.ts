@@ -3,7 +3,7 @@ import { Readable } from 'node:stream';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Node } from '../../api/kinds/resources.ts';
 import type { CommandContext } from '../../cli/command.ts';
-import { listImages } from '../../cli/nodes/image.ts';
+import { listNodeImages } from '../../cli/images/node-images.ts';
 import { type TestCluster, testCluster } from '../../cluster/testing/test-cluster.ts';
 
 let cluster: TestCluster;
@@ -36,7 +36,7 @@ async function list(node: string[] = []): Promise<{ out: string; err: string }> 
     io: { out: (text: string) => (told.out += text), err: (text: string) => (told.err += text) },
     session: async () => ({ client: cluster.client, requestNode }),
   };
-  await listImages(context as unknown as CommandContext, [], { node });
+  await listNodeImages(context as unknown as CommandContext, [], { node });
   return told;
 }
 

@@ -81,7 +81,8 @@ function isHost(first: string): boolean {
   return /[.:A-Z]/.test(first) || first === 'localhost';
 }
 
-function shortName({ registry, repository }: ImageName): string {
+/** Returns the shortest spelling of the name, without a tag or digest. */
+export function shortName({ registry, repository }: ImageName): string {
   if (registry !== defaultRegistry) return `${registry}/${repository}`;
   const short = repository.replace(/^library\/(?=[^/]+$)/, '');
   return isHost(short.slice(0, Math.max(0, short.indexOf('/')))) ? `${registry}/${repository}` : short;

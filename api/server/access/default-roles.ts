@@ -99,6 +99,7 @@ const viewRules: readonly PolicyRule[] = [
       'offers',
       'probes',
       'probes/status',
+      'storedimages',
       ...backupKinds.flatMap((kind) => [kind, `${kind}/status`]),
       'volumemoves',
       'volumemoves/status',
@@ -154,6 +155,9 @@ const editRules: readonly PolicyRule[] = [
   { verbs: read, apiGroups: ['gantry.dev'], resources: ['tasks/messages', 'tasks/proxy'] },
   // The view role excludes Uploads, because a working directory may contain credentials.
   { verbs: [...read, ...write], apiGroups: ['gantry.dev'], resources: ['uploads'] },
+  // Users write StoredImages by pushing to the registry, which checks the image's name.
+  { verbs: ['delete', 'deletecollection'], apiGroups: ['gantry.dev'], resources: ['storedimages'] },
+  { verbs: ['get', 'create', 'delete'], apiGroups: ['gantry.dev'], resources: ['storedimages/content'] },
   {
     verbs: write,
     apiGroups: [''],

@@ -49,6 +49,7 @@ import { admitSecretUse } from './secret-use.ts';
 import { populateServiceAccountSecret } from './service-account-secrets.ts';
 import { admitService } from './service-address.ts';
 import { admitRequestChange, admitSigningRequest } from './signing-requests.ts';
+import { admitStoredImages } from './stored-images.ts';
 import { assignPriority } from './task-priority.ts';
 import { admitWorkflowSchedule } from './workflow-schedules.ts';
 import { admitWorkflow } from './workflow-templates.ts';
@@ -94,6 +95,8 @@ export function admit(call: Call, object: AnyObject, old?: AnyObject): void {
   if (!old && served.kind.plural === names.Pod.plural && served.kind.group === names.Pod.group)
     admitPod(call, object);
   if (!old && kindId(served.kind) === kindId(names.Task)) admitTask(call, object);
+  if (path.subresource !== 'status' && kindId(served.kind) === kindId(names.Task))
+    admitStoredImages(call.backend.cache, object, old);
   if (kindId(served.kind) === kindId(names.CertificateSigningRequest)) {
     if (old) admitRequestChange(call, object, old);
     else admitSigningRequest(call, object);

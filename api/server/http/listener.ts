@@ -2,6 +2,7 @@
  * The API server's HTTPS listener. It enforces transport limits and knows nothing about the API: it passes
  * each request to `handle` and writes the response as fast as the client reads it.
  */
+
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { createServer as createHttpsServer, type Server } from 'node:https';
 import type { AddressInfo, Socket } from 'node:net';
@@ -11,6 +12,7 @@ import { ApiError } from '../../meta/api-error.ts';
 import type { Validity } from '../../meta/certificates/certificate.ts';
 import { ClientConnections, certificateOf } from '../../meta/certificates/client-connections.ts';
 import { groupNames } from '../user.ts';
+import { allowSlowBody, limitBodyTime } from './body-timeout.ts';
 import { SharedChunks } from './chunked-coding.ts';
 import { clientCertificateProblem, peerValidity } from './client-certificate.ts';
 import { ConnectionTable } from './connection-table.ts';
@@ -43,7 +45,7 @@ export interface ServerIdentity {
 export interface ClientTimeouts {
   /** The time allowed for sending the request headers. */
   headersMs: number;
-  /** The time that a client has to send its entire request. */
+  /** The time that a client has to send the request body. */
   requestMs: number;
   /** The maximum time for which a client may stop reading while the server has response data to send. */
   readMs: number;
@@ -158,10 +160,11 @@ function createServer(
     ALPNProtocols: ['http/1.1'],
     handshakeTimeout: 10_000,
     headersTimeout: clientTimeouts.headersMs,
-    requestTimeout: clientTimeouts.requestMs,
+    // `limitBodyTime` replaces this timeout, which cannot be lifted for one request.
+    requestTimeout: 0,
     keepAliveTimeout: 75_000,
-    // How often Node.js checks the header and request timeouts. The default interval of 30 s is too long,
-    // because it exceeds the header timeout.
+    // How often Node.js checks the header timeout. The default interval of 30 s is too long,
+    // because it exceeds that timeout.
     connectionsCheckingInterval: clientTimeouts.headersMs / 10,
     maxHeaderSize: 16 * 1024,
   });
@@ -181,6 +184,7 @@ function createServer(
   server.on('request', (raw, response) => {
     // Disable keep-alive during shutdown, because closing the server waits for all connections to close.
     if (!server.listening) response.shouldKeepAlive = false;
+    if (hasBody(raw)) limitBodyTime(raw, response, clientTimeouts.requestMs);
     void answer(handle, raw, new ResponseWriter(response, { clock, chunks, readMs: clientTimeouts.readMs }));
   });
   return server;
@@ -292,6 +296,10 @@ class SocketRequest implements ApiRequest {
   /** The client's IP address. IPv4-mapped addresses from a dual-stack socket are returned as plain IPv4. */
   get remoteAddress(): string | undefined {
     return this.#raw.socket.remoteAddress?.replace(/^::ffff:(?=[\d.]+$)/, '');
+  }
+
+  allowSlowBody(): void {
+    allowSlowBody(this.#raw);
   }
 
   disconnect(): void {

@@ -23,6 +23,8 @@ export interface ApiRequest {
   receiveBody?(): Promise<void>;
   /** Returns the body as a stream. Proxies use this instead of `receiveBody`. */
   bodyStream?(): AsyncIterable<Buffer>;
+  /** Lifts the time limit for the body, for as long as data keeps arriving. Call it only after authorization. */
+  allowSlowBody?(): void;
   /** The user who makes the request. Set for in-process calls, whose user is already authenticated. */
   user?: User;
   /** The subject of the client's verified TLS certificate. */
@@ -41,6 +43,8 @@ export interface ApiRequest {
   /** Aborts when the client disconnects. */
   signal: AbortSignal;
 }
+
+export type RequestCredentials = Pick<ApiRequest, 'certificate' | 'headers'>;
 
 export interface ApiResponse {
   status: number;

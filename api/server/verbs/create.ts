@@ -2,6 +2,7 @@
  * Handles create requests: decodes, defaults, validates and admits the object, then stores it in one
  * transaction.
  */
+
 import { names, podAnnotation } from '../../kinds/names.ts';
 import { ApiError, hasReason } from '../../meta/api-error.ts';
 import { generatedName } from '../../meta/names.ts';
@@ -30,6 +31,7 @@ import {
   warningsOf,
 } from '../objects/object-validation.ts';
 import { objectResponse } from '../responses/object-response.ts';
+import { componentNames } from '../user.ts';
 import { isTakenClaim } from '../writes/claims.ts';
 import { bothGuards } from '../writes/disruption-guard.ts';
 import { jsonBody } from './body.ts';
@@ -53,6 +55,7 @@ export async function createDraft(call: Call, draft: AnyObject, track: Track): P
     setPodOnlyFields(draft, admittedPodOnlyFields(call, draft));
   // Admission copies a Workflow's templates from the cache, which must show a template that was just applied.
   if (kindId(call.served.kind) === kindId(names.Workflow)) await call.backend.cache.waitUntilCurrent();
+  if (mayUseNewImage(call)) await call.backend.cache.waitUntilCurrent();
   const generated = !draft.metadata.name && !!draft.metadata.generateName;
   const review = reviewOf(call, 'CREATE', { name: draft.metadata.name });
   const wanted = review ? await changedBy(review, call, draft) : draft;
@@ -68,6 +71,15 @@ export async function createDraft(call: Call, draft: AnyObject, track: Track): P
       if (!isCollision || attempt === maxAttempts) throw error;
     }
   }
+}
+
+/**
+ * Admission resolves image tags from the cache, which must show a push to another API server. The controllers
+ * need not wait, because they act on later changes that they saw in the same cache.
+ */
+function mayUseNewImage({ backend, served, user }: Call): boolean {
+  const isOwnTask = user.name !== componentNames.controllers && kindId(served.kind) === kindId(names.Task);
+  return isOwnTask && backend.cache.kind(names.StoredImage).size > 0;
 }
 
 /**

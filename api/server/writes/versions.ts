@@ -46,6 +46,7 @@ const kindsWithoutHistory = new Set(
     names.CertificateSigningRequest,
     names.ControllerRevision,
     names.Upload,
+    names.StoredImage,
   ].map(kindId),
 );
 

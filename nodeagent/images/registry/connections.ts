@@ -39,6 +39,8 @@ interface TlsPool {
   secureContext: SecureContext;
 }
 
+export type RegistryConnections = Pick<Connections, 'exchange' | 'isStrict'>;
+
 export class Connections {
   readonly #registries: Registries;
   readonly #tlsPools = new Map<string, Promise<TlsPool>>();

@@ -10,7 +10,7 @@ import { isDigest } from '../../../api/kinds/tasks/image-digest.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';
 import { readBody } from '../../../client/transport/bounded-body.ts';
 import { digestAs, manifestTypes, maxManifestBytes, sha256 } from '../image-manifest.ts';
-import type { Connections, Exchange } from './connections.ts';
+import type { Exchange, RegistryConnections } from './connections.ts';
 import type { Credential } from './credentials.ts';
 import type { Endpoint } from './registries.ts';
 import { registryError } from './registry-error.ts';
@@ -36,11 +36,11 @@ const maxRedirects = 10;
 const accept = [...manifestTypes, '*/*'].join(', ');
 
 export class RegistryClient {
-  readonly #connections: Connections;
+  readonly #connections: RegistryConnections;
   /** A cache of the Authorization headers that a server has accepted, keyed by host, repository and user. */
   readonly #headers = new Map<string, string>();
 
-  constructor(connections: Connections) {
+  constructor(connections: RegistryConnections) {
     this.#connections = connections;
   }
 

@@ -7,7 +7,7 @@
  */
 import { ApiError } from '../../../api/meta/api-error.ts';
 import { readBody } from '../../../client/transport/bounded-body.ts';
-import type { Connections, Exchange } from './connections.ts';
+import type { Exchange, RegistryConnections } from './connections.ts';
 import type { Credential } from './credentials.ts';
 import { registryError } from './registry-error.ts';
 
@@ -25,7 +25,7 @@ const maxChallengeLength = 4096;
 
 /** Returns the Authorization header for a challenge, or undefined if there are no suitable credentials. */
 export async function answerChallenge(
-  connections: Connections,
+  connections: RegistryConnections,
   challenge: string,
   authRequest: RegistryAuthRequest,
 ): Promise<string | undefined> {
@@ -37,7 +37,7 @@ export async function answerChallenge(
 }
 
 async function tokenFor(
-  connections: Connections,
+  connections: RegistryConnections,
   { realm = '', service, scope }: Record<string, string>,
   { registry, repository, login, signal }: RegistryAuthRequest,
 ): Promise<string | undefined> {

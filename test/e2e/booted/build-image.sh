@@ -33,7 +33,7 @@ inside apt-get clean
 
 repository=/srv/packages
 mkdir -p "$root$repository/partial"
-for package in $packages ufw; do
+for package in $packages rsync xfsprogs restic docker-registry ufw; do
   inside apt-get install -y --no-install-recommends --download-only -o Dir::Cache::archives=$repository "$package"
 done
 inside sh -c "cd $repository && apt-ftparchive packages . >Packages"

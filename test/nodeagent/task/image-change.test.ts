@@ -38,9 +38,9 @@ describe('a container whose image is changed', () => {
   it('retries immediately if it was in back-off for the old image', () => {
     const waiting: ContainerLife = { state: 'waiting', reason: 'ErrImagePull', retryAtMs: 300_000 };
     const own = record(taskWith('app:2'), {}, { life: { ...waiting }, refusals: 7 });
-    retryWithNewImages(own, taskWith('app:2').spec);
+    retryWithNewImages(own, taskWith('app:2'));
     expect(own.containers[0]!.life).toMatchObject({ retryAtMs: 300_000 });
-    retryWithNewImages(own, taskWith('ap:2').spec);
+    retryWithNewImages(own, taskWith('ap:2'));
     expect(own.containers[0]).toMatchObject({ life: { retryAtMs: 0 }, refusals: 0 });
   });
 });

@@ -116,6 +116,7 @@ describe('legacy discovery', () => {
       'volumemoves',
       'volumemoves/status',
       'uploads',
+      'storedimages',
       'frameworks',
       'frameworks/status',
       'offers',

@@ -74,6 +74,7 @@ const required: Readonly<Record<string, object>> = {
   'gantry.dev/v1 VolumeBackupSchedule': { spec: { schedule: '@daily' } },
   'gantry.dev/v1 VolumeRestore': { spec: { claimName: 'a', backupName: 'a' } },
   'gantry.dev/v1 VolumeMove': { spec: { claimName: objectName } },
+  'gantry.dev/v1 StoredImage': { repository: 'target' },
   'gantry.dev/v1 Upload': { data: 'AAAA' },
   'v1 Pod': { spec: { containers } },
   'v1 Service': { spec: { ports: [{ port: 80 }] } },

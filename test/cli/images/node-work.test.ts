@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import type { Node } from '../../../api/kinds/resources.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';
 import type { CommandContext } from '../../../cli/command.ts';
-import { workOnNodes } from '../../../cli/nodes/node-work.ts';
+import { workOnNodes } from '../../../cli/images/node-work.ts';
 import { VirtualClock } from '../../../lib/clock.ts';
 
 const node = (name: string): Node => ({ metadata: { name } }) as Node;

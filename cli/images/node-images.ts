@@ -17,7 +17,7 @@ import { eachReported } from '../output/failure.ts';
 import type { Session } from '../session.ts';
 import { nodeNames, workOnNodes } from './node-work.ts';
 
-interface NodeOptions {
+export interface NodeOptions {
   node?: string[];
 }
 
@@ -39,7 +39,7 @@ interface ImageStore {
 
 const maxListBytes = 64 * 1024 * 1024;
 
-export const listImages: CommandFunction<NodeOptions> = async (context, _args, options) => {
+export const listNodeImages: CommandFunction<NodeOptions> = async (context, _args, options) => {
   const stores = await imageStores(context, options);
   const rows = stores.flatMap(({ nodes, items }) =>
     items.map(({ names, digest, sizeBytes, users }) => [
@@ -95,7 +95,7 @@ export const pullImages: CommandFunction<NodeOptions> = async (context, args, op
   });
 };
 
-export const pruneImages: CommandFunction<NodeOptions> = async (context, _args, options) => {
+export const pruneNodeImages: CommandFunction<NodeOptions> = async (context, _args, options) => {
   let freedBytes = 0;
   for (const { nodes } of await imageStores(context, options)) {
     const answer = (await requestJson(await context.session(), nodes, {

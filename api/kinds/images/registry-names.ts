@@ -1,0 +1,49 @@
+/**
+ * Names in the cluster's image registry. The image `team/shop:2` of the namespace `web` is in the repository
+ * `team/shop`, which the API server serves under `/v2/web/team/shop`. Pure functions.
+ */
+import { systemNamespace } from '../names.ts';
+import { type ImageName, shortName } from '../tasks/image-reference.ts';
+
+/** The name of the registry's Job, PersistentVolumeClaim and Secret. */
+export const imageRegistry = { namespace: systemNamespace, name: 'image-registry' };
+
+export const registryRoot = '/v2';
+
+/** Paths in the registry's container, which garbage collection needs too. */
+export const registryFiles = {
+  data: '/data',
+  config: '/run/registry/config.yml',
+  pid: '/run/registry/pid',
+  /** The registry does not start while this file is locked. */
+  lock: '/run/registry/lock',
+};
+
+export const manifestMediaTypes: readonly string[] = [
+  'application/vnd.oci.image.manifest.v1+json',
+  'application/vnd.oci.image.index.v1+json',
+  'application/vnd.docker.distribution.manifest.v2+json',
+  'application/vnd.docker.distribution.manifest.list.v2+json',
+];
+
+/** Returns the repository for an image name. A path cannot hold the colon of a port, so that becomes `__`. */
+export function repositoryOf(name: ImageName): string {
+  return shortName(name).toLowerCase().replace(':', '__');
+}
+
+/** The inverse of `repositoryOf`: returns the image name, without a tag. */
+export function imageNameOf(repository: string): string {
+  return repository.replace(/^([^/_]+)__(\d+)\//, '$1:$2/');
+}
+
+export function repositoryPath(namespace: string, repository: string): string {
+  return `${registryRoot}/${namespace}/${repository}`;
+}
+
+/**
+ * Returns the name under which docker-registry keeps a StoredImage's data. It contains the namespace's UID, so
+ * that a later namespace of the same name starts empty.
+ */
+export function storageName(namespaceUid: string, storedImage: string): string {
+  return `${namespaceUid}.${storedImage}`;
+}

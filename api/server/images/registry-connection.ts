@@ -1,0 +1,101 @@
+/**
+ * Sends requests to docker-registry over mutual TLS, through the agent of its node. An API server therefore
+ * needs no route to the task network.
+ */
+import { once } from 'node:events';
+import { connect, type TLSSocket } from 'node:tls';
+import { sleep } from '../../../lib/clock.ts';
+import { messageOf } from '../../../lib/errors.ts';
+import { readAll } from '../../../lib/read-all.ts';
+import { imageRegistry } from '../../kinds/images/registry-names.ts';
+import { jobNameLabel } from '../../kinds/jobs/job-labels.ts';
+import { names } from '../../kinds/names.ts';
+import type { Secret } from '../../kinds/storage/secret.ts';
+import type { Task } from '../../kinds/tasks/task.ts';
+import { ApiError } from '../../meta/api-error.ts';
+import type { AnyObject } from '../../meta/object-meta.ts';
+import { agentClient, openPort } from '../agents/task-ports.ts';
+import type { Backend } from '../call.ts';
+import type { ApiRequest, ApiResponse } from '../http/request.ts';
+import { PortSocket } from '../streams/port-socket.ts';
+import { WebSocketStream } from '../streams/web-socket-stream.ts';
+import { forwardRequest } from '../verbs/proxied-request.ts';
+import { ensureRegistry, registryKey, registryPort } from './registry-job.ts';
+
+/** How long a request waits for a registry that is starting, moving or collecting garbage. */
+const startMs = 45_000;
+const retryMs = 200;
+const inSystemNamespace = `${imageRegistry.name} -n ${imageRegistry.namespace}`;
+
+/** Starts the registry if necessary. Throws ApiError ServiceUnavailable or InsufficientStorage. */
+export async function requestRegistry(backend: Backend, request: ApiRequest): Promise<ApiResponse> {
+  // Without agents, no registry can ever start.
+  agentClient(backend);
+  await ensureRegistry(backend);
+  const response = await forwardRequest(request, {
+    prefix: '',
+    path: request.url,
+    isSecure: false,
+    connect: () => connectWhenRunning(backend, request.signal),
+  });
+  if (response.status === 200 && request.method === 'GET') return response;
+  if (response.status === 206) return response;
+  const body = await readAll(response.body as AsyncIterable<Buffer>);
+  // A streamed body keeps the registry's Content-Length, which is the result of a HEAD request.
+  if (response.status < 500)
+    return request.method === 'HEAD' ? { ...response, body: noBody() } : { ...response, body };
+  if (/"Err":28\b|no space left/.test(body.toString()))
+    throw new ApiError(
+      'InsufficientStorage',
+      `the image registry's volume is full; an administrator can free space with 'gantry image prune --stored', or expand pvc/${inSystemNamespace}`,
+    );
+  throw new ApiError(
+    'ServiceUnavailable',
+    `the image registry failed with status ${response.status}; an administrator can run 'gantry logs job/${inSystemNamespace}'`,
+  );
+}
+
+async function* noBody(): AsyncGenerator<Buffer> {}
+
+async function connectWhenRunning(backend: Backend, signal: AbortSignal): Promise<TLSSocket> {
+  const { clock } = backend;
+  const untilMs = clock.monotonicMs() + startMs;
+  for (;;) {
+    try {
+      return await connectToRegistry(backend, signal);
+    } catch (error) {
+      if (signal.aborted || clock.monotonicMs() >= untilMs)
+        throw new ApiError(
+          'ServiceUnavailable',
+          `the cluster's image registry is unavailable (${messageOf(error)}); an administrator can run 'gantry why job/${inSystemNamespace}'`,
+        );
+      await sleep(clock, retryMs, signal);
+    }
+  }
+}
+
+async function connectToRegistry(backend: Backend, signal: AbortSignal): Promise<TLSSocket> {
+  const { cache } = backend;
+  const tasks = [...cache.kind(names.Task).list({ namespace: imageRegistry.namespace })];
+  const task = tasks.find((each) => each.fact(isRunningRegistry))?.parse<Task>();
+  if (!task) throw new Error('its task is not running');
+  const { data = {} } = cache.kind(names.Secret).get(registryKey)?.parse<Secret>() ?? {};
+  const [ca, cert, key] = ['ca.crt', 'tls.crt', 'tls.key'].map((file) => atob(data[file] ?? ''));
+  const port = new PortSocket(
+    new WebSocketStream(await openPort(backend, { task, port: registryPort }, { signal })),
+  );
+  try {
+    const socket = connect({ socket: port, servername: imageRegistry.name, ca, cert, key });
+    socket.on('error', () => port.destroy()).once('close', () => port.destroy());
+    await once(socket, 'secureConnect', { signal });
+    return socket;
+  } catch (error) {
+    port.destroy();
+    throw error;
+  }
+}
+
+function isRunningRegistry(task: AnyObject): boolean {
+  const { metadata, status } = task as Task;
+  return metadata.labels?.[jobNameLabel] === imageRegistry.name && status.phase === 'Running';
+}

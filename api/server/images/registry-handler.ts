@@ -1,0 +1,212 @@
+/**
+ * Serves authorized requests under /v2 (docs/design/0080). docker-registry stores manifests and blobs by digest.
+ * Tags are only in the StoredImage, so that tasks can be created while the registry is down.
+ *
+ * Invariant: requests to docker-registry are built from checked parts, and name only repositories of the
+ * namespace that was authorized. A version is recorded only after docker-registry has all of it.
+ */
+import { createHash } from 'node:crypto';
+import {
+  findVersion,
+  storedImageName,
+  withoutReference,
+  withVersion,
+} from '../../kinds/images/image-versions.ts';
+import {
+  manifestMediaTypes,
+  registryRoot,
+  repositoryPath,
+  storageName,
+} from '../../kinds/images/registry-names.ts';
+import type { ImageVersion } from '../../kinds/images/stored-image.ts';
+import { names } from '../../kinds/names.ts';
+import { isDigest } from '../../kinds/tasks/image-digest.ts';
+import { ApiError } from '../../meta/api-error.ts';
+import { timestamp } from '../../meta/object-meta.ts';
+import { authorize } from '../access/authorize.ts';
+import { namespaceUidOf } from '../admission/stored-images.ts';
+import type { Backend } from '../call.ts';
+import { type ApiRequest, type ApiResponse, jsonResponse } from '../http/request.ts';
+import { methodNotAllowed } from '../http/routing-errors.ts';
+import { notFound } from '../objects/object-lifecycle.ts';
+import { changeVersions, pinWaitingTasks, versionsOf } from './image-records.ts';
+import { requestRegistry } from './registry-connection.ts';
+import { contentPermission, type RegistryRequest } from './registry-permissions.ts';
+import { parseRegistryPath, parseRepository, type RegistryPath, versionHeader } from './registry-protocol.ts';
+
+interface RegistryCall extends RegistryRequest, RegistryPath {
+  backend: Backend;
+  namespaceUid: string;
+}
+
+const noBody = Buffer.alloc(0);
+const acceptManifests = { accept: manifestMediaTypes.join(', ') };
+
+export async function handleRegistry(backend: Backend, asked: RegistryRequest): Promise<ApiResponse> {
+  const { method } = asked.request;
+  if (asked.path === registryRoot) {
+    if (method !== 'GET' && method !== 'HEAD') throw methodNotAllowed(method);
+    return jsonResponse(200, {}, versionHeader);
+  }
+  const target = parseRegistryPath(method, asked.path);
+  // The previous request of the same push may have gone to another API server.
+  await backend.cache.waitUntilCurrent();
+  const namespaceUid = namespaceUidOf(backend.cache, target.namespace);
+  if (namespaceUid === undefined) throw notFound(names.Namespace, target.namespace);
+  const call: RegistryCall = { ...asked, ...target, backend, namespaceUid };
+  switch (target.endpoint) {
+    case 'tags':
+      return listTags(call);
+    case 'blobs':
+      return forward(call, `blobs/${target.reference}`, { headers: headersOf(call, ['range']) });
+    case 'blobs/uploads':
+      return upload(call);
+    case 'manifests':
+      if (method === 'PUT') return putManifest(call);
+      if (method === 'DELETE') return deleteManifest(call);
+      return forward(call, `manifests/${requireVersion(call).digest}`, { headers: acceptManifests });
+  }
+}
+
+function listTags(call: RegistryCall): ApiResponse {
+  const { backend, namespace, repository, query } = call;
+  const versions = versionsOf(backend, call);
+  if (!versions) throw notFound(names.StoredImage, storedImageName(repository));
+  const rest = versions
+    .flatMap(({ tags = [] }) => tags)
+    .filter((tag) => tag > (query.get('last') ?? ''))
+    .sort();
+  const tags = rest.slice(0, Number(query.get('n') ?? rest.length));
+  const next = `<${call.path}?n=${tags.length}&last=${tags.at(-1)}>; rel="next"`;
+  const hasMore = tags.length > 0 && tags.length < rest.length;
+  return jsonResponse(200, { name: `${namespace}/${repository}`, tags }, hasMore ? { link: next } : {});
+}
+
+function upload(call: RegistryCall): Promise<ApiResponse> {
+  const { request, query, reference } = call;
+  const passed = new URLSearchParams([
+    ...[...query].filter(([name]) => name === '_state' || name === 'digest'),
+    ...Object.entries(mountParameters(call)),
+  ]);
+  request.allowSlowBody?.();
+  return forward(call, `blobs/uploads/${reference}?${passed}`, {
+    // With the content type of a form, docker-registry would read the parameters of a mount from the body.
+    headers: {
+      ...headersOf(call, ['content-length', 'content-range']),
+      'content-type': 'application/octet-stream',
+    },
+    body: request.body,
+    // Node.js does not frame the body of a GET or DELETE, so it could pass as a second request.
+    ...(['POST', 'PATCH', 'PUT'].includes(request.method)
+      ? { bodyStream: request.bodyStream?.bind(request) }
+      : { headers: {}, body: noBody }),
+  });
+}
+
+/** Allows a blob to be reused from a repository of the same namespace. Otherwise the client has to upload it. */
+function mountParameters({
+  backend,
+  query,
+  user,
+  namespace,
+  namespaceUid,
+}: RegistryCall): Record<string, string> {
+  const [mount, from] = [query.get('mount') ?? '', parseRepository(query.get('from') ?? '')];
+  if (!isDigest(mount) || from?.namespace !== namespace) return {};
+  if (!authorize(contentPermission(user, 'get', from), backend.grants).allowed) return {};
+  return { mount, from: storageName(namespaceUid, storedImageName(from.repository)) };
+}
+
+async function putManifest(call: RegistryCall): Promise<ApiResponse> {
+  const { backend, request, reference, namespace } = call;
+  await request.receiveBody?.();
+  const { body } = request;
+  const type = request.headers['content-type']?.split(';')[0] ?? '';
+  if (!manifestMediaTypes.includes(type))
+    throw new ApiError(
+      'BadRequest',
+      `unsupported manifest type ${JSON.stringify(type)}; push an OCI or Docker v2 image`,
+    );
+  const digest = `sha256:${createHash('sha256').update(body).digest('hex')}`;
+  if (isDigest(reference) && reference !== digest)
+    throw new ApiError('BadRequest', `the manifest has the digest ${digest}, not ${reference}`);
+  const response = await forward(call, `manifests/${digest}`, { headers: { 'content-type': type }, body });
+  if (response.status !== 201) return response;
+  if (namespaceUidOf(backend.cache, namespace) !== call.namespaceUid)
+    throw notFound(names.Namespace, namespace);
+  const pushed = {
+    digest,
+    tags: reference === digest ? [] : [reference],
+    pushTime: timestamp(backend.clock.now()),
+  };
+  await changeVersions(backend, call, (versions) =>
+    withVersion(versions, { ...pushed, ...contentOf(body, versions) }),
+  );
+  // A garbage collection that began between the two writes did not know the version.
+  const check = await forward(call, `manifests/${digest}`, { method: 'HEAD', headers: acceptManifests });
+  if (check.status !== 200)
+    throw new ApiError('Conflict', 'garbage collection removed the image during the push; push it again');
+  await pinWaitingTasks(backend, namespace, digest);
+  return response;
+}
+
+interface Manifest {
+  config?: { digest: string };
+  layers?: { size?: number }[];
+  manifests?: { digest: string }[];
+}
+
+/** Summarizes a manifest that docker-registry has accepted. */
+function contentOf(
+  body: Buffer,
+  versions: readonly ImageVersion[],
+): Pick<ImageVersion, 'configDigest' | 'manifests' | 'sizeBytes'> {
+  const { config, layers, manifests } = JSON.parse(body.toString()) as Manifest;
+  if (!manifests)
+    return {
+      configDigest: config?.digest,
+      sizeBytes: (layers ?? []).reduce((sum, { size = 0 }) => sum + size, 0),
+    };
+  const digests = new Set(manifests.map(({ digest }) => digest));
+  const parts = versions.filter(({ digest }) => digests.has(digest));
+  return { manifests: [...digests], sizeBytes: parts.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0) };
+}
+
+async function deleteManifest(call: RegistryCall): Promise<ApiResponse> {
+  requireVersion(call);
+  await changeVersions(call.backend, call, (versions) => withoutReference(versions, call.reference));
+  return jsonResponse(202, {});
+}
+
+function requireVersion(call: RegistryCall): ImageVersion {
+  const { backend, namespace, repository, reference } = call;
+  const version = findVersion(versionsOf(backend, call), reference);
+  if (version) return version;
+  const image = `${repository}${isDigest(reference) ? '@' : ':'}${reference}`;
+  throw new ApiError('NotFound', `image ${image} is not stored in the namespace "${namespace}"`);
+}
+
+function headersOf({ request }: RegistryCall, passed: readonly string[]): ApiRequest['headers'] {
+  return Object.fromEntries(Object.entries(request.headers).filter(([name]) => passed.includes(name)));
+}
+
+async function forward(
+  { backend, request: { method, signal }, namespace, namespaceUid, repository }: RegistryCall,
+  path: string,
+  fields: Pick<ApiRequest, 'headers'> & Partial<ApiRequest>,
+): Promise<ApiResponse> {
+  const root = `${registryRoot}/${storageName(namespaceUid, storedImageName(repository))}`;
+  const response = await requestRegistry(backend, {
+    method,
+    signal,
+    url: `${root}/${path}`,
+    body: noBody,
+    ...fields,
+  });
+  const { headers } = response;
+  if (typeof headers['location'] === 'string')
+    headers['location'] = headers['location'].replace(root, repositoryPath(namespace, repository));
+  // The dashboard has the same origin, so a browser must not run a blob. No shared cache may keep one.
+  Object.assign(headers, { 'x-content-type-options': 'nosniff', 'cache-control': 'no-store' });
+  return response;
+}

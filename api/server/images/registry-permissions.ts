@@ -1,0 +1,70 @@
+/** Maps registry requests to permissions on the subresources of a StoredImage. */
+import { imagePinsAnnotation, imagePinsOf } from '../../kinds/images/image-pins.ts';
+import { storedImageName } from '../../kinds/images/image-versions.ts';
+import { registryRoot, repositoryOf } from '../../kinds/images/registry-names.ts';
+import { names } from '../../kinds/names.ts';
+import { parseReference } from '../../kinds/tasks/image-reference.ts';
+import type { Task } from '../../kinds/tasks/task.ts';
+import { isTerminal } from '../../kinds/tasks/task-phase.ts';
+import { ApiError } from '../../meta/api-error.ts';
+import type { ResourceAttributes } from '../access/authorize.ts';
+import type { ApiRequest } from '../http/request.ts';
+import { anonymousUser, nodeNameOf, type User } from '../user.ts';
+import type { WatchCache } from '../watch/watch-cache.ts';
+import { hasRegistryHost, parseRegistryPath, type Repository } from './registry-protocol.ts';
+
+export interface RegistryRequest {
+  request: ApiRequest;
+  path: string;
+  query: URLSearchParams;
+  user: User;
+}
+
+export function registryPermission(
+  cache: WatchCache,
+  { request: { method }, path, user }: RegistryRequest,
+): ResourceAttributes | 'granted' {
+  if (user.name === anonymousUser.name) throw new ApiError('Unauthorized', 'Unauthorized');
+  // Clients check their credentials at the root.
+  if (path === registryRoot) return 'granted';
+  const target = parseRegistryPath(method, path);
+  if (target.endpoint === 'blobs/uploads' || method === 'PUT') {
+    const push = contentPermission(user, 'create', target);
+    // A stored image with such a name would pass an admission policy that trusts the registry in the name.
+    return hasRegistryHost(target) ? { ...push, subresource: 'qualified' } : push;
+  }
+  if (method === 'DELETE') return contentPermission(user, 'delete', target);
+  const node = nodeNameOf(user);
+  return node !== undefined && isUsedOn(cache, node, target)
+    ? 'granted'
+    : contentPermission(user, 'get', target);
+}
+
+export function contentPermission(
+  user: User,
+  verb: string,
+  { namespace, repository }: Repository,
+): ResourceAttributes {
+  const { group, plural: resource } = names.StoredImage;
+  return {
+    user,
+    verb,
+    group,
+    resource,
+    subresource: 'content',
+    namespace,
+    name: storedImageName(repository),
+  };
+}
+
+/** Returns whether an unfinished task on the node runs an image of the repository. */
+function isUsedOn(cache: WatchCache, node: string, { namespace, repository }: Repository): boolean {
+  for (const cached of cache.kind(names.Task).list({ namespace })) {
+    if (!cached.bytes.includes(imagePinsAnnotation) || !cached.bytes.includes(`"${node}"`)) continue;
+    const { metadata, spec, status } = cached.parse<Task>();
+    if (spec.nodeName !== node || isTerminal(status.phase)) continue;
+    const images = [...imagePinsOf(metadata).keys()].flatMap((image) => parseReference(image) ?? []);
+    if (images.some((name) => repositoryOf(name) === repository)) return true;
+  }
+  return false;
+}

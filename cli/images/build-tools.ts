@@ -1,0 +1,26 @@
+/** Installs the programs that builds need, on their first use. */
+import { homedir } from 'node:os';
+import { join, resolve } from 'node:path';
+import { ApiError } from '../../api/meta/api-error.ts';
+import { installPackages, packagesScript } from '../../cluster/host/system-packages.ts';
+import type { BuildTools } from '../../operations/build/build-tools.ts';
+import type { CommandContext } from '../command.ts';
+
+/** How long buildah gets to stop after Ctrl-C, so that the files with the credentials are deleted. */
+const exitTimeoutMs = 7000;
+
+export async function buildTools(context: CommandContext): Promise<BuildTools> {
+  if (process.platform !== 'linux')
+    throw new ApiError(
+      'BadRequest',
+      "builds need Linux; build the image with Docker, and push it to the cluster's registry (docs/workloads/builds.md)",
+    );
+  const { client, config } = await context.session();
+  await installPackages(packagesScript, ['build']);
+  context.setExitTimeout(exitTimeoutMs);
+  return { client, config, env: context.env, cacheDirectory: buildCacheDirectory(context) };
+}
+
+export function buildCacheDirectory({ env }: Pick<CommandContext, 'env'>): string {
+  return resolve(env['XDG_CACHE_HOME'] || join(env['HOME'] || homedir(), '.cache'), 'gantry', 'build');
+}

@@ -1,0 +1,100 @@
+/** Runs buildah and skopeo on the user's machine, with the user's registry settings and Gantry's own layer cache. */
+import { mkdir, mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { execa } from 'execa';
+import { ApiError } from '../../api/meta/api-error.ts';
+import type { ClusterConfig } from '../../client/access/cluster-config.ts';
+import type { Client } from '../../client/client.ts';
+
+export interface BuildTools {
+  client: Client;
+  /** The cluster's address and the user's credentials, which buildah needs to push. */
+  config: ClusterConfig;
+  /** The environment of the programs. */
+  env: Readonly<Record<string, string | undefined>>;
+  /** Holds base images and cached layers. */
+  cacheDirectory: string;
+}
+
+export interface ToolRequest extends BuildTools {
+  namespace: string;
+  signal: AbortSignal;
+  /** Receives each line of progress, without the line break. The text is untrusted. */
+  onOutput: (line: string) => void;
+}
+
+export interface ToolRun {
+  args: readonly string[];
+  /** Starts the error message, such as `cannot push shop:2`. */
+  failure: string;
+  env?: BuildTools['env'];
+  onLine?: (line: string) => void;
+}
+
+type Runner = Pick<ToolRequest, 'env' | 'cacheDirectory' | 'signal'>;
+
+/** Returns the last line of standard output. Throws ApiError BadRequest with buildah's own error. */
+export async function buildah(runner: Runner, run: ToolRun): Promise<string> {
+  const path = (name: string): string => join(runner.cacheDirectory, name);
+  await mkdir(path('tmp'), { recursive: true, mode: 0o700 });
+  const args = ['--root', path('storage'), '--runroot', path('run'), ...run.args];
+  // buildah keeps the directories of `RUN --mount=type=cache` under TMPDIR.
+  return runTool('buildah', runner, { ...run, args, env: { TMPDIR: path('tmp'), ...run.env } });
+}
+
+export function skopeo(runner: Runner, run: ToolRun): Promise<string> {
+  return runTool('skopeo', runner, run);
+}
+
+async function runTool(program: string, { env, signal }: Runner, run: ToolRun): Promise<string> {
+  const registries = env['CONTAINERS_REGISTRIES_CONF'];
+  const child = execa(program, [...(registries ? ['--registries-conf', registries] : []), ...run.args], {
+    env: { ...env, ...run.env },
+    cancelSignal: signal,
+    stdin: 'ignore',
+    buffer: false,
+    reject: false,
+  });
+  const lastLineOf = async (from: 'stdout' | 'stderr'): Promise<string> => {
+    let [last, error] = ['', ''];
+    for await (const line of child.iterable({ from })) {
+      run.onLine?.(line);
+      if (line.trim() !== '') last = line;
+      if (from === 'stderr' && line.startsWith('Error: ')) error = line;
+    }
+    return error || last;
+  };
+  const [output, error, result] = await Promise.all([lastLineOf('stdout'), lastLineOf('stderr'), child]);
+  signal.throwIfAborted();
+  if (!result.failed) return output;
+  const cause =
+    result.code === 'ENOENT'
+      ? `${program} is not installed; install the package ${program}`
+      : errorText(error) || `${program} ended with ${result.signal ?? `exit code ${result.exitCode}`}`;
+  throw new ApiError('BadRequest', `${run.failure}: ${cause}`);
+}
+
+/** Removes the log format and the dumps of Go values from an error line. */
+function errorText(line: string): string {
+  const logged = /^time=.*? msg="(.*)"/.exec(line)?.[1]?.replaceAll('\\"', '"');
+  return (logged ?? line).replace(/^Error: /, '').replace(/ &imagebuilder\.Step\{.*/, '');
+}
+
+/** Runs `work` with a directory that only the user can read, and deletes the directory afterwards. */
+export async function withPrivateDirectory<T>(work: (directory: string) => Promise<T>): Promise<T> {
+  const directory = await mkdtemp(join(tmpdir(), 'gantry-build-'));
+  try {
+    return await work(directory);
+  } finally {
+    await rm(directory, { recursive: true, force: true });
+  }
+}
+
+/** Deletes the base images, layers and cache mounts. Builds that are running on this machine fail. */
+export async function clearBuildCache(runner: Runner): Promise<void> {
+  const failure = 'cannot clear the build cache';
+  await buildah(runner, { args: ['rm', '--all'], failure });
+  await buildah(runner, { args: ['rmi', '--all', '--force'], failure });
+  await rm(join(runner.cacheDirectory, 'tmp'), { recursive: true, force: true });
+}

@@ -1,0 +1,86 @@
+/**
+ * Frees the space of everything in the registry that no StoredImage lists, by a script in the registry's task.
+ *
+ * Invariant: the list of versions to keep is read after the registry has stopped, and nothing is deleted unless
+ * the whole list arrives. The registry starts again when the script ends, however it ends.
+ */
+import { imageRegistry, registryFiles, storageName } from '../../api/kinds/images/registry-names.ts';
+import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
+import { Namespace, StoredImage, Task } from '../../api/kinds/resources.ts';
+import { ApiError } from '../../api/meta/api-error.ts';
+import { channel } from '../../api/meta/streams/stream-channels.ts';
+import type { Client } from '../../client/client.ts';
+import type { ChannelSocket } from '../../client/transport/channel-socket.ts';
+import { openExec } from '../tasks/open-exec.ts';
+
+export interface CollectionRequest {
+  client: Client;
+  openStream: (path: string) => Promise<ChannelSocket>;
+}
+
+const { data, config, lock, pid } = registryFiles;
+
+const script = `cd ${data}/docker/registry/v2/repositories 2>/dev/null || { echo "freed 0"; exit; }
+exec 9>${lock}
+flock 9
+kill -KILL "$(cat ${pid})" || true
+echo stopped
+keep=${lock}.keep
+timeout 60 sed '/^end$/q' >$keep
+grep -qx end $keep
+before=$(du -sk ${data} | cut -f1)
+rm -rf ./*/_uploads
+find . -mindepth 5 -maxdepth 5 -path './*/_manifests/revisions/sha256/*' | grep -vxFf $keep | xargs -r rm -r
+for repository in ./*; do grep -qF "$repository/" $keep || rm -rf "$repository"; done
+if [ -d ../blobs ]; then env -i PATH="$PATH" docker-registry garbage-collect ${config} >/dev/null; fi
+echo "freed $((before - $(du -sk ${data} | cut -f1)))"`;
+
+/** Returns the number of bytes freed. Throws ApiError Forbidden unless the user is an administrator. */
+export async function collectGarbage({ client, openStream }: CollectionRequest): Promise<number> {
+  const { namespace, name } = imageRegistry;
+  const { items: tasks } = await client.list(Task, { namespace, labelSelector: `${jobNameLabel}=${name}` });
+  if (tasks.length === 0) return 0;
+  const task = tasks.find(({ status }) => status.phase === 'Running')?.metadata.name;
+  if (task === undefined)
+    throw new ApiError(
+      'ServiceUnavailable',
+      `the image registry is not running; run 'gantry why job/${name} -n ${namespace}'`,
+    );
+  const socket = await openExec(
+    { openStream, namespace },
+    { task, container: undefined },
+    { command: ['sh', '-euc', script], stdin: true, stdout: true, stderr: true, tty: false },
+  );
+  let [output, errors] = ['', ''];
+  try {
+    for await (const { channel: number, payload } of socket.frames()) {
+      const text = Buffer.from(payload).toString();
+      if (number === channel.stderr) errors = (errors + text).slice(-500);
+      if (number !== channel.stdout || text === '') continue;
+      output += text;
+      if (output === 'stopped\n')
+        for (const line of [...(await manifestsToKeep(client)), 'end'])
+          await socket.send(channel.stdin, Buffer.from(`${line}\n`));
+    }
+  } finally {
+    socket.close();
+  }
+  const [, kibibytes] = /^freed (-?\d+)$/m.exec(output) ?? [];
+  if (kibibytes !== undefined) return Math.max(0, Number(kibibytes)) * 1024;
+  throw new ApiError(
+    'ServiceUnavailable',
+    `garbage collection in the image registry failed: ${errors.trim() || 'it was interrupted'}`,
+  );
+}
+
+async function manifestsToKeep(client: Client): Promise<string[]> {
+  const { items: images } = await client.list(StoredImage);
+  const { items: namespaces } = await client.list(Namespace);
+  const uids = new Map(namespaces.map(({ metadata }) => [metadata.name, metadata.uid]));
+  return images.flatMap(({ metadata: { namespace = '', name }, versions }) =>
+    versions.map(
+      ({ digest }) =>
+        `./${storageName(uids.get(namespace) ?? '', name)}/_manifests/revisions/${digest.replace(':', '/')}`,
+    ),
+  );
+}

@@ -1,0 +1,125 @@
+/** Prepares pushes to the cluster's registry, and passes the user's cluster credentials to buildah and skopeo. */
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { repositoryOf, repositoryPath } from '../../api/kinds/images/registry-names.ts';
+import { Node } from '../../api/kinds/resources.ts';
+import type { ImageName } from '../../api/kinds/tasks/image-reference.ts';
+import { ApiError, hasReason } from '../../api/meta/api-error.ts';
+import type { ClusterConfig } from '../../client/access/cluster-config.ts';
+import { credentialsOf } from '../../client/access/credentials.ts';
+import { knownServers } from '../../client/access/known-servers.ts';
+import { requestServer } from '../../client/transport/server-request.ts';
+import { systemClock } from '../../lib/clock.ts';
+import { readAll } from '../../lib/read-all.ts';
+import { type BuildTools, type ToolRequest, withPrivateDirectory } from './build-tools.ts';
+
+export interface RegistryLogin {
+  /** Returns the image's name at the API server, as `docker://HOST/NAMESPACE/NAME:TAG`. */
+  urlOf: (name: ImageName) => string;
+  /** Flags without their leading dashes, because skopeo needs the prefix `dest-`. */
+  flags: string[];
+  env: BuildTools['env'];
+  /** The temporary directory that holds the credentials. */
+  directory: string;
+}
+
+/** The credentials are in files, and only while `work` runs, so that they never appear in a process list. */
+export function withRegistryLogin<T>(
+  { config, namespace, env }: ToolRequest,
+  work: (login: RegistryLogin) => Promise<T>,
+): Promise<T> {
+  return withPrivateDirectory(async (directory) => {
+    const { host, hostname } = registryUrl(config);
+    const { headers, clientCertificate, clientKey } = await credentialsOf(config, systemClock).current();
+    const [, token] = /^Bearer (.+)$/.exec(String(headers['authorization'])) ?? [];
+    const auths = token === undefined ? {} : { [host]: { auth: btoa(`token:${token}`) } };
+    const files = {
+      'auth.json': JSON.stringify({ auths }),
+      'ca.crt': config.ca,
+      'client.cert': clientCertificate,
+      'client.key': clientKey,
+    };
+    for (const [name, text] of Object.entries(files))
+      if (text) await writeFile(join(directory, name), text, { mode: 0o600 });
+    const direct = [env['NO_PROXY'] || env['no_proxy'] || [], hostname.replace(/^\[|\]$/g, '')]
+      .flat()
+      .join(',');
+    return work({
+      directory,
+      urlOf: (name) => `docker://${host}/${namespace}/${repositoryOf(name)}${versionSuffix(name)}`,
+      flags: [
+        `authfile=${join(directory, 'auth.json')}`,
+        `cert-dir=${directory}`,
+        `tls-verify=${!config.insecureSkipTlsVerify}`,
+      ],
+      env: config.proxyUrl === undefined ? { NO_PROXY: direct } : { HTTPS_PROXY: config.proxyUrl },
+    });
+  });
+}
+
+/** Returns the name with its registry, so that a short name means Docker Hub whatever registries.conf says. */
+export function qualifiedName(name: ImageName): string {
+  return `${name.registry}/${name.repository}${versionSuffix(name)}`;
+}
+
+function versionSuffix({ tag, digest }: ImageName): string {
+  return digest === undefined ? `:${tag}` : `@${digest}`;
+}
+
+function registryUrl(config: ClusterConfig): Pick<URL, 'host' | 'hostname'> {
+  const { hostname, port, pathname } = new URL(knownServers(config).inOrder()[0] ?? config.server);
+  const unsupported =
+    (config.impersonate && 'impersonation') ||
+    (config.tlsServerName && config.tlsServerName !== hostname && 'tls-server-name') ||
+    (pathname !== '/' && 'a server URL with a path') ||
+    (hostname.startsWith('[') && "an IPv6 address in place of the server's host name");
+  if (unsupported)
+    throw new ApiError(
+      'BadRequest',
+      `buildah and skopeo do not support ${unsupported}; use another kubeconfig context`,
+    );
+  // Without a port, a host name that has no dot would be taken for a user of Docker Hub.
+  return { hostname, host: `${hostname}:${port || 443}` };
+}
+
+/**
+ * Begins an upload and cancels it. That starts the registry on its first use, and shows a missing permission or
+ * namespace before a long build has ended.
+ */
+export async function preparePush(request: ToolRequest, name: ImageName): Promise<void> {
+  const { config, namespace, signal } = request;
+  registryUrl(config);
+  await requireVolumes(request);
+  const path = `${repositoryPath(namespace, repositoryOf(name))}/blobs/uploads/`;
+  const response = await requestServer(config, { method: 'POST', path, signal });
+  const { statusCode = 500, headers } = response;
+  const body = (await readAll(response)).toString();
+  if (headers['docker-distribution-api-version'] === undefined)
+    throw new ApiError(
+      'NotFound',
+      `${config.server} has no image registry (status ${statusCode}); if it runs an earlier release, run 'gantry upgrade'`,
+    );
+  if (headers.location === undefined) throw ApiError.fromStatus(JSON.parse(body), statusCode);
+  (await requestServer(config, { method: 'DELETE', path: headers.location, signal })).resume();
+}
+
+/** Fails at once on a rootless or simulated cluster, where the registry would never start. */
+async function requireVolumes({ client, signal }: ToolRequest): Promise<void> {
+  const nodes = await client.list(Node, { limit: 20, signal }).catch((error: unknown) => {
+    if (!hasReason(error, 'Forbidden')) throw error;
+  });
+  if (!nodes || nodes.metadata.continue || nodes.items.some(({ status }) => status.volumeDirectory)) return;
+  throw new ApiError(
+    'BadRequest',
+    "no node of this cluster can store images, because none runs containers with volumes; run 'gantry up' as root on Linux",
+  );
+}
+
+/** Returns whether the registry has the version's data, which is not so after its volume was lost. */
+export async function hasContent(
+  { config, namespace, signal }: ToolRequest,
+  name: ImageName,
+): Promise<boolean> {
+  const path = `${repositoryPath(namespace, repositoryOf(name))}/manifests/${name.digest ?? name.tag}`;
+  return (await requestServer(config, { method: 'HEAD', path, signal })).resume().statusCode === 200;
+}

@@ -1,0 +1,122 @@
+/** Lists and deletes the stored images of a namespace. garbage-collection.ts frees their space. */
+import { findVersion, platformDigests, withoutReference } from '../../api/kinds/images/image-versions.ts';
+import { imageNameOf, repositoryOf, repositoryPath } from '../../api/kinds/images/registry-names.ts';
+import type { ImageVersion } from '../../api/kinds/images/stored-image.ts';
+import {
+  BatchCronJob,
+  BatchJob,
+  ControllerRevision,
+  CronJob,
+  CronWorkflow,
+  DaemonSet,
+  Deployment,
+  Job,
+  ReplicaSet,
+  ReplicationController,
+  type Resource,
+  StatefulSet,
+  StoredImage,
+  Task,
+  Workflow,
+  WorkflowTemplate,
+} from '../../api/kinds/resources.ts';
+import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
+import { ApiError } from '../../api/meta/api-error.ts';
+import type { KubeObject } from '../../api/meta/object-meta.ts';
+import type { Client } from '../../client/client.ts';
+import { findStored, requireReference } from './cluster-images.ts';
+
+export interface NamespaceRequest {
+  client: Client;
+  namespace: string;
+  signal: AbortSignal;
+}
+
+export interface ListedVersion extends ImageVersion {
+  namespace: string;
+  /** The image name, without a tag. */
+  name: string;
+}
+
+/** The kinds that can name an image by digest, including the revisions that a rollback returns to. */
+const workloadKinds = [
+  Job,
+  CronJob,
+  BatchJob,
+  BatchCronJob,
+  Deployment,
+  ReplicaSet,
+  ReplicationController,
+  StatefulSet,
+  DaemonSet,
+  ControllerRevision,
+  Workflow,
+  WorkflowTemplate,
+  CronWorkflow,
+] as readonly Resource<KubeObject>[];
+
+/** Lists all namespaces if `namespace` is unset. A multi-platform image is one entry. */
+export async function listStoredImages(
+  client: Client,
+  namespace: string | undefined,
+): Promise<ListedVersion[]> {
+  const { items } = await client.list(StoredImage, { namespace });
+  return items.flatMap(({ metadata, repository, versions }) => {
+    const platforms = platformDigests(versions);
+    return versions
+      .filter(({ digest, tags }) => tags?.length || !platforms.has(digest))
+      .map((version) => ({ ...version, namespace: metadata.namespace ?? '', name: imageNameOf(repository) }));
+  });
+}
+
+/** Deletes a tag or a version. Without `force`, throws ApiError Conflict if that would remove a version in use. */
+export async function deleteStoredImage(
+  request: NamespaceRequest,
+  image: string,
+  { force }: { force: boolean },
+): Promise<void> {
+  const { client, namespace, signal } = request;
+  const name = requireReference(image);
+  const reference = name.digest ?? name.tag ?? '';
+  if (!force) {
+    const { image: stored, version } = await findStored(request, name);
+    const isRemoved =
+      stored && version && !findVersion(withoutReference(stored.versions, reference), version.digest);
+    const user = isRemoved && (await usersByDigest(request)).get(version.digest);
+    if (user)
+      throw new ApiError('Conflict', `${user} uses the image ${image}; pass --force to delete it anyway`);
+  }
+  await client.raw(`${repositoryPath(namespace, repositoryOf(name))}/manifests/${reference}`, {
+    method: 'DELETE',
+    signal,
+  });
+}
+
+/** Deletes the versions that have no tag and that no workload refers to. Returns their references. */
+export async function pruneStoredImages(request: NamespaceRequest): Promise<string[]> {
+  const versions = await listStoredImages(request.client, request.namespace);
+  const users = await usersByDigest(request);
+  const unused = versions
+    .filter(
+      ({ digest, manifests = [], tags }) =>
+        !tags?.length && ![digest, ...manifests].some((each) => users.has(each)),
+    )
+    .map(({ name, digest }) => `${name}@${digest}`);
+  for (const image of unused) await deleteStoredImage(request, image, { force: true });
+  return unused;
+}
+
+/** Maps each digest that a workload or an unfinished task mentions to one such object, as `kind/name`. */
+async function usersByDigest({ client, namespace, signal }: NamespaceRequest): Promise<Map<string, string>> {
+  const tasks = await client.list(Task, { namespace, signal });
+  const lists = await Promise.all(workloadKinds.map((kind) => client.list(kind, { namespace, signal })));
+  const objects = [
+    ...lists.flatMap(({ items }) => items),
+    ...tasks.items.filter(({ status }) => !isTerminal(status.phase)),
+  ];
+  const users = new Map<string, string>();
+  for (const object of objects)
+    for (const digest of JSON.stringify(object).match(/sha256:[a-f0-9]{64}/g) ?? [])
+      if (!users.has(digest)) users.set(digest, `${object.kind.toLowerCase()}/${object.metadata.name}`);
+  return users;
+}
