@@ -17,6 +17,7 @@ import {
   validate,
 } from './command-flags.ts';
 import { imageRows } from './images/image-rows.ts';
+import { composeFlags, convertRow } from './compose/compose-rows.ts';
 import { jobRows } from './jobs/job-rows.ts';
 import { localClusterRows, machineRows } from './local-cluster-rows.ts';
 import { nodeRows } from './nodes/node-rows.ts';
@@ -152,6 +153,7 @@ const readRows: readonly CommandRow[] = [
     flags: [
       filename,
       recursive,
+      ...composeFlags,
       {
         flags: '--from <time>',
         description:
@@ -191,10 +193,11 @@ const writeRows: readonly CommandRow[] = [
   runRow,
   {
     name: 'apply',
-    summary: 'create or update objects from manifests',
+    summary: 'create or update objects from manifests or Compose files',
     flags: [
       filename,
       recursive,
+      ...composeFlags,
       { flags: '--atomic', description: 'apply all objects or none, in one transaction of up to 100 writes' },
       {
         flags: '--server-side',
@@ -208,15 +211,17 @@ const writeRows: readonly CommandRow[] = [
       validate,
       output,
     ],
-    examples: '  gantry apply -f web.yaml --wait\n  cat web.yaml | gantry apply -f -',
+    examples:
+      '  gantry apply -f web.yaml --wait\n  gantry apply -f compose.yaml --wait\n  cat web.yaml | gantry apply -f -',
     load: async () => (await import('./commands/apply.ts')).apply,
   },
   {
     name: 'create',
     summary: 'create objects from manifests',
-    flags: [filename, recursive, dryRun, validate, output],
+    flags: [filename, recursive, ...composeFlags, dryRun, validate, output],
     load: async () => (await import('./commands/create.ts')).create,
   },
+  convertRow,
   {
     name: 'delete',
     arguments: '[type-or-name...]',
@@ -224,6 +229,7 @@ const writeRows: readonly CommandRow[] = [
     flags: [
       filename,
       recursive,
+      ...composeFlags,
       selector,
       fieldSelector,
       all,

@@ -4,6 +4,7 @@
  */
 import type { CommandRow } from './command.ts';
 import { type CommandFlag, filename } from './command-flags.ts';
+import { composeFlags } from './compose/compose-rows.ts';
 
 const driver: CommandFlag = {
   flags: '--driver <name>',
@@ -40,8 +41,9 @@ export const localClusterRows: readonly CommandRow[] = [
       {
         ...filename,
         description:
-          'apply this manifest once the cluster is up, and wait until the jobs in the manifest are ready; may be repeated',
+          'apply this manifest or Compose file once the cluster is up, and wait until its jobs are ready; may be repeated',
       },
+      ...composeFlags,
       {
         flags: '--nodes <count>',
         description: 'number of nodes; 0 starts only the control plane (default 3)',
@@ -101,7 +103,7 @@ export const localClusterRows: readonly CommandRow[] = [
       },
     ],
     examples:
-      '  gantry up\n  gantry up -f manifests/quickstart.yaml\n  gantry up --etcd 3 --nodes 5\n  gantry up --sim 1000\n  gantry up --mount .:rw',
+      '  gantry up\n  gantry up -f manifests/quickstart.yaml\n  gantry up -f compose.yaml\n  gantry up --etcd 3 --nodes 5\n  gantry up --sim 1000\n  gantry up --mount .:rw',
     load: async () => (await import('./commands/local-cluster.ts')).up,
   },
   {

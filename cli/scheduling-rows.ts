@@ -3,6 +3,7 @@
  */
 import type { CommandRow } from './command.ts';
 import { filename, profile, recursive } from './command-flags.ts';
+import { projectFlags } from './compose/compose-rows.ts';
 import { moveFlags } from './nodes/node-rows.ts';
 
 export const schedulingRows: readonly CommandRow[] = [
@@ -29,6 +30,7 @@ export const schedulingRows: readonly CommandRow[] = [
     flags: [
       filename,
       recursive,
+      ...projectFlags,
       { flags: '-o, --output <format>', description: 'output format: json' },
       {
         flags: '-A, --all-namespaces',

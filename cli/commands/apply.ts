@@ -15,8 +15,9 @@ import type { CommandContext, CommandFunction } from '../command.ts';
 import { followApplied } from '../jobs/follow-applied.ts';
 import { dryRunSuffix, parseDryRun, type WriteOptions, writeParameters } from '../manifests/dry-run.ts';
 import { manifestClient } from '../manifests/manifest-client.ts';
-import { type FileOptions, readManifests } from '../manifests/manifest-files.ts';
+import type { FileOptions } from '../manifests/manifest-files.ts';
 import { reportedInWaves } from '../manifests/reported-in-waves.ts';
+import { writeManifests } from '../manifests/source-manifests.ts';
 import { type PrintResult, severalReported } from '../output/failure.ts';
 import { parseOutputFormat, printObjects } from '../output/output-format.ts';
 import { printServerWarning } from '../output/server-warning.ts';
@@ -32,8 +33,8 @@ export interface ApplyOptions extends FileOptions, WriteOptions {
   fieldManager?: string;
 }
 
-export const apply: CommandFunction<ApplyOptions> = async (context, _args, options) =>
-  applyManifests(context, await readManifests(context, options), options);
+export const apply: CommandFunction<ApplyOptions> = (context, _args, options) =>
+  writeManifests(context, options, (manifests) => applyManifests(context, manifests, options));
 
 /** Applies the manifests, prints the results, and returns the exit code. */
 export async function applyManifests(

@@ -2,6 +2,7 @@
  * `gantry create -f`: creates objects from manifests, and reports an error for objects that already exist.
  */
 
+import type { Manifest } from '../../operations/apply/manifest.ts';
 import {
   type DesiredObject,
   desiredObjects,
@@ -9,17 +10,24 @@ import {
 } from '../../operations/apply/manifest-objects.ts';
 import type { Fetched } from '../../operations/objects/object-source.ts';
 import { shownName, shownType } from '../../operations/objects/resource-names.ts';
-import type { CommandFunction } from '../command.ts';
+import type { CommandContext, CommandFunction } from '../command.ts';
 import { dryRunSuffix, parseDryRun, writeParameters } from '../manifests/dry-run.ts';
 import { manifestClient } from '../manifests/manifest-client.ts';
-import { readManifests } from '../manifests/manifest-files.ts';
 import { reportedInWaves } from '../manifests/reported-in-waves.ts';
+import { writeManifests } from '../manifests/source-manifests.ts';
 import type { PrintResult } from '../output/failure.ts';
 import { parseOutputFormat, printObjects } from '../output/output-format.ts';
+import type { GlobalOptions } from '../session.ts';
 import type { ApplyOptions } from './apply.ts';
 
-export const create: CommandFunction<ApplyOptions> = async (context, _args, options) => {
-  const manifests = await readManifests(context, options);
+export const create: CommandFunction<ApplyOptions> = (context, _args, options) =>
+  writeManifests(context, options, (manifests) => createObjects(context, manifests, options));
+
+async function createObjects(
+  context: CommandContext,
+  manifests: readonly Manifest[],
+  options: ApplyOptions & GlobalOptions,
+): Promise<number> {
   const session = await context.session();
   const wanted = await desiredObjects(manifests, session, options);
   const client = manifestClient(session, wanted, context.io);
@@ -47,4 +55,4 @@ export const create: CommandFunction<ApplyOptions> = async (context, _args, opti
   if (format.type !== 'table' && made.length > 0)
     await printObjects(context.io, made, { format, single: made.length === 1 });
   return code;
-};
+}

@@ -15,7 +15,7 @@ import { fullName, shownName } from '../../operations/objects/resource-names.ts'
 import { parseTargets } from '../../operations/objects/target.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
 import { dryRunSuffix, parseDryRun } from '../manifests/dry-run.ts';
-import { type FileOptions, readManifests } from '../manifests/manifest-files.ts';
+import { type FileOptions, readSources } from '../manifests/manifest-files.ts';
 import { maxConcurrentWrites, reportedInWaves } from '../manifests/reported-in-waves.ts';
 import { type PrintResult, severalReported } from '../output/failure.ts';
 import { parseOutputFormat } from '../output/output-format.ts';
@@ -99,10 +99,17 @@ async function fromManifests(
   session: Session,
   options: DeleteOptions & GlobalOptions,
 ): Promise<Located[]> {
-  const wanted = await desiredObjects(await readManifests(context, options), session, options);
+  const { manifests, project } = await readSources(context, options);
+  const wanted = await desiredObjects(manifests, session, options);
+  const ofProject = project
+    ? await (await import('../compose/leftovers.ts')).objectsToDelete(context, project)
+    : [];
   // Delete in reverse order, because later objects may depend on an earlier Namespace or
   // CustomResourceDefinition.
-  return wanted.map(({ resource, object }) => ({ resource, key: object.metadata })).reverse();
+  return [
+    ...ofProject,
+    ...wanted.map(({ resource, object }) => ({ resource, key: object.metadata })).reverse(),
+  ];
 }
 
 function deletedLine({ resource, key }: Located, { output, force, dryRun }: DeleteOptions): string {

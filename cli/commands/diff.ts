@@ -19,7 +19,8 @@ import { parsePastTime } from '../history/parse-time.ts';
 import { pastRevision } from '../history/past-revision.ts';
 import { writeParameters } from '../manifests/dry-run.ts';
 import { manifestClient } from '../manifests/manifest-client.ts';
-import { type FileOptions, readManifests } from '../manifests/manifest-files.ts';
+import type { FileOptions } from '../manifests/manifest-files.ts';
+import { readManifests } from '../manifests/source-manifests.ts';
 import { exitCodes, reportFailure } from '../output/failure.ts';
 import type { GlobalOptions, Session } from '../session.ts';
 

@@ -6,20 +6,26 @@ import type { DownOptions } from '../../cluster/local/down.ts';
 import type { UpOptions } from '../../cluster/local/up-options.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import type { CommandFunction } from '../command.ts';
-import { readManifests } from '../manifests/manifest-files.ts';
+import type { FileOptions } from '../manifests/manifest-files.ts';
+import { convertSources, writeManifests } from '../manifests/source-manifests.ts';
 import { untilInterrupted } from '../until-interrupted.ts';
 
-export const up: CommandFunction<Omit<UpOptions, 'name'>> = async (context, _args, options) => {
+export const up: CommandFunction<Omit<UpOptions, 'name'> & FileOptions> = async (context, _args, options) => {
   const { filename = [], name = defaultClusterName } = options;
   if (filename.includes('-'))
     throw new UsageError(
       "'gantry up' cannot read manifests from standard input; run 'gantry apply -f -' after it",
     );
   // Report unreadable manifests before starting anything.
-  if (filename.length > 0) await readManifests(context, options);
+  const sources = filename.length > 0 ? await convertSources(context, options) : undefined;
   const again = clusterNameFlag(name);
   const hint = `run 'gantry up${again}' to continue, or 'gantry down${again}' to remove what was started`;
-  return untilInterrupted(upCluster(options, context), context, hint);
+  if (!sources?.conversion) return untilInterrupted(upCluster(options, context), context, hint);
+  const code = await untilInterrupted(upCluster({ ...options, filename: [] }, context), context, hint);
+  if (code !== 0 || context.signal.aborted) return code;
+  const { applyManifests } = await import('./apply.ts');
+  const settings = { namespace: options.namespace, wait: true, timeout: options.wait, sources };
+  return writeManifests(context, settings, (manifests) => applyManifests(context, manifests, settings));
 };
 
 export const down: CommandFunction<Omit<DownOptions, 'name'>> = (context, _args, options) =>

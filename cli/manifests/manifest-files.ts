@@ -1,36 +1,92 @@
-/** Reads manifests, in order, from the files, directories and standard input given with `-f`. */
+/** Reads manifests and Compose files, in order, from the files, directories and standard input given with `-f`. */
 import { readdir, readFile, stat } from 'node:fs/promises';
-import { join } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import type { Manifest } from '../../operations/apply/manifest.ts';
+import { defaultComposeFiles, looksLikeCompose } from '../../operations/compose/detect.ts';
+import type { SourceFile } from '../../operations/compose/file/local-file.ts';
+import type { Project } from '../../operations/compose/file/project.ts';
 import type { CommandContext } from '../command.ts';
+import { printServerWarning } from '../output/server-warning.ts';
 
 export interface FileOptions {
   filename?: string[];
   recursive?: boolean;
+  projectName?: string;
+  envFile?: string[];
+  /** The Compose profiles. */
+  profile?: string[];
 }
 
-/**
- * Reads and parses the manifests given with `-f`. Throws if there are none, or if any source is unreadable or
- * invalid.
- */
-export async function readManifests(
-  context: Pick<CommandContext, 'stdin'>,
-  { filename: sources = [], recursive = false }: FileOptions,
-): Promise<Manifest[]> {
+export interface Sources {
+  manifests: Manifest[];
+  /** All Compose files together. */
+  project?: Project;
+}
+
+/** Reads and parses what `-f` names. Throws if that is nothing, or if any source is unreadable or invalid. */
+export async function readSources(context: CommandContext, options: FileOptions): Promise<Sources> {
+  const { filename: sources = [], recursive = false } = options;
   if (sources.length === 0)
     throw new UsageError('specify the manifests with -f FILE, -f DIRECTORY or -f - (standard input)');
   const { parseManifests } = await import('../../operations/apply/manifest.ts');
   const manifests: Manifest[] = [];
+  const composeFiles: SourceFile[] = [];
+  const add = (bytes: Buffer, file: string, isNamed: boolean): void => {
+    try {
+      manifests.push(...parseManifests(bytes, file));
+    } catch (error) {
+      if (!looksLikeCompose(bytes, file)) throw error;
+      // The order of Compose files matters, and those of one directory are often alternatives.
+      if (!isNamed)
+        throw new ApiError('BadRequest', `${file} looks like a Compose file; name it with its own -f`);
+      composeFiles.push({ file, bytes });
+    }
+  };
   for (const source of sources) {
-    if (source === '-') manifests.push(...parseManifests(await context.stdin(), 'stdin'));
-    else
-      for (const file of await filesOf(source, recursive))
-        manifests.push(...parseManifests(await readFile(file), file));
+    if (source === '-') {
+      add(await context.stdin(), 'stdin', true);
+      continue;
+    }
+    const defaults = await composeFilesIn(source);
+    composeFiles.push(...defaults);
+    if (defaults.length === 0)
+      for (const file of await filesOf(source, recursive)) add(await readFile(file), file, file === source);
   }
+  if (composeFiles.length > 0) return { manifests, project: await projectOf(context, composeFiles, options) };
   if (manifests.length === 0) throw new ApiError('BadRequest', `no objects found in ${sources.join(', ')}`);
-  return manifests;
+  if (options.projectName ?? options.envFile ?? options.profile)
+    throw new UsageError('--project-name, --env-file and --profile apply only to Compose files');
+  return { manifests };
+}
+
+async function composeFilesIn(directory: string): Promise<SourceFile[]> {
+  const files = await Promise.all(
+    defaultComposeFiles(directory).map(async (file) => ({ file, bytes: await readFile(file) })),
+  );
+  return files.every(({ bytes, file }) => looksLikeCompose(bytes, file)) ? files : [];
+}
+
+async function projectOf(
+  { env, io }: CommandContext,
+  files: SourceFile[],
+  options: FileOptions,
+): Promise<Project> {
+  const { loadProject } = await import('../../operations/compose/file/project.ts');
+  const onWarning = (text: string): void => printServerWarning(io, text);
+  const [first = '', ...others] = options.filename ?? [];
+  const [main = '', override] = defaultComposeFiles(dirname(first));
+  if (override && others.length === 0 && resolve(main) === resolve(first))
+    onWarning(`${override} is not read; to use it, name it too, or name the directory`);
+  return loadProject({
+    files,
+    env,
+    onWarning,
+    name: options.projectName,
+    envFiles: options.envFile,
+    profiles: options.profile,
+  });
 }
 
 async function filesOf(source: string, recursive: boolean): Promise<string[]> {

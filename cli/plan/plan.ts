@@ -13,13 +13,14 @@ import { type LossOptions, planLoss } from '../../operations/plan/loss-plan.ts';
 import { type PlannedTask, planManifest } from '../../operations/plan/manifest-plan.ts';
 import type { CommandFunction } from '../command.ts';
 import { manifestClient } from '../manifests/manifest-client.ts';
-import { type FileOptions, readManifests } from '../manifests/manifest-files.ts';
+import type { FileOptions } from '../manifests/manifest-files.ts';
+import { readManifests } from '../manifests/source-manifests.ts';
 import { jsonText, printWarnings, wantsJson } from '../output/report.ts';
 import { lossPlanData, lossPlanText } from './loss-report.ts';
 import { manifestPlanData, manifestPlanText } from './manifest-report.ts';
 import { printRebalancePlan, type RebalanceFlags } from './rebalance.ts';
 
-export interface PlanOptions extends FileOptions, RebalanceFlags {
+export interface PlanOptions extends Omit<FileOptions, 'profile'>, RebalanceFlags {
   output?: string;
   profile?: string;
   allNamespaces?: boolean;
@@ -49,7 +50,8 @@ export const plan: CommandFunction<PlanOptions> = async (context, args, options)
     const { client } = await context.session();
     return printLossPlan({ client, json, profile, ...lossOf(args) }, io);
   }
-  const manifests = await readManifests(context, options);
+  // This command's --profile is a scheduling profile.
+  const manifests = await readManifests(context, { ...options, profile: undefined });
   const session = await context.session();
   const wanted = await desiredObjects(manifests, session, options);
   const client = manifestClient(session, wanted, io);

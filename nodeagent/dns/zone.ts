@@ -21,6 +21,7 @@ import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import type { EndpointSlice, Service } from '../../api/kinds/resources.ts';
 import type { Endpoint, EndpointPort } from '../../api/kinds/services/endpoint-slice.ts';
 import { serviceNameLabel } from '../../api/kinds/services/service-labels.ts';
+import { composeObjectName, hostAnnotation } from '../../api/kinds/tasks/compose-annotations.ts';
 import { canonicalAddress } from '../../lib/ip-address.ts';
 import type { Random } from '../../lib/random.ts';
 
@@ -129,6 +130,8 @@ function answerLabels(options: ZoneOptions, asked: ZoneQuery): ZoneAnswer {
   if (!isRoot(root)) return unknown;
   const namespace = labels.pop();
   if (namespace === undefined) return nothing;
+  const composeName = root === 'svc' && composeServiceName(options.names, namespace, labels.join('.'));
+  if (composeName) labels.splice(0, labels.length, composeName);
   const name = labels.pop();
   // Return NXDOMAIN for an unknown namespace. Some resolvers take an empty NOERROR as final and skip the
   // remaining search domains.
@@ -150,6 +153,12 @@ function answerLabels(options: ZoneOptions, asked: ZoneQuery): ZoneAnswer {
   if (host !== undefined && places.length === 0) return unknown;
   if (!port && asked.type !== 'SRV') return addressAnswer(asked, places);
   return serviceRecords(asked, { places, port, parent: `${name}.${namespace}.${root}.${asked.zone}` });
+}
+
+/** Returns the name of the Service that stands for a host of a Compose file, such as `my_db` or `db.internal`. */
+function composeServiceName(names: ServiceNames, namespace: string, host: string): string | undefined {
+  const metadata = names.service(namespace, composeObjectName(host))?.metadata;
+  return metadata?.annotations?.[hostAnnotation] === host ? metadata.name : undefined;
 }
 
 const isHeadless = (service: Service | undefined): boolean => service?.spec.clusterIP === 'None';
@@ -178,7 +187,15 @@ function serviceTargets({ names, hasVirtualIps, random }: ZoneOptions, service: 
     const ports = (spec.ports ?? []).map(({ name = '', protocol, port }) => ({ name, protocol, port }));
     return clusterIPs.map((address) => ({ host: '', address, ports }));
   }
-  return readyTargets(names.slicesOf(metadata.namespace ?? '', metadata.name), random);
+  const slices = names.slicesOf(metadata.namespace ?? '', metadata.name);
+  const ready = readyTargets(slices, random);
+  if (ready.length > 0 || !metadata.annotations?.[hostAnnotation]) return ready;
+  // In Compose, a service may need its own name, or those of its peers, to become healthy.
+  return slices.flatMap(({ endpoints, ports }) =>
+    endpoints
+      .filter(({ conditions }) => !conditions.terminating)
+      .map((endpoint) => targetOf(endpoint, ports)),
+  );
 }
 
 /**

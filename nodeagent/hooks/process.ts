@@ -2,6 +2,7 @@
  * Sets the container's user, security settings, PID and IPC namespaces, terminal and stdin.
  * The task's settings override the image's.
  */
+import { userAnnotation } from '../../api/kinds/tasks/compose-annotations.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import { groupsOf, userOf } from '../images/image-config.ts';
 import { containerSecurity } from '../task/container-security.ts';
@@ -20,11 +21,14 @@ export const processHook: StartHook = async (start) => {
     };
   const security = { ...record.task.spec.securityContext, ...container.securityContext };
   const rootfs = root.from === 'image' ? root.rootfs : undefined;
-  const user = await userOf(security, imageConfig, rootfs);
+  const named = record.task.metadata.annotations?.[userAnnotation];
+  const user = await userOf(security, named ? { User: named } : imageConfig, rootfs);
   if (!user)
     return {
       reason: 'ContainerCannotRun',
-      message: `the image's USER ${imageConfig.User ?? ''} was not found in its /etc/passwd or /etc/group`,
+      message: named
+        ? `the user ${named} was not found in the image's /etc/passwd or /etc/group`
+        : `the image's USER ${imageConfig.User ?? ''} was not found in its /etc/passwd or /etc/group`,
     };
   const { shareProcessNamespace: isShared, hostPID, hostIPC } = record.task.spec;
   if (hostPID) spec.hostPID = true;

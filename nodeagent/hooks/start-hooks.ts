@@ -30,6 +30,7 @@ import { namesHook } from './names.ts';
 import { networkHook } from './network.ts';
 import { outputsHook } from './outputs.ts';
 import { pointInTimeHook } from './point-in-time.ts';
+import { populateVolumesHook } from './populate-volumes.ts';
 import { portsHook } from './ports.ts';
 import { processHook } from './process.ts';
 import { sharedDirectoriesHook } from './shared-directories.ts';
@@ -64,6 +65,7 @@ export const startHooks: readonly StartHook[] = [
   logHook,
   volumesHook,
   pointInTimeHook,
+  populateVolumesHook,
   sharedDirectoriesHook,
   fetchHook,
   blockCopyHook,

@@ -1,5 +1,5 @@
 /**
- * Lists the files of a directory that `gantry run` uploads.
+ * Lists the files of a directory that `gantry run` or a bind mount of a Compose file uploads.
  *
  * Invariant: no symbolic link is followed, so nothing outside the directory is listed.
  */
@@ -34,12 +34,32 @@ interface Rules {
   gantry: readonly IgnoreRule[];
 }
 
+export interface Selection {
+  usesGitignore: boolean;
+  /** Paths to leave out, relative to the directory. */
+  omitted: readonly string[];
+  /** What the user can do if the directory holds too much. */
+  advice: string;
+}
+
+const runSelection: Selection = {
+  usesGitignore: true,
+  omitted: [],
+  advice:
+    "Add what the job does not need to .gantryignore. Put data on a volume ('gantry cp', then --volume), and libraries in an image (--image). --no-upload sends no files.",
+};
+
+type Listing = ProjectFiles & Selection;
+
 /** Throws UsageError if the directory does not exist or holds too much. */
-export async function listProjectFiles(path: string): Promise<ProjectFiles> {
+export async function listProjectFiles(
+  path: string,
+  selection: Selection = runSelection,
+): Promise<ProjectFiles> {
   const directory = await realpath(path).catch(() => undefined);
   if (directory === undefined || !(await stat(directory)).isDirectory())
     throw new UsageError(`cannot upload ${JSON.stringify(path)}: it is not a directory`);
-  const files: ProjectFiles = { directory, entries: [], ignored: new Map(), skipped: new Map() };
+  const files: Listing = { ...selection, directory, entries: [], ignored: new Map(), skipped: new Map() };
   await addDirectory(files, directory, await inheritedRules(directory));
   if (totalBytes(files) > maxUploadBytes) throw tooLarge(files);
   return files;
@@ -92,13 +112,14 @@ async function readRules(directory: string, name: string, root: string): Promise
   return parseIgnoreRules(text, { base: join(directory, '/'), file });
 }
 
-async function addDirectory(files: ProjectFiles, directory: string, inherited: Rules): Promise<void> {
+async function addDirectory(files: Listing, directory: string, inherited: Rules): Promise<void> {
   const rules = await withRulesOf(directory, inherited, files.directory);
-  const ordered = [...rules.git, ...rules.gantry];
+  const ordered = [...(files.usesGitignore ? rules.git : []), ...rules.gantry];
   const children = await readdir(directory, { withFileTypes: true }).catch(unreadable(files, directory));
   for (const child of children.sort((left, right) => (left.name < right.name ? -1 : 1))) {
     if (child.name === '.git') continue;
     const absolute = join(directory, child.name);
+    if (files.omitted.some((path) => join(files.directory, path) === absolute)) continue;
     const rule = excludingRule(ordered, absolute, child.isDirectory());
     if (rule) {
       files.ignored.set(relative(files.directory, absolute), rule.source);
@@ -136,10 +157,7 @@ export function unreadable({ directory }: Pick<ProjectFiles, 'directory'>, absol
   };
 }
 
-const waysOut =
-  "Add what the job does not need to .gantryignore. Put data on a volume ('gantry cp', then --volume), and libraries in an image (--image). --no-upload sends no files.";
-
-function tooLarge(files: ProjectFiles): UsageError {
+function tooLarge(files: Listing): UsageError {
   const table = (title: string, sizes: [string, number][]): string[] =>
     sizes.length === 0 ? [] : [title, ...largest(sizes, sizeText)];
   const regular = files.entries.filter(({ type }) => type === 'file');
@@ -154,12 +172,12 @@ function tooLarge(files: ProjectFiles): UsageError {
         'The largest directories:',
         sumsByDirectory(regular, ({ bytes }) => bytes),
       ),
-      waysOut,
+      files.advice,
     ].join('\n'),
   );
 }
 
-function tooMany({ directory, entries }: ProjectFiles): UsageError {
+function tooMany({ directory, entries, advice }: Listing): UsageError {
   return new UsageError(
     [
       `${directory} holds more than ${maxUploadEntries} files, which is the most that can be uploaded`,
@@ -167,7 +185,7 @@ function tooMany({ directory, entries }: ProjectFiles): UsageError {
         sumsByDirectory(entries, () => 1),
         (count) => `${count}+`,
       ),
-      waysOut,
+      advice,
     ].join('\n'),
   );
 }

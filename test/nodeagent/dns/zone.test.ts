@@ -213,3 +213,22 @@ describe('a query without records', () => {
     expect(ask('A', 'web.default.svc.dev', true, { ...names, isKnown: false })?.code).toBe('SERVFAIL');
   });
 });
+
+describe('a host of a Compose file', () => {
+  function addresses(host: string, asked: string, tasks: object[]): unknown[] {
+    const db = service('my-db', { clusterIP: 'None' });
+    db.metadata.annotations = { 'compose.gantry.dev/host': host };
+    return data(ask('A', `${asked}.svc.cluster.local`, true, namesOf([db], { 'my-db': [slice(tasks)] })));
+  }
+
+  test.each(['my_db', 'my.db'])('resolves as it is written, in its own namespace: %s', (host) => {
+    expect(addresses(host, `${host}.default`, endpoints)).toEqual(['10.0.0.1', '10.0.0.2']);
+    expect(addresses(host, `${host}.other`, endpoints)).toEqual([]);
+    expect(addresses('my-db', `${host}.default`, endpoints)).toEqual([]);
+  });
+
+  test('resolves to the starting tasks while none is ready', () => {
+    const terminating = { addresses: ['10.0.0.4'], conditions: { ready: false, terminating: true } };
+    expect(addresses('my-db', 'my-db.default', [...endpoints.slice(2), terminating])).toEqual(['10.0.0.3']);
+  });
+});

@@ -1,0 +1,130 @@
+/** Deploys a Compose project for `gantry apply`, `create` and `up`, and previews that for `diff` and `plan`. */
+
+import { stripVTControlCharacters } from 'node:util';
+import { Namespace } from '../../api/kinds/resources.ts';
+import { ApiError, undefinedIfNotFound } from '../../api/meta/api-error.ts';
+import { type ClusterRecord, readRecord } from '../../cluster/local/cluster-home.ts';
+import { existingHome } from '../../cluster/local/commands.ts';
+import type { Manifest } from '../../operations/apply/manifest.ts';
+import { type PublishedPort, publishedPorts } from '../../operations/compose/addresses.ts';
+import { deployedImages, provideImages } from '../../operations/compose/images.ts';
+import {
+  fitToNamespace,
+  lacksNamespace,
+  listProjectObjects,
+  staleServices,
+} from '../../operations/compose/live-objects.ts';
+import { asManifest } from '../../operations/compose/manifests.ts';
+import { composeObject } from '../../operations/compose/objects/compose-object.ts';
+import type { Conversion } from '../../operations/compose/objects/convert.ts';
+import { sendUpload } from '../../operations/run/send-upload.ts';
+import type { CommandContext } from '../command.ts';
+import { buildTools } from '../images/build-tools.ts';
+import { printServerWarning } from '../output/server-warning.ts';
+import { warnOfOrphans } from './leftovers.ts';
+
+/** Returns the manifests that a deployment would apply if no image changed. Builds and writes nothing. */
+export async function previewProject(context: CommandContext, conversion: Conversion): Promise<Manifest[]> {
+  const { project } = conversion;
+  const session = await context.session();
+  const live = await listProjectObjects(project, session);
+  const objects = await fitToNamespace(
+    conversion.withImages(deployedImages(project, live)),
+    project,
+    session,
+  );
+  if (project.services.some(({ build }) => build))
+    printServerWarning(
+      context.io,
+      'this command builds no images, so it does not show changes to their sources',
+    );
+  await warnOfOrphans(context, project, live);
+  for (const { object } of staleServices(live, objects))
+    context.io.err(`service/${object.metadata.name} would be deleted\n`);
+  const namespace = { apiVersion: 'v1', kind: 'Namespace', metadata: { name: session.namespace } };
+  if (objects[0] && (await lacksNamespace(session))) objects.unshift(composeObject(objects[0].at, namespace));
+  return objects.map(asManifest);
+}
+
+interface Deployment {
+  /** Writes the manifests, waits for them if `wait` is set, and returns the exit code. */
+  write: (manifests: Manifest[]) => Promise<number>;
+  wait?: boolean | undefined;
+  /** The value of -o, which reserves standard output for the objects. */
+  output?: string | undefined;
+}
+
+export async function deployProject(
+  context: CommandContext,
+  conversion: Conversion,
+  { write, wait, output }: Deployment,
+): Promise<number> {
+  const { io, clock, signal } = context;
+  const { project } = conversion;
+  const session = await context.session();
+  const { client, namespace } = session;
+  const print = (line: string): void => (output ? io.err(`${line}\n`) : io.out(`${line}\n`));
+  const local = await localClusterOf(context);
+  const isLocal = local !== undefined;
+  // Fail before the builds, which take long and move tags.
+  if (local && local.nodes.length > 0 && !local.bridge)
+    throw new ApiError(
+      'BadRequest',
+      "the services of a Compose file need their own addresses and DNS, which this local cluster lacks; run 'gantry up' as root on Linux",
+    );
+  await fitToNamespace(conversion.objects, project, session);
+  if (await lacksNamespace(session)) {
+    await client.create(Namespace, { metadata: { name: namespace } });
+    print(`namespace/${namespace} created`);
+  }
+  const images = await imagesOf(context, conversion, isLocal);
+  for (const upload of conversion.uploads) await sendUpload({ client, namespace, signal }, upload);
+  const objects = await fitToNamespace(conversion.withImages(images), project, session);
+  const code = await write(objects.map(asManifest));
+  if (code !== 0 || signal.aborted) return code;
+  const live = await listProjectObjects(project, session);
+  for (const { resource, object } of staleServices(live, objects)) {
+    await client.delete(resource, object.metadata).catch(undefinedIfNotFound);
+    print(`service/${object.metadata.name} deleted`);
+  }
+  await warnOfOrphans(context, project, live);
+  const ports = wait ? await publishedPorts(conversion, { client, namespace, isLocal, clock, signal }) : [];
+  if (ports.length > 0) print(`\n${portLines(ports, session.namespaceFlag).join('\n')}`);
+  return code;
+}
+
+async function localClusterOf(context: CommandContext): Promise<ClusterRecord | undefined> {
+  const { contextName } = await context.session();
+  if (contextName === undefined) return undefined;
+  const home = await existingHome({ context: contextName }, context).catch(undefinedIfNotFound);
+  return home && readRecord(home);
+}
+
+async function imagesOf(
+  context: CommandContext,
+  { project }: Conversion,
+  isLocal: boolean,
+): Promise<Map<string, string>> {
+  const { io, clock, signal } = context;
+  const startMs = clock.monotonicMs();
+  const images = await provideImages(project, {
+    tools: () => buildTools(context),
+    namespace: (await context.session()).namespace,
+    // The nodes of a local cluster have no route to the internet.
+    copiesImages: isLocal,
+    signal,
+    onOutput: (service, line) => io.err(`${service} | ${stripVTControlCharacters(line)}\n`),
+  });
+  if (images.size > 0)
+    io.err(`images are ready after ${((clock.monotonicMs() - startMs) / 1000).toFixed(2)} s\n`);
+  return images;
+}
+
+function portLines(ports: readonly PublishedPort[], namespaceFlag = ''): string[] {
+  const width = Math.max(...ports.map(({ job }) => job.length));
+  return ports.map(({ job, service, port, url, answers }) => {
+    const address = url ?? `run 'gantry port-forward svc/${service} ${port}${namespaceFlag}'`;
+    const note = answers === false ? `  (no answer; see 'gantry why svc/${service}${namespaceFlag}')` : '';
+    return `${job.padEnd(width)}  ${address}${note}`;
+  });
+}

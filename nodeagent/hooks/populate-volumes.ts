@@ -1,0 +1,24 @@
+/** Copies the image's files into the empty volumes that the task names. Must run after the volumes hook. */
+import { populateAnnotation } from '../../api/kinds/tasks/compose-annotations.ts';
+import { messageOf } from '../../lib/errors.ts';
+import { followLinks } from '../images/image-files.ts';
+import { populateVolume } from '../volumes/populate-volume.ts';
+import type { StartHook } from './hook.ts';
+
+export const populateVolumesHook: StartHook = async ({ record, container, root, spec }) => {
+  const names = record.task.metadata.annotations?.[populateAnnotation]?.split(',');
+  if (!names || root.from !== 'image') return undefined;
+  for (const { name, mountPath } of container.volumeMounts ?? []) {
+    const mount = spec.mounts?.find(({ destination }) => destination === mountPath);
+    // The agent writes as root, so it leaves alone the node's own directories and all that is read-only.
+    if (!names.includes(name) || mount?.volume !== 'directory' || mount.readOnly) continue;
+    const from = await followLinks(root.rootfs, mountPath);
+    try {
+      if (from !== undefined) await populateVolume(mount.source, from);
+    } catch (error) {
+      const message = `cannot copy the image's ${mountPath} to volume ${name}: ${messageOf(error)}`;
+      return { reason: 'FailedMount', message };
+    }
+  }
+  return undefined;
+};

@@ -1,0 +1,101 @@
+/** Finds the addresses of a deployed project's published ports, and waits until they accept connections. */
+import { connect, isIPv6 } from 'node:net';
+import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
+import { Service, Task } from '../../api/kinds/resources.ts';
+import { type Clock, sleep } from '../../lib/clock.ts';
+import { type Destination, serviceOf } from './live-objects.ts';
+import type { Conversion } from './objects/convert.ts';
+
+export interface PublishedPort {
+  /** The name of the job. */
+  job: string;
+  /** The name of the Service, and its port. */
+  service: string;
+  port: number;
+  /** Unset if this machine has no route to the port. */
+  url?: string;
+  /** Unset if no connection was tried. */
+  answers?: boolean;
+}
+
+interface AddressRequest extends Destination {
+  /** Whether the cluster runs on this machine, which then reaches all its addresses. */
+  isLocal: boolean;
+  clock: Clock;
+  signal: AbortSignal;
+}
+
+/** Without a health check, a task is ready before its program listens. */
+const listenTimeoutMs = 30_000;
+const connectTimeoutMs = 500;
+
+/** Mail, SSH, DNS, databases and brokers. Other TCP ports are taken for HTTP. */
+const otherProtocols = [
+  22, 25, 53, 587, 1025, 1433, 1883, 2181, 3306, 4222, 5432, 5672, 6379, 9042, 9092, 11_211, 27_017,
+];
+
+/** Waits for one port of each service only, because ports for a debugger or for TLS are often unused. */
+export async function publishedPorts(
+  { objects }: Conversion,
+  request: AddressRequest,
+): Promise<PublishedPort[]> {
+  const { clock, signal } = request;
+  const names = objects
+    .filter(({ object }) => object.kind === Service.kind && (object as Service).spec.clusterIP !== 'None')
+    .map(({ object }) => object.metadata.name);
+  const deadlineMs = clock.monotonicMs() + listenTimeoutMs;
+  for (;;) {
+    const ports = (await Promise.all(names.map((name) => portsOf(name, request)))).flat();
+    const answering = new Set(ports.filter(({ answers }) => answers).map(({ job }) => job));
+    const isDone = ports.every(({ job, answers }) => answers !== false || answering.has(job));
+    if (isDone || signal.aborted || clock.monotonicMs() > deadlineMs) return ports;
+    await sleep(clock, 100, signal);
+  }
+}
+
+async function portsOf(
+  name: string,
+  { client, namespace, isLocal }: AddressRequest,
+): Promise<PublishedPort[]> {
+  const service = await client.get(Service, { namespace, name });
+  const job = serviceOf(service);
+  const { items: tasks } = await client.list(Task, { namespace, labelSelector: `${jobNameLabel}=${job}` });
+  const running = tasks.find(({ status }) => status.phase === 'Running');
+  if (!running) return [];
+  const { type, clusterIP, ports = [] } = service.spec;
+  const own = type === 'ClusterIP' && isLocal ? clusterIP : service.status?.loadBalancer?.ingress?.[0]?.ip;
+  return Promise.all(
+    ports.map(async (entry): Promise<PublishedPort> => {
+      const found = { job, service: name, port: entry.port };
+      // Without a pool of load balancer addresses, the node port serves instead.
+      const [host, port] = own ? [own, entry.port] : [running.status.hostIP, entry.nodePort];
+      if (!host || !port) return found;
+      const url = `${schemeOf(entry)}://${isIPv6(host) ? `[${host}]` : host}:${port}`;
+      return {
+        ...found,
+        url,
+        ...(isLocal && entry.protocol === 'TCP' && { answers: await accepts(host, port) }),
+      };
+    }),
+  );
+}
+
+function schemeOf({
+  protocol,
+  port,
+  targetPort = port,
+  appProtocol,
+}: NonNullable<Service['spec']['ports']>[number]): string {
+  if (appProtocol) return appProtocol;
+  if (protocol !== 'TCP' || otherProtocols.includes(Number(targetPort))) return protocol.toLowerCase();
+  return Number(targetPort) % 1000 === 443 ? 'https' : 'http';
+}
+
+function accepts(host: string, port: number): Promise<boolean> {
+  const socket = connect({ host, port, timeout: connectTimeoutMs });
+  return new Promise<boolean>((resolve) => {
+    socket.once('connect', () => resolve(true));
+    socket.once('timeout', () => resolve(false));
+    socket.on('error', () => resolve(false));
+  }).finally(() => socket.destroy());
+}

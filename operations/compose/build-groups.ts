@@ -1,0 +1,64 @@
+/** Finds the distinct builds of a Compose project. An app, its worker and its migration often share one. */
+import { posix, resolve } from 'node:path';
+import { shellWord } from '../../lib/shell-quote.ts';
+import { shownPath } from './file/local-file.ts';
+import type { Project } from './file/project.ts';
+import type { Build, ComposeService } from './file/service.ts';
+import { imageNameOf } from './objects/convert.ts';
+
+export interface BuildGroup {
+  /** The first service of the file that has this build. */
+  name: string;
+  build: Build;
+  tags: string[];
+  /** The services that run the image, including those that only name one of its tags. */
+  users: ComposeService[];
+}
+
+export function buildGroups(project: Project): BuildGroup[] {
+  const position = ({ name }: ComposeService): number => project.serviceNames.indexOf(name);
+  const services = project.services.toSorted((left, right) => position(left) - position(right));
+  const groups = new Map<string, BuildGroup>();
+  for (const service of services) {
+    const { name, build } = service;
+    if (!build) continue;
+    const secrets = build.secrets.map(({ source, target }) => [source, target]);
+    const key = JSON.stringify({ ...build, secrets, at: undefined, tags: undefined });
+    const group = groups.get(key) ?? { name, build, tags: [], users: [] };
+    group.tags = [...new Set([...group.tags, imageNameOf(service, project), ...build.tags])];
+    group.users.push(service);
+    groups.set(key, group);
+  }
+  const short = (image = ''): string => image.replace(/:latest$/, '');
+  for (const { tags, users } of groups.values())
+    users.push(...services.filter(({ build, image }) => !build && tags.map(short).includes(short(image))));
+  return [...groups.values()];
+}
+
+/** Returns the `gantry build` command that builds the group's image. */
+export function buildCommand({ build, tags }: BuildGroup, { definitions }: Project): string {
+  const flag = (name: string, ...values: (string | undefined)[]): string[] =>
+    values.flatMap((value) => (value === undefined ? [] : [name, value]));
+  const pairs = (values: Record<string, string>): string[] =>
+    Object.entries(values).map((pair) => pair.join('='));
+  const secrets = build.secrets.map((mount) => {
+    const secret = definitions.file('secrets', mount);
+    const file = 'path' in secret && secret.path ? shownPath(secret.path) : 'FILE';
+    return `id=${posix.basename(mount.target)},src=${file}`;
+  });
+  const words = [
+    ...flag('-t', ...tags),
+    ...flag(
+      '-f',
+      build.dockerfileInline ? '-' : build.dockerfile && shownPath(resolve(build.context, build.dockerfile)),
+    ),
+    ...flag('--target', build.target),
+    ...flag('--network', build.network),
+    ...flag('--build-arg', ...pairs(build.args)),
+    ...flag('--label', ...pairs(build.labels)),
+    ...flag('--secret', ...secrets),
+    shownPath(build.context),
+  ];
+  const input = build.dockerfileInline ? `printf %s ${shellWord(build.dockerfileInline)} | ` : '';
+  return `${input}gantry build ${words.map(shellWord).join(' ')}`;
+}

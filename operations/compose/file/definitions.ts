@@ -1,0 +1,97 @@
+/** Reads the top-level volumes, secrets, configs and networks that services refer to by name. */
+import { isQuantity } from '../../../api/meta/quantity.ts';
+import type { Environment } from './env-file.ts';
+import { readLocalFile } from './local-file.ts';
+import { type Fields, suggestion, type Value, type Warn } from './value.ts';
+
+interface Reference {
+  at: Value;
+  source: string;
+}
+
+export interface VolumeDefinition {
+  at: Value;
+  name: string;
+  isExternal: boolean;
+  size?: string | undefined;
+  storageClass?: string | undefined;
+}
+
+export type FileDefinition = { externalName: string } | { content: Buffer; path?: string };
+
+/** Every method throws if the name is not defined. */
+export class Definitions {
+  readonly #root: Value;
+  readonly #environment: Environment;
+  readonly #warn: Warn;
+
+  constructor(root: Value, environment: Environment, warn: Warn) {
+    this.#root = root;
+    this.#environment = environment;
+    this.#warn = warn;
+  }
+
+  volume(reference: Reference): VolumeDefinition {
+    const at = this.#find('volumes', reference);
+    const fields = at.fields(['name', 'external', 'driver', 'x-gantry'], {
+      keys: 'driver_opts labels',
+      warn: this.#warn,
+    });
+    if (fields.driver && fields.driver.text() !== 'local')
+      this.#warn(fields.driver, 'is not supported; choose the storage with x-gantry.storage_class');
+    const { size, storage_class } = fields['x-gantry']?.fields(['size', 'storage_class']) ?? {};
+    if (size && !(/[MGT]i?$/.test(size.text()) && isQuantity(size.text())))
+      throw size.error(`expected a size such as 500Mi or 20Gi, got ${JSON.stringify(size.text())}`);
+    return { at, ...identityOf(fields, reference), size: size?.text(), storageClass: storage_class?.text() };
+  }
+
+  file(section: 'secrets' | 'configs', reference: Reference): FileDefinition {
+    const at = this.#find(section, reference);
+    const fields = at.fields(['name', 'external', 'file', 'environment', 'content'], {
+      keys: 'driver driver_opts labels template_driver',
+      warn: this.#warn,
+    });
+    const { name, isExternal } = identityOf(fields, reference);
+    const { file, content, environment } = fields;
+    if ([isExternal, file, content, environment].filter(Boolean).length !== 1)
+      throw at.error('set exactly one of file, environment, content and external');
+    if (file) return { content: readLocalFile(file.path(), file).bytes, path: file.path() };
+    if (content) return { content: Buffer.from(content.text()) };
+    if (!environment) return { externalName: name };
+    const value = this.#environment.get(environment.text());
+    if (value === undefined) throw environment.error(`the variable ${environment.text()} is not set`);
+    return { content: Buffer.from(value) };
+  }
+
+  checkNetwork(reference: Reference): void {
+    if (reference.source === 'default' && !this.#root.get('networks')?.get('default')) return;
+    const { driver } = this.#find('networks', reference).fields(
+      ['name', 'driver', 'external', 'attachable'],
+      {
+        keys: 'driver_opts enable_ipv4 enable_ipv6 internal ipam labels',
+        warn: this.#warn,
+      },
+    );
+    if (driver && !['bridge', 'overlay'].includes(driver.text()))
+      this.#warn(driver, 'is not supported, and has no effect');
+  }
+
+  #find(section: string, { at, source }: Reference): Value {
+    const defined = new Map(this.#root.get(section)?.entries());
+    const found = defined.get(source);
+    if (found) return found;
+    throw at.error(
+      `"${source}" is not defined under the top-level key ${section}${suggestion(source, defined.keys())}`,
+    );
+  }
+}
+
+function identityOf(
+  { name, external }: Fields<'name' | 'external'>,
+  { source }: Reference,
+): { name: string; isExternal: boolean } {
+  return {
+    name: (name ?? external?.get('name'))?.text() ?? source,
+    isExternal: external !== undefined && (!external.isText || external.flag()),
+  };
+}

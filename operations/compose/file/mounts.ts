@@ -1,0 +1,114 @@
+/** Reads what a service mounts: `volumes`, `tmpfs`, `secrets` and `configs`. */
+import { posix } from 'node:path';
+import type { Value, Warn } from './value.ts';
+
+export interface Mount {
+  at: Value;
+  type: 'volume' | 'bind' | 'tmpfs' | 'image';
+  /** The name of the volume or image, or an absolute path. Empty for tmpfs and an anonymous volume. */
+  source: string;
+  target: string;
+  readOnly: boolean;
+  /** For a bind mount, whether the source was written as an absolute path. */
+  isAbsolute?: boolean;
+  noCopy?: boolean | undefined;
+  subPath?: string | undefined;
+  sizeBytes?: number | undefined;
+}
+
+/** A secret or config in a container. */
+export interface FileMount {
+  at: Value;
+  source: string;
+  target: string;
+  mode: number | undefined;
+}
+
+/** Of several mounts at one path, the last one counts. */
+export function uniqueTargets<T extends { target: string }>(mounts: readonly T[]): T[] {
+  return [...new Map(mounts.map((mount) => [mount.target, mount])).values()];
+}
+
+export function readVolume(at: Value, warn: Warn): Mount {
+  const mount = at.isText ? shortVolume(at, warn) : longVolume(at, warn);
+  if (mount.type !== 'bind') return mount;
+  return { ...mount, source: at.with(mount.source).path(), isAbsolute: mount.source.startsWith('/') };
+}
+
+/** SELinux labels and the cache modes of Docker Desktop make no difference here. */
+const volumeOptions = ['ro', 'rw', 'nocopy', 'z', 'Z', 'cached', 'delegated', 'consistent'];
+
+function shortVolume(at: Value, warn: Warn): Mount {
+  const parts = at.text().split(':');
+  if (parts.length > 3 || parts.includes(''))
+    throw at.error(`expected SOURCE:TARGET or SOURCE:TARGET:ro, got ${JSON.stringify(at.text())}`);
+  const [source = '', target = '', mode] = parts.length === 1 ? ['', ...parts] : parts;
+  const options = mode?.split(',') ?? [];
+  for (const option of options)
+    if (!volumeOptions.includes(option))
+      warn(at, `the option "${option}" is not supported, and has no effect`);
+  return {
+    at,
+    type: /^[./~]/.test(source) ? 'bind' : 'volume',
+    source,
+    target: targetOf(at, target),
+    readOnly: options.includes('ro'),
+    noCopy: options.includes('nocopy'),
+  };
+}
+
+function longVolume(at: Value, warn: Warn): Mount {
+  const types = ['volume', 'bind', 'tmpfs', 'image'] as const;
+  const fields = at.fields(['type', 'source', 'target', 'read_only', 'consistency', ...types]);
+  if (!fields.type || !fields.target) throw at.error('type and target are required');
+  const type = fields.type.oneOf(types);
+  const source = fields.source?.text() ?? '';
+  if (!source && (type === 'bind' || type === 'image')) throw at.error('source is missing');
+  fields.bind?.fields(['create_host_path', 'selinux'], { keys: 'propagation recursive', warn });
+  const volume = fields.volume?.fields(['nocopy', 'subpath'], { keys: 'labels', warn });
+  return {
+    at,
+    type,
+    source,
+    target: targetOf(fields.target, fields.target.text()),
+    readOnly: fields.read_only?.flag() ?? false,
+    noCopy: volume?.nocopy?.flag(),
+    subPath: (volume ?? fields.image?.fields(['subpath']))?.subpath?.text(),
+    sizeBytes: fields.tmpfs?.fields(['size'], { keys: 'mode', warn }).size?.bytes(),
+  };
+}
+
+export function readTmpfs(at: Value, warn: Warn): Mount {
+  const [target = '', options] = at.text().split(':');
+  const mount: Mount = { at, type: 'tmpfs', source: '', target: targetOf(at, target), readOnly: false };
+  for (const option of options?.split(',') ?? [])
+    if (option.startsWith('size=')) mount.sizeBytes = at.with(option.slice('size='.length)).bytes();
+    else if (option !== 'rw') warn(at, `the option "${option}" is not supported, and has no effect`);
+  return mount;
+}
+
+function targetOf(at: Value, path: string): string {
+  if (!path.startsWith('/'))
+    throw at.error(`the path in the container must be absolute, got ${JSON.stringify(path)}`);
+  return posix.resolve(path);
+}
+
+/** `directory` is where the files go whose target is not absolute. */
+export function readFileMounts(list: Value | undefined, directory: string, warn: Warn): FileMount[] {
+  const mounts = (list?.list() ?? []).map((at): FileMount => {
+    const fields = at.isText
+      ? { source: at }
+      : at.fields(['source', 'target', 'mode'], { keys: 'uid gid', warn });
+    if (!fields.source) throw at.error('source is missing');
+    const source = fields.source.text();
+    const target = posix.resolve(directory, fields.target?.text() ?? source);
+    return { at, source, target, mode: fields.mode && modeOf(fields.mode) };
+  });
+  return uniqueTargets(mounts);
+}
+
+function modeOf(value: Value): number {
+  const [, digits] = /^(?:0o?)?([0-7]{3})$/.exec(value.text()) ?? [];
+  if (digits === undefined) throw value.error(`expected an octal mode such as 0440, got ${value.text()}`);
+  return Number.parseInt(digits, 8);
+}

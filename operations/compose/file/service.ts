@@ -1,0 +1,260 @@
+/** Reads one service of a combined Compose file. The key lists here decide what is supported. */
+import { existsSync } from 'node:fs';
+import { readCommand } from './command.ts';
+import { type Deploy, deployKeys, readDeploy } from './deploy.ts';
+import { type Environment, parseEnvFile } from './env-file.ts';
+import { readLocalFile } from './local-file.ts';
+import {
+  type FileMount,
+  type Mount,
+  readFileMounts,
+  readTmpfs,
+  readVolume,
+  uniqueTargets,
+} from './mounts.ts';
+import { type Port, readPorts } from './ports.ts';
+import type { Fields, Value, Warn } from './value.ts';
+
+// biome-ignore format: one line for each subject
+const supportedKeys = [
+  ...deployKeys,
+  'image', 'build', 'pull_policy', 'extends', 'profiles', 'labels', 'annotations', 'depends_on', 'healthcheck',
+  'command', 'entrypoint', 'working_dir', 'environment', 'env_file', 'init', 'tty', 'stdin_open',
+  'stop_signal', 'stop_grace_period',
+  'ports', 'expose', 'networks', 'network_mode', 'links', 'container_name', 'hostname', 'extra_hosts',
+  'dns_search', 'dns_opt',
+  'volumes', 'tmpfs', 'shm_size', 'secrets', 'configs',
+  'user', 'group_add', 'read_only', 'privileged', 'cap_add', 'cap_drop', 'security_opt', 'sysctls', 'pid', 'ipc',
+] as const;
+
+const unsupportedKeys = `attach blkio_config cgroup cgroup_parent cpu_count cpu_percent cpu_period cpu_quota
+  cpu_rt_period cpu_rt_runtime cpu_shares cpuset credential_spec develop device_cgroup_rules devices dns
+  domainname external_links isolation label_file logging mac_address mem_swappiness memswap_limit models
+  oom_kill_disable oom_score_adj pids_limit platform post_start pre_start pre_stop provider pull_refresh_after
+  runtime storage_opt ulimits use_api_socket userns_mode uts volumes_from`;
+
+type ServiceFields = Fields<(typeof supportedKeys)[number]>;
+
+export interface ComposeService {
+  name: string;
+  at: Value;
+  /** The keys as written. Those that need no more than a type check are read from here. */
+  fields: ServiceFields;
+  image: string | undefined;
+  build: Build | undefined;
+  pullPolicy: 'always' | 'never' | 'missing';
+  command: string[] | undefined;
+  entrypoint: string[] | undefined;
+  environment: Environment;
+  /** The variables of `env_file` that `environment` does not override. */
+  fileEnvironment: Environment;
+  ports: Port[];
+  exposed: Port[];
+  mounts: Mount[];
+  secrets: FileMount[];
+  configs: FileMount[];
+  healthCheck: HealthCheck | undefined;
+  dependencies: Dependency[];
+  deploy: Deploy;
+}
+
+export interface Build {
+  at: Value;
+  context: string;
+  /** Relative to the context. */
+  dockerfile: string | undefined;
+  dockerfileInline: string | undefined;
+  args: Record<string, string>;
+  labels: Record<string, string>;
+  target: string | undefined;
+  network: 'host' | 'none' | undefined;
+  tags: string[];
+  secrets: FileMount[];
+  noCache: boolean;
+  pull: boolean;
+}
+
+export interface HealthCheck {
+  command: string[];
+  intervalMs: number;
+  timeoutMs: number;
+  retries: number;
+  startIntervalMs: number | undefined;
+}
+
+const conditions = ['service_started', 'service_healthy', 'service_completed_successfully'] as const;
+
+export interface Dependency {
+  at: Value;
+  service: string;
+  condition: (typeof conditions)[number];
+  isRequired: boolean;
+  /** Whether an update of the dependency restarts the service. */
+  restarts: boolean;
+}
+
+export interface ServiceScope {
+  environment: Environment;
+  warn: Warn;
+  onWarning: (text: string) => void;
+}
+
+export function serviceFields(at: Value, warn: Warn): ServiceFields {
+  return at.fields(supportedKeys, { keys: unsupportedKeys, warn });
+}
+
+export function readService(name: string, at: Value, scope: ServiceScope): ComposeService {
+  const { warn } = scope;
+  const fields = serviceFields(at, warn);
+  const image = fields.image?.text() || undefined;
+  if (!image && !fields.build) throw at.error('a service needs an image or a build');
+  return {
+    name,
+    at,
+    fields,
+    image,
+    build: fields.build && readBuild(fields.build, scope),
+    pullPolicy: fields.pull_policy ? readPullPolicy(fields.pull_policy, warn) : 'missing',
+    command: fields.command && readCommand(fields.command, warn),
+    entrypoint: fields.entrypoint && readCommand(fields.entrypoint, warn),
+    environment: readAssignments(fields.environment, scope.environment),
+    fileEnvironment: readEnvFiles(fields, scope),
+    ports: readPorts(fields.ports),
+    exposed: readPorts(fields.expose),
+    mounts: uniqueTargets([
+      ...(fields.volumes?.list() ?? []).map((item) => readVolume(item, warn)),
+      ...(fields.tmpfs?.list() ?? []).map((item) => readTmpfs(item, warn)),
+    ]),
+    secrets: readFileMounts(fields.secrets, '/run/secrets', warn),
+    configs: readFileMounts(fields.configs, '/', warn),
+    healthCheck: fields.healthcheck && readHealthCheck(fields.healthcheck, warn),
+    dependencies: readDependencies(fields),
+    deploy: readDeploy(fields, warn),
+  };
+}
+
+/** A name without a value takes it from `inherited`, or is left out. */
+function readAssignments(mapping: Value | undefined, inherited?: Environment): Map<string, string> {
+  const found = new Map<string, string>();
+  for (const [name, value] of mapping?.entries() ?? []) {
+    const text = value.content === null ? inherited?.get(name) : value.text();
+    if (text !== undefined) found.set(name, text);
+  }
+  return found;
+}
+
+function readEnvFiles(service: ServiceFields, { environment, onWarning }: ServiceScope): Environment {
+  const found = new Map<string, string>();
+  const own = readAssignments(service.environment, environment);
+  for (const entry of service.env_file?.list() ?? []) {
+    const fields = entry.isText ? { path: entry } : entry.fields(['path', 'required', 'format']);
+    const path = fields.path?.path();
+    if (path === undefined) throw entry.error('path is missing');
+    if (fields.required?.flag() === false && !existsSync(path)) continue;
+    const file = { ...readLocalFile(path, entry), isRaw: fields.format?.oneOf(['raw']) === 'raw' };
+    const known = new Map([...found, ...own, ...environment]);
+    for (const [name, value] of parseEnvFile(file, known, onWarning)) found.set(name, value);
+  }
+  for (const [name] of service.environment?.entries() ?? []) found.delete(name);
+  return found;
+}
+
+function readBuild(at: Value, { environment, warn }: ServiceScope): Build {
+  const fields = at.fields(
+    [
+      'context',
+      'dockerfile',
+      'dockerfile_inline',
+      'args',
+      'labels',
+      'target',
+      'network',
+      'tags',
+      'secrets',
+      'no_cache',
+      'pull',
+    ],
+    {
+      keys: `additional_contexts cache_from cache_to entitlements extra_hosts isolation no_cache_filter platforms
+        privileged provenance sbom shm_size ssh ulimits`,
+      warn,
+    },
+  );
+  const network = fields.network?.oneOf(['default', 'host', 'none']);
+  const context = fields.context ?? at.with('.');
+  if (/^(\w+:\/\/|git@)/.test(context.text()))
+    throw context.error('a remote build context is not supported; clone it, and name the directory');
+  if (fields.dockerfile && fields.dockerfile_inline)
+    throw at.error('set either dockerfile or dockerfile_inline');
+  return {
+    at,
+    context: context.path(),
+    dockerfile: fields.dockerfile?.text(),
+    dockerfileInline: fields.dockerfile_inline?.text(),
+    args: Object.fromEntries(readAssignments(fields.args, environment)),
+    labels: Object.fromEntries(readAssignments(fields.labels)),
+    target: fields.target?.text() || undefined,
+    network: network === 'default' ? undefined : network,
+    tags: fields.tags?.texts() ?? [],
+    secrets: readFileMounts(fields.secrets, '/', warn),
+    noCache: fields.no_cache?.flag() ?? false,
+    pull: fields.pull?.flag() ?? false,
+  };
+}
+
+function readPullPolicy(at: Value, warn: Warn): ComposeService['pullPolicy'] {
+  if (/^(daily|weekly|refresh|every_\w+)$/.test(at.text())) {
+    warn(at, 'periodic pulls are not supported; the image is pulled if it is missing');
+    return 'missing';
+  }
+  const policy = at.oneOf(['always', 'never', 'missing', 'if_not_present', 'build']);
+  return policy === 'always' || policy === 'never' ? policy : 'missing';
+}
+
+function readHealthCheck(at: Value, warn: Warn): HealthCheck | undefined {
+  const fields = at.fields([
+    'test',
+    'disable',
+    'interval',
+    'timeout',
+    'retries',
+    'start_period',
+    'start_interval',
+  ]);
+  const { test } = fields;
+  if (fields.disable?.flag()) return undefined;
+  if (!test) {
+    warn(at, "has no effect without a test, because Gantry does not run an image's HEALTHCHECK");
+    return undefined;
+  }
+  const [form = '', ...words] = test.isText ? ['CMD-SHELL', test.text()] : test.texts();
+  if (test.with(form).oneOf(['CMD', 'CMD-SHELL', 'NONE']) === 'NONE') return undefined;
+  // Only validated: failures never count before the first success, however long that takes.
+  fields.start_period?.durationMs();
+  return {
+    command: form === 'CMD' ? words : ['/bin/sh', '-c', ...words],
+    intervalMs: fields.interval?.durationMs() || 30_000,
+    timeoutMs: fields.timeout?.durationMs() || 30_000,
+    retries: fields.retries?.count() || 3,
+    startIntervalMs: fields.start_interval?.durationMs(),
+  };
+}
+
+function readDependencies({ links, depends_on }: ServiceFields): Dependency[] {
+  const found = new Map<string, Dependency>();
+  for (const at of links?.list() ?? []) {
+    const [service = ''] = at.text().split(':');
+    found.set(service, { at, service, condition: 'service_started', isRequired: true, restarts: true });
+  }
+  for (const [service, at] of depends_on?.entries() ?? []) {
+    const { condition, required, restart } = at.fields(['condition', 'required', 'restart']);
+    found.set(service, {
+      at,
+      service,
+      condition: condition?.oneOf(conditions) ?? 'service_started',
+      isRequired: required?.flag() ?? true,
+      restarts: restart?.flag() ?? false,
+    });
+  }
+  return [...found.values()];
+}

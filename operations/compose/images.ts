@@ -1,0 +1,123 @@
+/** Builds the images of a Compose project, and copies the others into a cluster that cannot pull them. */
+import { posix, resolve } from 'node:path';
+import { Job } from '../../api/kinds/resources.ts';
+import { pinToDigest } from '../../api/kinds/tasks/image-reference.ts';
+import { messageOf } from '../../lib/errors.ts';
+import { KeyedQueue } from '../../lib/keyed-queue.ts';
+import { buildImage } from '../build/build-image.ts';
+import type { BuildTools } from '../build/build-tools.ts';
+import { findStored, requireReference } from '../build/cluster-images.ts';
+import { copyImage } from '../build/copy-image.ts';
+import { buildGroups } from './build-groups.ts';
+import type { Project } from './file/project.ts';
+import type { Build } from './file/service.ts';
+import type { Value } from './file/value.ts';
+import type { ProjectObjects } from './live-objects.ts';
+import { objectName } from './objects/compose-object.ts';
+
+export interface ImageRequest {
+  /** Called only if there is work to do. */
+  tools: () => Promise<BuildTools>;
+  namespace: string;
+  copiesImages: boolean;
+  signal: AbortSignal;
+  onOutput: (service: string, line: string) => void;
+}
+
+/**
+ * Returns, by service name, the images that can change under one tag, pinned by digest so that a change rolls out.
+ * The first failure stops the other builds.
+ */
+export async function provideImages(project: Project, request: ImageRequest): Promise<Map<string, string>> {
+  const images = new Map<string, string>();
+  const groups = buildGroups(project);
+  const pulled = project.services.filter(
+    (service) =>
+      request.copiesImages &&
+      service.pullPolicy !== 'never' &&
+      !groups.some(({ users }) => users.includes(service)),
+  );
+  if (groups.length + pulled.length === 0) return images;
+  const tools = await request.tools();
+  const builds = groups.map((group) => ({
+    ...group,
+    options: buildOptions(group.build, project, tools.env),
+  }));
+  const failure = new AbortController();
+  const signal = AbortSignal.any([request.signal, failure.signal]);
+  const common = (name: string) => ({
+    ...tools,
+    namespace: request.namespace,
+    signal,
+    onOutput: (line: string) => request.onOutput(name, line),
+  });
+  const queue = new KeyedQueue();
+  const run = (key: string, at: Value, work: () => Promise<unknown>): Promise<unknown> =>
+    queue
+      .run(key, work)
+      .catch((error: unknown) => failure.abort(request.signal.aborted ? error : at.error(messageOf(error))));
+  await Promise.all([
+    // Builds of one directory usually share layers, which the second then finds in the cache.
+    ...builds.map(({ name, build, tags, users, options }) =>
+      run(build.context, build.at, async () => {
+        const { image } = await buildImage({ ...common(name), ...options, tags });
+        for (const user of users) images.set(user.name, image);
+      }),
+    ),
+    ...pulled.map(({ name, at, fields, image = '', pullPolicy }) =>
+      run(image, fields.image ?? at, async () => {
+        const always = pullPolicy === 'always';
+        await copyImage({ ...common(name), image, always });
+        const reference = requireReference(image);
+        const stored = always ? (await findStored(common(name), reference)).version : undefined;
+        if (stored) images.set(name, pinToDigest(reference, stored.digest));
+      }),
+    ),
+  ]);
+  failure.signal.throwIfAborted();
+  return images;
+}
+
+function buildOptions(build: Build, { definitions }: Project, env: BuildTools['env']) {
+  const { context, dockerfile, dockerfileInline, args, labels, target, network, noCache, pull } = build;
+  const variables: Record<string, string> = {};
+  const secrets = build.secrets.map((mount, index) => {
+    const id = posix.basename(mount.target);
+    const secret = definitions.file('secrets', mount);
+    if (!('content' in secret)) throw mount.at.error('a build cannot use an external secret');
+    if (secret.path) return { id, file: secret.path };
+    variables[`GANTRY_BUILD_SECRET_${index}`] = secret.content.toString();
+    return { id, env: `GANTRY_BUILD_SECRET_${index}` };
+  });
+  return {
+    context,
+    dockerfile: dockerfileInline
+      ? { text: dockerfileInline }
+      : dockerfile
+        ? { path: resolve(context, dockerfile) }
+        : undefined,
+    buildArgs: args,
+    labels,
+    target,
+    network,
+    noCache,
+    pull,
+    secrets,
+    env: { ...env, ...variables },
+  };
+}
+
+/** Returns the pinned images that the services run now, for previews, which do not build. */
+export function deployedImages(project: Project, { defined }: ProjectObjects): Map<string, string> {
+  const images = new Map<string, string>();
+  const built = buildGroups(project).flatMap(({ users }) => users);
+  for (const service of project.services) {
+    const { name, pullPolicy } = service;
+    const live = defined.find(
+      ({ resource, object }) => resource === Job && object.metadata.name === objectName(name),
+    );
+    const image = (live?.object as Job | undefined)?.spec.template.spec.containers[0]?.image;
+    if (image?.includes('@') && (built.includes(service) || pullPolicy === 'always')) images.set(name, image);
+  }
+  return images;
+}

@@ -1,0 +1,134 @@
+/** Compares a Compose project with what its namespace holds. Labels record which project an object belongs to. */
+import {
+  ConfigMap,
+  Job,
+  Namespace,
+  PersistentVolumeClaim,
+  type Resource,
+  Secret,
+  Service,
+} from '../../api/kinds/resources.ts';
+import { hasReason, undefinedIfNotFound } from '../../api/meta/api-error.ts';
+import type { AnyObject, KubeObject } from '../../api/meta/object-meta.ts';
+import { wholeUnits } from '../../api/meta/quantity.ts';
+import type { Client } from '../../client/client.ts';
+import { merged } from '../apply/three-way-merge.ts';
+import type { Project } from './file/project.ts';
+import { type ComposeObject, objectName, projectLabel, serviceLabel } from './objects/compose-object.ts';
+
+export interface Destination {
+  client: Client;
+  namespace: string;
+}
+
+export interface LiveObject {
+  resource: Resource<KubeObject>;
+  object: KubeObject;
+}
+
+const resources: readonly Resource<KubeObject>[] = [Job, Service, ConfigMap, Secret, PersistentVolumeClaim];
+
+/**
+ * Returns the objects to apply, such that none damages what exists: a claim keeps a larger size, and a claim of no
+ * project is used as it is. Throws if any other name is taken by an object outside the project.
+ */
+export async function fitToNamespace(
+  objects: readonly ComposeObject[],
+  project: Project,
+  { client, namespace }: Destination,
+): Promise<ComposeObject[]> {
+  const existing = await Promise.all(
+    objects.map(({ object: { kind, metadata } }) =>
+      client
+        .get(resources.find((each) => each.kind === kind)!, { namespace, name: metadata.name })
+        .catch(undefinedIfNotFound),
+    ),
+  );
+  return objects.flatMap(({ object, at }, index) => {
+    const live = existing[index];
+    if (!live) return [{ object, at }];
+    const owner = live.metadata.labels?.[projectLabel];
+    const isClaim = object.kind === PersistentVolumeClaim.kind;
+    if (owner === project.name) return [{ at, object: isClaim ? withSizeOf(live, object) : object }];
+    const name = `${object.kind} "${object.metadata.name}" in namespace "${namespace}"`;
+    if (isClaim && owner === undefined) {
+      project.warn(at, `uses the existing ${name}, which this project did not create`);
+      return [];
+    }
+    const whose =
+      owner === undefined ? 'was not created from a Compose file' : `belongs to the project "${owner}"`;
+    throw at.error(`the ${name} ${whose}; give the project "${project.name}" a namespace of its own with -n`);
+  });
+}
+
+function withSizeOf(live: KubeObject, wanted: AnyObject): AnyObject {
+  const sizeOf = (claim: KubeObject): string | number =>
+    (claim as PersistentVolumeClaim).spec.resources.requests?.['storage'] ?? 0;
+  const storage = sizeOf(live);
+  if (wholeUnits(storage) <= wholeUnits(sizeOf(wanted))) return wanted;
+  return merged(wanted, { spec: { resources: { requests: { storage } } } }) as AnyObject;
+}
+
+export interface ProjectObjects {
+  /** The objects of the services that the files define, in any profile. */
+  defined: LiveObject[];
+  /** The objects of services that the files no longer define. */
+  orphans: LiveObject[];
+  claims: LiveObject[];
+}
+
+export async function listProjectObjects(
+  project: Project,
+  { client, namespace }: Destination,
+): Promise<ProjectObjects> {
+  const lists = await Promise.all(
+    resources.map(async (resource): Promise<LiveObject[]> => {
+      try {
+        const { items } = await client.list(resource, {
+          namespace,
+          labelSelector: `${projectLabel}=${project.name}`,
+        });
+        return items.map((object) => ({ resource, object }));
+      } catch (error) {
+        // A project without secrets needs no permission for them.
+        if (resource === Secret && hasReason(error, 'Forbidden')) return [];
+        throw error;
+      }
+    }),
+  );
+  const names = project.serviceNames.map(objectName);
+  const found: ProjectObjects = { defined: [], orphans: [], claims: [] };
+  for (const live of lists.flat())
+    if (live.resource === PersistentVolumeClaim) found.claims.push(live);
+    else found[names.includes(serviceOf(live.object)) ? 'defined' : 'orphans'].push(live);
+  return found;
+}
+
+export function serviceOf({ metadata }: KubeObject): string {
+  return metadata.labels?.[serviceLabel] ?? '';
+}
+
+/**
+ * Returns the Services for ports and aliases that an active service no longer has. Unused ConfigMaps and Secrets
+ * stay until the service is deleted, because its previous version may still need them.
+ */
+export function staleServices({ defined }: ProjectObjects, wanted: readonly ComposeObject[]): LiveObject[] {
+  const namesOf = (kind: string): string[] =>
+    wanted.filter(({ object }) => object.kind === kind).map(({ object }) => object.metadata.name);
+  const [active, services] = [namesOf(Job.kind), namesOf(Service.kind)];
+  return defined.filter(
+    ({ resource, object }) =>
+      resource === Service && active.includes(serviceOf(object)) && !services.includes(object.metadata.name),
+  );
+}
+
+/** Returns false for a user who may not read the namespace. */
+export async function lacksNamespace({ client, namespace }: Destination): Promise<boolean> {
+  try {
+    await client.get(Namespace, { name: namespace });
+    return false;
+  } catch (error) {
+    if (!hasReason(error, 'NotFound', 'Forbidden')) throw error;
+    return hasReason(error, 'NotFound');
+  }
+}

@@ -1,0 +1,74 @@
+/** Decides which mounts of a project are persistent, and creates their PersistentVolumeClaims. */
+import type { VolumeDefinition } from '../file/definitions.ts';
+import type { Mount } from '../file/mounts.ts';
+import type { Project } from '../file/project.ts';
+import type { ComposeService } from '../file/service.ts';
+import { type BindSources, isBelow } from './bind-sources.ts';
+import { type ComposeObject, compact, composeObject, objectName, projectLabel } from './compose-object.ts';
+
+const defaultSize = '1Gi';
+
+export interface Claims {
+  objects: ComposeObject[];
+  /** The claim of each persistent mount. */
+  names: ReadonlyMap<Mount, string>;
+}
+
+export function claimsOf(project: Project, binds: BindSources): Claims {
+  const names = new Map<Mount, string>();
+  /** Keyed by source, so that two sources with one claim name are reported instead of sharing their data. */
+  const objects = new Map<string | Mount, ComposeObject>();
+  for (const service of project.services)
+    for (const mount of service.mounts) {
+      const bind = binds.get(mount);
+      const volume =
+        bind?.type === 'claim'
+          ? { at: mount.at, name: bind.name, isExternal: false }
+          : volumeOf(mount, service, project);
+      if (!volume) continue;
+      names.set(mount, objectName(volume.name));
+      if (!volume.isExternal) objects.set(mount.source || mount, claimObject(volume, project));
+    }
+  return { objects: [...objects.values()], names };
+}
+
+function volumeOf(mount: Mount, service: ComposeService, project: Project): VolumeDefinition | undefined {
+  if (mount.type !== 'volume') return undefined;
+  if (mount.source !== '') return project.definitions.volume(mount);
+  // As with /app/node_modules, such a volume only uncovers the image's files, so it must follow the image.
+  if (service.mounts.some((other) => other.type === 'bind' && isBelow(mount, other))) return undefined;
+  if (service.deploy.replicas <= 1 && service.deploy.mode !== 'global')
+    return { at: mount.at, name: `${service.name}${mount.target}`, isExternal: false };
+  project.warn(mount.at, 'with several replicas, an anonymous volume is deleted with its task');
+  return undefined;
+}
+
+function claimObject(
+  { at, name, size = defaultSize, storageClass }: VolumeDefinition,
+  project: Project,
+): ComposeObject {
+  return composeObject(at, {
+    apiVersion: 'v1',
+    kind: 'PersistentVolumeClaim',
+    metadata: { name: objectName(name), labels: { [projectLabel]: project.name } },
+    spec: compact({
+      accessModes: ['ReadWriteOnce'],
+      storageClassName: storageClass,
+      resources: { requests: { storage: size } },
+    }),
+  });
+}
+
+/**
+ * Returns the service's claims, and those that must be on the same node because some service mounts both. A job
+ * lists them all, so that whichever task is scheduled first binds them together.
+ */
+export function colocatedClaims(service: ComposeService, { services }: Project, { names }: Claims): string[] {
+  const mountedBy = ({ mounts }: ComposeService): string[] =>
+    mounts.flatMap((mount) => names.get(mount) ?? []);
+  const groups = services.map(mountedBy);
+  const found = new Set(mountedBy(service));
+  for (const claim of found)
+    for (const other of groups.filter((group) => group.includes(claim)).flat()) found.add(other);
+  return [...found];
+}

@@ -1,0 +1,69 @@
+/** Turns a service into the container of its tasks. */
+import { nvidiaGpu } from '../../../api/kinds/nodes/gpus.ts';
+import { stopSignal } from '../../../api/kinds/tasks/capabilities-and-signals.ts';
+import { escapeVariables } from '../../../api/kinds/tasks/escape-variables.ts';
+import { formatBytes, formatMilliCpu } from '../../../api/meta/quantity.ts';
+import type { Amounts, Deploy } from '../file/deploy.ts';
+import type { ComposeService } from '../file/service.ts';
+import type { Warn } from '../file/value.ts';
+import { compact, type Json, objectName } from './compose-object.ts';
+import { probesOf } from './probes.ts';
+import { containerSecurity } from './security.ts';
+
+interface ContainerParts {
+  image: string;
+  volumeMounts: Json[];
+  /** The Secret that holds the variables of `env_file`. */
+  envSecret: string;
+}
+
+/** The container declares no ports, because Gantry would then set PORT, which overrides the image's value. */
+export function containerOf(service: ComposeService, parts: ContainerParts, warn: Warn): Json {
+  const { fields, environment, fileEnvironment } = service;
+  const signal = fields.stop_signal?.text();
+  return compact({
+    name: objectName(service.name),
+    image: parts.image,
+    imagePullPolicy: pullPolicyOf(service, parts.image),
+    ...commandLineOf(service, warn),
+    workingDir: fields.working_dir?.text(),
+    env: [...environment].map(([name, value]) => ({ name, value: escapeVariables(value) })),
+    envFrom: fileEnvironment.size > 0 ? [{ secretRef: { name: parts.envSecret } }] : [],
+    volumeMounts: parts.volumeMounts,
+    resources: resourcesOf(service.deploy),
+    ...probesOf(service),
+    lifecycle: compact({ stopSignal: signal && (stopSignal(signal) ?? signal) }),
+    securityContext: containerSecurity(service, warn),
+    stdin: fields.stdin_open?.flag(),
+    tty: fields.tty?.flag(),
+  });
+}
+
+function pullPolicyOf({ build, pullPolicy }: ComposeService, image: string): string | undefined {
+  if (build) return undefined;
+  if (pullPolicy !== 'missing') return pullPolicy === 'always' ? 'Always' : 'Never';
+  // Otherwise a restart could upgrade a database.
+  return /:(?!latest$)[^/]+$/.test(image) ? undefined : 'IfNotPresent';
+}
+
+function commandLineOf({ entrypoint, command, fields }: ComposeService, warn: Warn): Json {
+  const args = command?.map(escapeVariables);
+  if (!entrypoint || entrypoint.join('') !== '') return { command: entrypoint?.map(escapeVariables), args };
+  if (fields.entrypoint && !args?.length)
+    warn(fields.entrypoint, 'an empty entrypoint has no effect without a command');
+  return { command: args };
+}
+
+/** A request defaults to the limit, but in Compose a limit reserves nothing. */
+function resourcesOf({ limits, reservations, gpus }: Deploy): Json {
+  const quantities = ({ cpus, memoryBytes }: Amounts): Json =>
+    compact({
+      cpu: cpus ? formatMilliCpu(Math.max(1, Math.round(cpus * 1000))) : undefined,
+      memory: memoryBytes ? formatBytes(memoryBytes) : undefined,
+    });
+  const nothing = Object.fromEntries(Object.keys(quantities(limits)).map((name) => [name, '0']));
+  return compact({
+    requests: { ...nothing, ...quantities(reservations) },
+    limits: compact({ ...quantities(limits), [nvidiaGpu]: gpus ? `${gpus}` : undefined }),
+  });
+}

@@ -1,0 +1,71 @@
+/** Converts a Compose project to API objects. The same files and images always give the same objects. */
+import { parseReference } from '../../../api/kinds/tasks/image-reference.ts';
+import type { PackedUpload } from '../../run/pack-upload.ts';
+import type { Project } from '../file/project.ts';
+import type { ComposeService } from '../file/service.ts';
+import { type BindSources, readBindSources } from './bind-sources.ts';
+import { claimsOf } from './claims.ts';
+import { type ComposeObject, objectName } from './compose-object.ts';
+import { type ConvertedJob, convertJob } from './job.ts';
+import { runsOnce } from './job-policy.ts';
+import { serviceObjects, warnOfSeparateNetworks } from './network.ts';
+
+export interface Conversion {
+  project: Project;
+  /** Each object comes after those that it needs. Built images have their tags. */
+  objects: ComposeObject[];
+  uploads: PackedUpload[];
+  /** Returns the objects with other images, which are given by service name. */
+  withImages(images: ReadonlyMap<string, string>): ComposeObject[];
+}
+
+/** Needs no cluster. Throws ApiError BadRequest, with the file and line, for the first error. */
+export async function convertProject(project: Project): Promise<Conversion> {
+  const binds = await readBindSources(project);
+  warnOfSeparateNetworks(project);
+  const objects = objectsOf(project, binds, new Map());
+  requireUniqueNames(objects);
+  return {
+    project,
+    objects,
+    uploads: [...binds.values()].flatMap((bind) => (bind.type === 'upload' ? [bind.upload] : [])),
+    withImages: (images) => (images.size === 0 ? objects : objectsOf(project, binds, images)),
+  };
+}
+
+/** Returns the name of the image that the service pulls or builds. */
+export function imageNameOf({ name, image, fields }: ComposeService, project: Project): string {
+  if (image && fields.image && !parseReference(image))
+    throw fields.image.error(`${JSON.stringify(image)} is not a valid image name`);
+  return image ?? objectName(`${project.name}-${name}`);
+}
+
+function objectsOf(
+  project: Project,
+  binds: BindSources,
+  images: ReadonlyMap<string, string>,
+): ComposeObject[] {
+  const claims = claimsOf(project, binds);
+  const imageOf = (service: ComposeService): string =>
+    images.get(service.name) ?? imageNameOf(service, project);
+  const converted = new Map<string, ConvertedJob>();
+  const objects = [...claims.objects];
+  for (const service of project.services) {
+    const result = convertJob(service, { project, binds, claims, imageOf, converted });
+    converted.set(service.name, result);
+    const services = serviceObjects(service, project);
+    const needsName = !runsOnce(service, project) || service.ports.length + service.exposed.length > 0;
+    objects.push(...result.configuration, ...(needsName ? services : []), result.job);
+  }
+  return objects;
+}
+
+function requireUniqueNames(objects: readonly ComposeObject[]): void {
+  const keys = new Map<string, string>();
+  for (const { object, at } of objects) {
+    const name = `${object.kind} "${object.metadata.name}"`;
+    if (keys.has(name))
+      throw at.error(`becomes the ${name}, and so does ${keys.get(name)}; rename one of them`);
+    keys.set(name, at.origin.key);
+  }
+}

@@ -1,0 +1,43 @@
+/**
+ * Turns a health check into probes. Docker never restarts an unhealthy container, so there is no liveness probe.
+ * A startup probe finds the first success at once, instead of after the check's interval.
+ */
+import type { ComposeService } from '../file/service.ts';
+import type { Json } from './compose-object.ts';
+
+/** So many that a long first import of data is not interrupted. */
+const startupAttempts = 86_400;
+
+/**
+ * The official database images initialize their data with a temporary server, which also passes the usual
+ * checks. Probing each second would find that server, and start the dependents too early.
+ */
+const findsTemporaryServer = /\b(mysql(admin)?|mariadb|mongo(sh)?|psql)\b/;
+
+/** PostgreSQL's temporary server does not listen on TCP. A later -h of the user's takes precedence. */
+function overTcp(command: readonly string[]): string[] {
+  if (command[0]?.endsWith('pg_isready')) return command.toSpliced(1, 0, '-h', '127.0.0.1');
+  return command.map((word) => word.replace(/\bpg_isready(?= |$)/, '$& -h 127.0.0.1'));
+}
+
+export function probesOf({ healthCheck, environment }: ComposeService): Json {
+  if (!healthCheck) return {};
+  const { intervalMs, timeoutMs, retries, startIntervalMs } = healthCheck;
+  // In a probe, the agent expands only the variables that are defined, and leaves $$ alone.
+  const command = healthCheck.command.map((word) =>
+    word.replace(/\$\(([^)]*)\)/g, (written, name: string) =>
+      environment.has(name) ? `$${written}` : written,
+    ),
+  );
+  const probe = (words: string[], periodMs: number, failureThreshold: number): Json => ({
+    exec: { command: words },
+    periodSeconds: Math.ceil(periodMs / 1000),
+    timeoutSeconds: Math.ceil(timeoutMs / 1000),
+    failureThreshold,
+  });
+  const startPeriodMs = startIntervalMs || (findsTemporaryServer.test(command.join(' ')) ? intervalMs : 1000);
+  return {
+    startupProbe: probe(overTcp(command), startPeriodMs, startupAttempts),
+    readinessProbe: probe(command, intervalMs, retries),
+  };
+}

@@ -1,0 +1,116 @@
+/** Turns what one service mounts into the volumes of its tasks, and the ConfigMap and Secret behind them. */
+import { posix } from 'node:path';
+import { formatBytes } from '../../../api/meta/quantity.ts';
+import type { FileMount, Mount } from '../file/mounts.ts';
+import type { Project } from '../file/project.ts';
+import type { ComposeService } from '../file/service.ts';
+import type { BindSource, BindSources, CopiedFile } from './bind-sources.ts';
+import { type Claims, colocatedClaims } from './claims.ts';
+import { compact, type Json, objectName } from './compose-object.ts';
+import { FileSet, unusedName } from './file-set.ts';
+
+export interface ProjectStorage {
+  project: Project;
+  binds: BindSources;
+  claims: Claims;
+}
+
+export class TaskVolumes {
+  readonly mounts: Json[] = [];
+  /** The volumes that start with the image's files. */
+  readonly populated = new Set<string>();
+  readonly configMap: FileSet;
+  readonly secret: FileSet;
+  readonly #sources = new Map<string, Json>();
+
+  constructor(service: ComposeService, { project, binds, claims }: ProjectStorage) {
+    this.configMap = new FileSet('ConfigMap', objectName(`${service.name}-files`));
+    this.secret = new FileSet('Secret', this.configMap.name);
+    for (const claimName of colocatedClaims(service, project, claims))
+      this.#sources.set(claimName, { persistentVolumeClaim: { claimName } });
+    for (const mount of service.mounts) {
+      const [bind, claim] = [binds.get(mount), claims.names.get(mount)];
+      if (bind && claim === undefined) this.#addBind(mount, bind);
+      else this.#addVolume(mount, claim);
+    }
+    for (const section of ['secrets', 'configs'] as const)
+      for (const mount of service[section]) this.#addDefinedFile(section, mount, project);
+    const sharedBytes = service.fields.shm_size?.bytes();
+    if (sharedBytes) this.#add({ target: '/dev/shm' }, memorySource(sharedBytes));
+  }
+
+  get volumes(): Json[] {
+    return [...this.#sources].map(([name, source]) => ({ name, ...source }));
+  }
+
+  #addVolume(mount: Mount, claim: string | undefined): void {
+    if (mount.type === 'tmpfs') this.#add(mount, memorySource(mount.sizeBytes));
+    else if (mount.type === 'image') this.#add(mount, { image: { reference: mount.source } });
+    else {
+      const name = claim === undefined ? this.#add(mount, { emptyDir: {} }) : this.#mount(mount, claim);
+      if (mount.type === 'volume' && !mount.noCopy && !mount.readOnly) this.populated.add(name);
+    }
+  }
+
+  #addBind(mount: Mount, bind: BindSource): void {
+    const { target } = mount;
+    if (bind.type === 'hostPath') this.#add(mount, { hostPath: { path: mount.source } });
+    if (bind.type === 'file') this.#addFile(target, bind.file);
+    if (bind.type === 'files') {
+      const set = bind.files.some(({ isSecret }) => isSecret) ? this.secret : this.configMap;
+      const items = bind.files.map(({ path, content, mode }) =>
+        compact({ key: set.add(path, content), path, mode }),
+      );
+      this.#add({ target }, fileSource(set, { items }));
+    }
+    if (bind.type === 'upload') {
+      const { subPath, upload } = bind;
+      this.#add(
+        { target, subPath, readOnly: mount.readOnly || subPath !== undefined },
+        { upload: { name: upload.name } },
+      );
+    }
+  }
+
+  #addDefinedFile(section: 'secrets' | 'configs', mount: FileMount, { definitions }: Project): void {
+    const { source, target, mode } = mount;
+    const isSecret = section === 'secrets';
+    const file = definitions.file(section, mount);
+    if ('content' in file) {
+      this.#addFile(target, { path: source, content: file.content, mode, isSecret });
+      return;
+    }
+    const key = file.externalName;
+    const object = { kind: isSecret ? 'Secret' : 'ConfigMap', name: objectName(key) } as const;
+    this.#add({ target, subPath: key }, fileSource(object, { items: [compact({ key, path: key, mode })] }));
+  }
+
+  #addFile(target: string, { path, content, mode, isSecret }: CopiedFile): void {
+    const set = isSecret ? this.secret : this.configMap;
+    this.#add({ target, subPath: set.add(path, content) }, fileSource(set, { defaultMode: mode }));
+  }
+
+  /** Mounts a new volume, which is named after the mount path. Returns that name. */
+  #add(place: MountPlace, source: Json): string {
+    const name = unusedName(objectName(posix.basename(place.target).slice(0, 50)), this.#sources);
+    this.#sources.set(name, source);
+    return this.#mount(place, name);
+  }
+
+  #mount({ target, subPath, readOnly }: MountPlace, name: string): string {
+    this.mounts.push(compact({ name, mountPath: target, subPath, readOnly: readOnly || undefined }));
+    return name;
+  }
+}
+
+type MountPlace = Pick<Mount, 'target' | 'subPath'> & { readOnly?: boolean };
+
+function memorySource(bytes: number | undefined): Json {
+  return { emptyDir: compact({ medium: 'Memory', sizeLimit: bytes ? formatBytes(bytes) : undefined }) };
+}
+
+function fileSource({ kind, name }: Pick<FileSet, 'kind' | 'name'>, options: Json): Json {
+  return kind === 'Secret'
+    ? { secret: compact({ secretName: name, ...options }) }
+    : { configMap: compact({ name, ...options }) };
+}

@@ -1,0 +1,101 @@
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { Job, Namespace, PersistentVolumeClaim } from '../../api/kinds/resources.ts';
+import { corpus, corpusPath, directoryWith, writeFiles } from '../operations/compose/projects.ts';
+import { type CommandLine, commandLine } from './command-line.ts';
+
+let line: CommandLine;
+beforeAll(async () => {
+  line = await commandLine();
+});
+afterAll(() => line.stop());
+
+const shop = `services:
+  web: {image: "web:1", ports: ["80:80"], depends_on: [db], env_file: web.env}
+  db: {image: "db:1", volumes: ["data:/data"]}
+volumes: {data: }
+`;
+
+/** Applies the project in a new namespace, and returns a way to run more commands on it. */
+async function deployed(namespace: string, text = shop) {
+  const directory = directoryWith({ 'compose.yaml': text, 'web.env': 'A=1' });
+  const run = (command: string) => line.gantry(`${command} -f ${directory}/compose.yaml -n ${namespace}`);
+  expect(await run('apply')).toMatchObject({ code: 0, err: '' });
+  return { run, directory, edit: (changed: string) => writeFiles(directory, { 'compose.yaml': changed }) };
+}
+
+test.each(corpus)(
+  'the converted project %s applies as it is, and a second apply changes nothing',
+  async (name) => {
+    const variables = name === 'secrets' ? ` --env-file ${directoryWith({ env: 'USER=alice' })}/env` : '';
+    const { out: stdin } = await line.gantry(`convert ${corpusPath(name)}${variables}`);
+    await line.cluster.client.create(Namespace, { metadata: { name } });
+    expect(await line.gantry(`apply -n ${name} -f -`, { stdin })).toMatchObject({ code: 0, err: '' });
+    expect((await line.gantry(`apply -n ${name} -f -`, { stdin })).out).toMatch(/^(\S+ unchanged\n)+$/);
+  },
+);
+
+test('diff, plan and dry runs neither build nor write', async () => {
+  const run = (command: string) => line.gantry(`${command} -f ${corpusPath('shop')} -n preview`);
+  for (const command of ['diff', 'apply --dry-run=server', 'create --dry-run=client'])
+    expect(await run(command)).toMatchObject({
+      out: expect.stringContaining('job/api created'),
+      err: expect.stringContaining('builds no images'),
+    });
+  expect((await run('plan')).out).toContain('db');
+  expect((await line.gantry('get namespace preview')).code).toBe(1);
+});
+
+test('delete keeps the volumes, and a later apply does not shrink them', async () => {
+  const { run, edit } = await deployed('kept', shop.replace('data: }', 'data: {x-gantry: {size: 5Gi}}}'));
+  expect(await run('diff')).toEqual({ code: 0, out: '', err: '' });
+  expect(await run('delete --no-wait --cascade background')).toMatchObject({
+    code: 0,
+    err: expect.stringContaining('gantry delete pvc data -n kept'),
+  });
+  expect((await line.gantry('get jobs,services,secrets,pvc -o name -n kept')).out).toBe(
+    'persistentvolumeclaim/data\n',
+  );
+  edit(shop);
+  expect((await run('apply')).code).toBe(0);
+  const claim = await line.cluster.client.get(PersistentVolumeClaim, { namespace: 'kept', name: 'data' });
+  expect(claim.spec.resources.requests).toEqual({ storage: '5Gi' });
+});
+
+test("a project neither changes nor deletes another project's objects", async () => {
+  const { run, edit } = await deployed('two');
+  edit('name: blog\nservices:\n  blog: {image: "blog:1"}\n  db: {image: "other:1"}');
+  expect(await run('apply')).toEqual({
+    code: 1,
+    out: '',
+    err: expect.stringMatching(/compose.yaml:4:.*belongs to the project "shop"/),
+  });
+  expect((await run('delete')).out).toBe('');
+  const { items } = await line.cluster.client.list(Job, { namespace: 'two' });
+  expect(items.map(({ spec }) => spec.template.spec.containers[0]?.image)).toEqual(['db:1', 'web:1']);
+});
+
+test('a removed port is closed, and a removed service is reported with a command that deletes it', async () => {
+  const { run, edit } = await deployed('removed');
+  edit('services: {web: {image: "web:1"}}');
+  const { out, err } = await run('apply');
+  expect(out).toContain('service/web-published deleted');
+  expect(err).toContain('the service db is no longer in the Compose file');
+  expect((await line.gantry(`${/gantry (.*)/.exec(err)?.[1]} --no-wait`)).out).toBe(
+    'job/db deleted\nservice/db deleted\n',
+  );
+});
+
+test('the override file counts for a directory, and is mentioned for a file', async () => {
+  const { run, directory } = await deployed('overridden');
+  writeFiles(directory, { 'compose.override.yaml': 'services: {web: {scale: 2}}' });
+  expect(await run('diff')).toMatchObject({
+    code: 0,
+    err: expect.stringContaining('override.yaml is not read'),
+  });
+  expect((await line.gantry(`diff -n overridden -f ${directory}`)).out).toContain('spec.replicas: 1 → 2');
+});
+
+test("an error of the API server points at the Compose file's line", async () => {
+  const stdin = 'services:\n  app:\n    image: a\n    cap_add: [FLY]\n';
+  expect((await line.gantry('apply -f -', { stdin })).err).toMatch(/stdin:4:5: .*FLY/);
+});
