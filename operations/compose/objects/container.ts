@@ -48,7 +48,7 @@ function pullPolicyOf({ build, pullPolicy }: ComposeService, image: string): str
 
 function commandLineOf({ entrypoint, command, fields }: ComposeService, warn: Warn): Json {
   const args = command?.map(escapeVariables);
-  if (!entrypoint || entrypoint.join('') !== '') return { command: entrypoint?.map(escapeVariables), args };
+  if (entrypoint?.join('') !== '') return { command: entrypoint?.map(escapeVariables), args };
   if (fields.entrypoint && !args?.length)
     warn(fields.entrypoint, 'an empty entrypoint has no effect without a command');
   return { command: args };

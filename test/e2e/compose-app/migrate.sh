@@ -1,0 +1,1 @@
+echo "schema 1 by $(id -u)" >> /data/schema
