@@ -63,11 +63,14 @@ function serviceProblem(observed: Observed): { cause?: Cause | undefined; outage
   const outages = outagesAfter(observed, hasLostTask ? current : undefined);
   const repeated = repeatedCause(outages);
   if (repeated && current?.reason === 'Evicted') return { cause: repeated, outages };
-  return { cause: current ?? repeated ?? (isShort ? lastingCause(job) : undefined), outages };
+  return { cause: current ?? repeated ?? (isShort ? lastingCause(job, ready) : undefined), outages };
 }
 
 /** A problem lasts until the tasks are ready, except that a task which has found a node is simply starting. */
-function lastingCause({ status: { problem, outages } }: Job): Cause | undefined {
+function lastingCause(job: Job, ready: number): Cause | undefined {
+  const { problem, outages } = job.status;
+  // The missing tasks only wait in their queue.
+  if (ready > 0 && ready >= admittedTasks(job) && problem?.reason !== 'Preempted') return undefined;
   if (!unschedulableReasons.includes(problem?.reason ?? '')) return problem;
   return outages?.endTime === undefined ? outages : undefined;
 }

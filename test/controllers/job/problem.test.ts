@@ -58,3 +58,14 @@ test('a new template ends a series of outages', () => {
   world.apply((spec) => ({ ...spec, template: templateOf('v2') }));
   expect(settle(world)).toEqual([]);
 });
+
+test('a partly admitted service recovers, and one that its queue preempts is unavailable', () => {
+  const world = new World(newJob({ type: 'Service', replicas: 3, queue: 'team' }));
+  world.admit(2);
+  expect(settle(world)).toEqual([]);
+  world.delete('web-1-0');
+  expect(settle(world)).toEqual(['Degraded TaskDeleted']);
+  expect(world.job.status.problem).toBeUndefined();
+  world.admit(0);
+  expect(settle(world)).toEqual(['Unavailable Preempted']);
+});
