@@ -9,7 +9,8 @@ import { machineRows } from '../describe/node-pool.ts';
 import { boundTaskText, pendingTaskText } from './task-text.ts';
 import { workflowSourceText, workflowText } from './workflow-text.ts';
 
-export function detailsText(explanation: Details, nowMs: number): string {
+/** Leaves out what `cause` has already said. */
+export function detailsText(explanation: Details, cause: string, nowMs: number): string {
   switch (explanation.type) {
     case 'Autoscaler':
       return `${explanation.message.join('\n  ')}\n`;
@@ -24,7 +25,7 @@ export function detailsText(explanation: Details, nowMs: number): string {
     case 'TaskSize':
       return `size of job ${explanation.job}: ${explanation.message}\n`;
     case 'Ingress':
-      return ingressText(explanation);
+      return ingressText(explanation, cause);
     case 'NodePool':
       return poolText(explanation, nowMs);
     case 'Reservation':
@@ -38,15 +39,17 @@ export function detailsText(explanation: Details, nowMs: number): string {
     case 'BoundTask':
       return boundTaskText(explanation);
     case 'PendingTask':
-      return pendingTaskText(explanation);
+      return pendingTaskText(explanation, cause);
   }
 }
 
-function ingressText({ ingress, addresses, backends, problems }: IngressExplanation): string {
+function ingressText({ ingress, addresses, backends, problems }: IngressExplanation, cause: string): string {
   const state = addresses.length > 0 ? `is at ${addresses.join(', ')}` : 'has no address';
   const ready = backends === undefined ? '' : `; ready backends: ${backends}`;
-  // A single problem is already the cause.
-  return `${[`ingress ${ingress} ${state}${ready}`, ...(problems.length > 1 ? problems : [])].join('\n  ')}\n`;
+  const others = problems.filter(
+    (problem) => !problem.startsWith('NoEndpoints') && !cause.includes(problem.replace(/^\w+: /, '')),
+  );
+  return `${[`ingress ${ingress} ${state}${ready}`, ...others].join('\n  ')}\n`;
 }
 
 function poolText(

@@ -21,7 +21,7 @@ export function diagnosisText(diagnosis: Diagnosis, details: readonly Details[],
   const sections = [
     summaryLines(diagnosis, nowMs).join('\n'),
     chain.length > 1 ? formatTable(chain.map(chainRow)) : '',
-    ...details.map((each) => detailsText(each, nowMs)),
+    ...details.map((each) => detailsText(each, diagnosis.cause ?? '', nowMs)),
     // The summary has already shown a log of one line.
     ...evidence
       .filter(({ type, lines }) => type !== 'Log' || lines.length > 1)
@@ -41,7 +41,7 @@ function summaryLines({ object, health, cause, evidence }: Diagnosis, nowMs: num
   const state = `${referenceTo(object)} ${stateText({ object, health }, nowMs)}`;
   if (cause === undefined) return [health?.message ? `${state}: ${health.message}` : state];
   const log = evidence.find(({ type }) => type === 'Log')?.lines ?? [];
-  // A stack trace or a version banner often follows the line that says what went wrong. Their lines are indented.
+  // A stack trace or a version banner often follows the line that says what went wrong.
   const telling =
     log.findLast((line) => !/^\s/.test(line) && /error|fatal|panic|exception/i.test(line)) ?? log.at(-1);
   return [

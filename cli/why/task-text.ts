@@ -55,18 +55,15 @@ function whyTable({ node, scores }: RankedNode): string[] {
   return rows.length === 0 ? [] : [`Score breakdown for ${node}`, formatTable(rows).trimEnd()];
 }
 
-export function pendingTaskText({
-  task,
-  answer,
-  message,
-  reservation,
-  pools,
-  gpus,
-  expectedStart,
-}: PendingTaskExplanation): string {
-  if (answer.fits || message !== undefined) return `task ${keyOf(task)} is pending: ${message}\n`;
+export function pendingTaskText(
+  { task, answer, message, reservation, pools, gpus, expectedStart }: PendingTaskExplanation,
+  cause: string,
+): string {
+  if (answer.fits || message !== undefined)
+    return cause.includes(`${message}`) ? '' : `task ${keyOf(task)} is pending: ${message}\n`;
   const { explanation, counterfactuals } = answer;
-  const lines = [`task ${keyOf(task)} is pending: ${explanation.reason}`, `  ${explanation.message}`];
+  const lines = [`task ${keyOf(task)} is pending: ${explanation.reason}`];
+  if (!cause.includes(explanation.message)) lines.push(`  ${explanation.message}`);
   if (reservation !== undefined) lines.push(`  ${reservation}`);
   if (pools !== undefined) lines.push(`  ${pools}`);
   if (expectedStart) lines.push(`  it starts ${expectedStart}`);

@@ -11,10 +11,8 @@ import { isProblem } from '../../api/meta/health.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
 import { messageOf } from '../../lib/errors.ts';
 import type { ObjectReference } from '../objects/task-name.ts';
-import type { Cause } from './causes/finding.ts';
 import { templateRemedies, workloadOf } from './causes/remedies.ts';
-import { hostPortAdvice } from './causes/scheduling.ts';
-import { failingContainer, programFailures } from './causes/tasks.ts';
+import { failingContainer } from './causes/tasks.ts';
 import { type Trace, tracerOf } from './causes/trace.ts';
 import { type Details, type DetailsRequest, detailSubjects, readDetails } from './details.ts';
 import { detailsJson } from './details-json.ts';
@@ -23,7 +21,8 @@ import { readChange, readEvents, readLog } from './evidence.ts';
 import { type FindScope, findObject } from './find-object.ts';
 import { ObjectGraph } from './object-graph.ts';
 import { ObjectReader } from './read-objects.ts';
-import { safeLine, secretValuesOf, withoutProbeOutput } from './redaction.ts';
+import { safeLine, secretValuesOf, withoutProgramText } from './redaction.ts';
+import { refineCause } from './refine-cause.ts';
 
 export type { Diagnosis };
 
@@ -66,7 +65,7 @@ export async function diagnoseInDetail(
     collectEvidence(traced, scope),
     readDetails(subjects, scope),
   ]);
-  const cause = causeInLog(traced, evidence) ?? traced.cause ?? causeInDetails(details);
+  const cause = refineCause(traced, { evidence, details }, graph);
   const safe = (text: string): string => safeLine(text, secrets);
   const linkTo = (each: KubeObject): ChainLink => {
     const health = graph.health(each);
@@ -136,11 +135,14 @@ async function collectEvidence({ chain, cause, graph }: Traced, scope: DetailsRe
         'the history',
         readChange(workloadOf(root, graph), isOfTemplate ? /^(spec\.template|settings)/ : /^spec/, scope),
       ),
-    optional('the events', readEvents(root, scope)),
+    optional('the events', readEvents(root, cause?.message ?? '', scope)),
   ]);
-  if (events && !secrets) events.lines = events.lines.map(withoutProbeOutput);
+  if (events && !secrets) events.lines = events.lines.map(withoutProgramText);
   const canUndo =
-    change?.isLatest && isOfTemplate && isProblem(graph.health(root)) && cause?.reason !== 'NodeLost';
+    change?.isLatest &&
+    isOfTemplate &&
+    isProblem(graph.health(workloadOf(root, graph))) &&
+    cause?.reason !== 'NodeLost';
   return {
     evidence: [log, change?.evidence, events]
       .filter((each) => each !== undefined)
@@ -148,32 +150,4 @@ async function collectEvidence({ chain, cause, graph }: Traced, scope: DetailsRe
     secrets,
     undo: canUndo ? templateRemedies(root, graph)?.run('Revert the change', 'undo') : undefined,
   };
-}
-
-/** A clash on a port that the task does not declare shows only in the program's own output. */
-function causeInLog({ chain, cause, graph }: Traced, evidence: readonly Evidence[]): Cause | undefined {
-  const root = chain.at(-1)!;
-  if (
-    !cause ||
-    !programFailures.includes(cause.reason) ||
-    !isKind(root, Task) ||
-    root.spec.hostNetwork === false
-  )
-    return undefined;
-  const log = evidence.find(({ type }) => type === 'Log')?.lines ?? [];
-  if (!log.some((line) => /address (already )?in use|EADDRINUSE/i.test(line))) return undefined;
-  const advice = hostPortAdvice(root, graph);
-  return {
-    ...cause,
-    ...advice,
-    message: `${cause.message}; its log says that a port is in use, and ${advice.message}`,
-  };
-}
-
-/** A task that no scheduler has processed has nothing in its status, so only the simulation knows the cause. */
-function causeInDetails(details: readonly Details[]): Cause | undefined {
-  const pending = details.find((each) => each.type === 'PendingTask');
-  if (!pending) return undefined;
-  const { task, answer, message = answer.fits ? '' : answer.explanation.message } = pending;
-  return { reason: 'NotScheduled', message: `task ${task.metadata.name} is not scheduled: ${message}` };
 }

@@ -60,7 +60,15 @@ export function idOf({ apiVersion, kind, metadata: { namespace, name } }: KubeOb
 }
 
 /** The groups whose kinds resolve without a suffix on a command line. */
-const plainGroups = ['', 'gantry.dev', 'apps', 'autoscaling', 'networking.k8s.io', 'storage.k8s.io'];
+const plainGroups = [
+  '',
+  'gantry.dev',
+  'apps',
+  'autoscaling',
+  'networking.k8s.io',
+  'gateway.networking.k8s.io',
+  'storage.k8s.io',
+];
 
 /** Returns the `TYPE/NAME` that commands accept, such as `job/web` or `job.batch/report`. */
 export function referenceTo({ apiVersion, kind, name }: ObjectId): string {

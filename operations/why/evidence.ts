@@ -50,13 +50,21 @@ export async function readLog(
   };
 }
 
-export async function readEvents(object: KubeObject, { client, clock }: Source): Promise<Evidence> {
+/** Returns the latest warning of each reason, except those that only repeat `cause` or the scheduler's analysis. */
+export async function readEvents(
+  object: KubeObject,
+  cause: string,
+  { client, clock }: Source,
+): Promise<Evidence> {
   const { namespace, uid } = object.metadata;
   const { items } = await client.list(Event, { namespace, fieldSelector: `involvedObject.uid=${uid}` });
   const timeOf = ({ lastTimestamp, metadata }: Event): string =>
     lastTimestamp ?? metadata.creationTimestamp ?? '';
   const warnings = items
-    .filter(({ type }) => type === 'Warning')
+    .filter(
+      ({ type, reason, message = '' }) =>
+        type === 'Warning' && reason !== 'FailedScheduling' && !cause.includes(message),
+    )
     .sort((left, right) => timeOf(left).localeCompare(timeOf(right)));
   const latest = warnings.filter(
     (event) => event === warnings.findLast(({ reason }) => reason === event.reason),

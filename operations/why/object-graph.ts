@@ -11,7 +11,7 @@ import { type Job, type Resource, Task } from '../../api/kinds/resources.ts';
 import { didYouMean } from '../../api/meta/field-path.ts';
 import { controllerOf, type KubeObject } from '../../api/meta/object-meta.ts';
 import { groupBy } from '../../lib/group-by.ts';
-import { withoutProbeOutput } from './redaction.ts';
+import { withoutProgramText } from './redaction.ts';
 
 export type Kind = Resource<KubeObject>;
 
@@ -64,7 +64,7 @@ export class ObjectGraph {
     if (!this.#health.has(object)) {
       const { nowMs } = this.#related;
       const found = healthOf(object, this.hasRead(...relatedKindsOf(object)) ? this.#related : { nowMs });
-      this.#health.set(object, found && { ...found, message: withoutProbeOutput(found.message) });
+      this.#health.set(object, found && { ...found, message: withoutProgramText(found.message) });
     }
     return this.#health.get(object);
   }

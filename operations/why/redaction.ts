@@ -1,5 +1,4 @@
 /** Makes the output of users' programs safe to show, because people paste a diagnosis into chats and tickets. */
-import { stripVTControlCharacters } from 'node:util';
 import { Secret, type Task } from '../../api/kinds/resources.ts';
 import { parseConfigPins } from '../../api/kinds/tasks/config-pins.ts';
 import { taskReferences } from '../../api/kinds/tasks/task-references.ts';
@@ -10,20 +9,27 @@ import { printable } from '../../lib/terminal/output.ts';
 /** Hiding a value such as `1` or `on` would garble the text, and so give the value away. */
 const minSecretLength = 4;
 const maxLineLength = 600;
+// biome-ignore lint/suspicious/noControlCharactersInRegex: finding them is the point
+const colorAndCursorCodes = /\u001b\[[\d;?]*[A-Za-z]/g;
 
 /** Returns one line without control characters or any of `secrets`. */
 export function safeLine(text: string, secrets: readonly string[] = []): string {
   const hidden = secrets.reduce(
     (rest, value) => rest.replaceAll(value, '[redacted]'),
-    stripVTControlCharacters(text),
+    text.replace(colorAndCursorCodes, ''),
   );
   const line = printable(hidden.trimEnd().replace(/[\r\n]+/g, ' '), { isTerminal: true });
   return line.length > maxLineLength ? `${line.slice(0, maxLineLength)}…` : line;
 }
 
-/** Removes the response body or command output from the message of a failed probe. */
-export function withoutProbeOutput(message: string): string {
-  return message.replace(/(probe[^:]{0,100}: (?:HTTP|exit code) \d+):.*/s, '$1');
+/**
+ * Removes the parts of an agent's message that can hold Secret values: the output of a failed probe, and the
+ * expanded arguments of a command that was written as one string.
+ */
+export function withoutProgramText(message: string): string {
+  return message
+    .replace(/(probe[^:]{0,100}: (?:HTTP|exit code) \d+):.*/s, '$1')
+    .replace(/(exec: "[^\s"]+) .*: /s, '$1 …": ');
 }
 
 /**

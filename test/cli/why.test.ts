@@ -66,7 +66,7 @@ beforeAll(async () => {
   await createCrashed('api', [{ job: 'db' }]);
   line.logs.set(
     'db-0-0/main',
-    '\u001b]0;title\u0007url pg://u:open%20sesame@db\u202e\nError: open sesame\n    at main\n',
+    '\u001b[31m\u001b]0;title\u0007url pg://u:open%20sesame@db\u202e\nError: open sesame\n    at main\n',
   );
 });
 afterAll(() => line.stop());
@@ -76,7 +76,7 @@ test('an app whose dependency is down leads there, with a log that has no Secret
   expect(out).toMatch(
     /^.*\nCause: job api depends on job db, which is down: task db-0-0.*\nLog: Error: \[redacted\]\n/,
   );
-  expect(out).toContain('\n  url pg://u:[redacted]@db\\u202e\n');
+  expect(out).toContain('\n  \\u001b]0;title\\u0007url pg://u:[redacted]@db\\u202e\n');
   const json = (await line.gantry('why api -o json')).out;
   expect(json).not.toContain('sesame');
   expect(JSON.parse(json)).toMatchObject({

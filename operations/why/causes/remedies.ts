@@ -61,6 +61,10 @@ export class Remedies {
     return this.inNamespace(description, ...verb.split(' '), referenceTo(idOf(this.#object)), ...flags);
   }
 
+  describe(): Remedy {
+    return this.run('Show its details and events', 'describe');
+  }
+
   list({ plural, namespaced }: Kind): Remedy {
     const description = `List the ${plural} that exist`;
     return namespaced

@@ -117,6 +117,16 @@ function adviceFor(container: FailingContainer, reason: string, graph: ObjectGra
     case 'ErrImagePull':
     case 'ErrImageNeverPull':
     case 'ImagePullBackOff':
+      if (spec.image && status.state.waiting?.message?.includes('is not stored in the namespace'))
+        return {
+          inspect: new Remedies(container.task, graph).inNamespace(
+            'Build the image, in its source folder',
+            'build',
+            '-t',
+            spec.image.replace(/@.*/, ''),
+            '.',
+          ),
+        };
       return { inspect: { description: 'List the images that are available', command: 'gantry image list' } };
     case 'PortInUse':
       return hostPortAdvice(container.task, graph);

@@ -100,7 +100,7 @@ function examine(object: KubeObject, graph: ObjectGraph): Finding {
   if (!cause || cause.fix || cause.inspect) return { ...finding, cause };
   return {
     ...finding,
-    cause: { ...cause, inspect: new Remedies(object, graph).run('Show its details and events', 'describe') },
+    cause: { ...cause, inspect: new Remedies(object, graph).describe() },
   };
 }
 

@@ -11,6 +11,7 @@ import {
   Deployment,
   type Framework,
   Job,
+  Queue,
   type ReplicaSet,
   Task,
   Workflow,
@@ -44,14 +45,16 @@ export function examineJob(job: Job, graph: ObjectGraph): Finding {
       next: down,
       context: `job ${job.metadata.name} depends on job ${down.metadata.name}, which is down`,
     };
-  const isStuck =
-    isProblem(health) &&
-    isCurrent(task, job) &&
-    graph.tasksOf(job).some((each) => isServing(each) && !isCurrent(each, job));
-  return {
-    next: task,
-    context: isStuck ? 'the rollout is stuck, and the old version still runs' : undefined,
-  };
+  return { next: task, context: contextOf(job, task, graph) };
+}
+
+function contextOf(job: Job, task: Task, graph: ObjectGraph): string | undefined {
+  const [ofJob, isFailing] = [graph.health(job), isProblem(graph.health(task))];
+  if (!isFailing && !isProblem(ofJob)) return undefined;
+  if (isCurrent(task, job) && graph.tasksOf(job).some((each) => isServing(each) && !isCurrent(each, job)))
+    return 'the rollout is stuck, and the old version still runs';
+  // A replacement that is only starting does not show why its predecessor went down.
+  return isFailing ? undefined : `${ofJob?.message.replace(/\.$/, '')}; now`;
 }
 
 function isCurrent({ metadata }: Task, { status }: Job): boolean {
@@ -125,11 +128,13 @@ function jobCause(job: Job, graph: ObjectGraph): Cause | undefined {
   if (status.problem) return undefined;
   const admitted = conditionOf(status.conditions, 'Admitted');
   if (admitted?.status === 'False')
-    return {
-      reason: admitted.reason ?? 'Queued',
-      message: [`${name} waits in its queue`, admitted.message ?? []].flat().join(': '),
-      inspect: { description: 'Show the limits and usage of the queues', command: 'gantry get queues' },
-    };
+    return (
+      missingObject(job, { kind: Queue, name: spec.queue, field: /^\/spec\/queue$/ }, graph) ?? {
+        reason: admitted.reason ?? 'Queued',
+        message: [`${name} waits in its queue`, admitted.message ?? []].flat().join(': '),
+        inspect: { description: 'Show the limits and usage of the queues', command: 'gantry get queues' },
+      }
+    );
   const rollout = conditionOf(status.conditions, 'Progressing');
   if (rollout?.reason !== 'CanariesReady' || spec.update.keep) return undefined;
   return {

@@ -86,7 +86,7 @@ export const mistakes: Mistake[] = [
     mistake: 'a command as one string',
     objects: [job('string', { command: ['sleep 100'] })],
     ask: 'job/string',
-    cause: /"sleep 100".*one item for each word/,
+    cause: /"sleep …".*not found.*one item for each word/,
   },
   {
     mistake: 'a misspelt program',
@@ -184,12 +184,13 @@ export const mistakes: Mistake[] = [
     objects: [job('volcano', {}, { task: { schedulerName: 'volcano' } })],
     ask: 'job/volcano',
     cause: /no scheduler named volcano/,
+    fix: /default-scheduler/,
   },
   {
     mistake: 'an unknown queue',
     objects: [job('queued', {}, { ...once, queue: 'research' })],
     ask: 'job/queued',
-    cause: /research.* (not exist|not found)/,
+    cause: /Queue "research", which does not exist/,
   },
   {
     mistake: 'more replicas than nodes on a host port',

@@ -106,13 +106,13 @@ test.each(fixable)('the suggested command is accepted for $mistake', ({ ask, fix
 
 test.each([...fixable.map(({ ask }) => ask), 'pvc/small'])('%s then recovers', untilHealthy);
 
-test.each([
-  'job/typo',
-  'job/image',
-  'job/files',
-  'job/ssd',
-  'job/queued',
-  'job/class',
-  'svc/local',
-  'job/huge',
-])('the command that is suggested for %s runs', (ask) => followAdvice(ask));
+test.each(['job/typo', 'job/image', 'job/files', 'job/ssd', 'job/queued', 'job/class', 'svc/local'])(
+  'the command that is suggested for %s runs',
+  (ask) => followAdvice(ask),
+);
+
+// This comes last, because the job then takes all free CPU.
+test('the suggested request fits', async () => {
+  await followAdvice('job/huge', /--requests cpu=/);
+  await untilHealthy('job/huge');
+});

@@ -59,5 +59,5 @@ it('a request for a share is told that the nodes offer whole GPUs', async () => 
 });
 
 it('a task without GPUs gets no list of them', async () => {
-  expect(await why('other', {}, 'example.com/license')).toMatch(/^(?![\s\S]*GPU).*Unschedulable/);
+  expect(await why('other', {}, 'example.com/license')).toMatch(/^(?![\s\S]*GPU).*Unschedulable/s);
 });

@@ -1,0 +1,88 @@
+/** Adds to a cause what no object's status shows: the program's log, and a simulation of the scheduler. Pure functions. */
+import { isKind } from '../../api/kinds/health/related.ts';
+import { defaultScheduler } from '../../api/kinds/names.ts';
+import { Task } from '../../api/kinds/resources.ts';
+import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
+import { formatAmount } from '../../api/meta/quantity.ts';
+import type { Cause } from './causes/finding.ts';
+import { Remedies, templateRemedies } from './causes/remedies.ts';
+import { hostPortAdvice } from './causes/scheduling.ts';
+import { programFailures } from './causes/tasks.ts';
+import type { Trace } from './causes/trace.ts';
+import type { Details } from './details.ts';
+import type { Evidence, Remedy } from './diagnosis.ts';
+import type { ObjectGraph } from './object-graph.ts';
+import type { PendingTaskExplanation } from './task-why.ts';
+
+export function refineCause(
+  { chain, cause }: Trace,
+  { evidence, details }: { evidence: readonly Evidence[]; details: readonly Details[] },
+  graph: ObjectGraph,
+): Cause | undefined {
+  const root = chain.at(-1)!;
+  if (!isKind(root, Task)) return cause;
+  const pending = details.find((each) => each.type === 'PendingTask');
+  if (pending?.task === root) return withSimulation(cause, pending, graph);
+  if (!cause || !programFailures.includes(cause.reason)) return cause;
+  const log = evidence.find(({ type }) => type === 'Log')?.lines;
+  if (!log) return { ...cause, inspect: new Remedies(root, graph).describe() };
+  // The scheduler cannot prevent a clash on a port that the task does not declare.
+  if (
+    root.spec.hostNetwork === false ||
+    !log.some((line) => /address (already )?in use|EADDRINUSE/i.test(line))
+  )
+    return cause;
+  const advice = hostPortAdvice(root, graph);
+  return {
+    ...cause,
+    ...advice,
+    message: `${cause.message}; its log says that a port is in use, and ${advice.message}`,
+  };
+}
+
+function withSimulation(
+  cause: Cause | undefined,
+  pending: PendingTaskExplanation,
+  graph: ObjectGraph,
+): Cause {
+  const { task, answer, message = answer.fits ? '' : answer.explanation.message } = pending;
+  const recorded = task.status.pending?.message;
+  // The scheduler does not update the amounts in its recorded message.
+  if (cause && recorded)
+    return {
+      ...cause,
+      message: cause.message.replace(recorded, () => message),
+      fix: cause.fix ?? smallerRequests(pending, graph),
+    };
+  const { schedulerName, schedulingGates = [] } = task.spec;
+  const isIgnored = schedulerName !== defaultScheduler && schedulingGates.length === 0;
+  return {
+    reason: 'NotScheduled',
+    message: `task ${task.metadata.name} is not scheduled: ${message}`,
+    fix: isIgnored
+      ? templateRemedies(task, graph)?.replace(/\/schedulerName$/, schedulerName, defaultScheduler)
+      : undefined,
+    inspect: new Remedies(task, graph).describe(),
+  };
+}
+
+function smallerRequests({ task, answer }: PendingTaskExplanation, graph: ObjectGraph): Remedy | undefined {
+  const { containers, initContainers = [] } = task.spec;
+  if (answer.fits || containers.length + initContainers.length > 1) return undefined;
+  const idea = answer.counterfactuals.find(({ kinds }) => kinds.join() === 'request');
+  const smaller = idea?.assumptions[0]?.task?.(task);
+  if (!idea || !smaller) return undefined;
+  const before = taskRequests(task.spec);
+  const changed = Object.entries(taskRequests(smaller.spec)).filter(
+    ([name, amount]) => amount !== before[name],
+  );
+  // The request of any other resource must equal its limit.
+  if (changed.some(([name]) => name !== 'cpu' && name !== 'memory')) return undefined;
+  const amounts = changed.map(([name, amount]) => `${name}=${formatAmount(name, amount)}`).join();
+  return templateRemedies(task, graph)?.run(
+    `Request at most what is free on node ${idea.node}`,
+    'set resources',
+    '--requests',
+    amounts,
+  );
+}
