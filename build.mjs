@@ -225,6 +225,8 @@ async function buildAll(digest) {
       entryPoints: ['main.tsx', 'main.css', 'shell.ts', 'shell.css'].map((file) => `dashboard/web/${file}`),
       outdir: `${draft}/web`,
       bundle: true,
+      splitting: true,
+      chunkNames: 'chunks/[name]-[hash]',
       minify: true,
       format: 'esm',
       target: 'es2022',

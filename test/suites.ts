@@ -73,6 +73,8 @@ const slow = [
   'test/controllers/volumes/populate/snapshots.test.ts',
   'test/controllers/workflow/crashes.test.ts',
   'test/controllers/workflow/data.test.ts',
+  'test/dashboard/server/live.test.ts',
+  'test/dashboard/server/object-routes.test.ts',
   'test/docs/several-machines.test.ts',
   'test/nodeagent/fetch/fetch-files.test.ts',
   'test/nodeagent/logs/archive/bucket-archive.test.ts',

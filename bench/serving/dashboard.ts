@@ -1,126 +1,99 @@
 /**
- * Benchmarks `gantry dashboard` in Chromium with 1,000 simulated nodes and 10,000 tasks: page load time,
- * bytes transferred, and the CPU that one viewer costs the cluster.
+ * Benchmarks `gantry dashboard` in Chromium, by default with 1,000 simulated nodes and 10,000 tasks: how long
+ * pages take to load, how long a change takes to show, and the CPU that an open page costs.
+ *
+ *   npm run bench -- dashboard [--nodes 100] [Overview Tasks …]
  */
-import { type ChildProcess, spawn } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { readdirSync, readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { type Browser, chromium, type Page } from 'playwright-core';
-import { Job, Task } from '../../api/kinds/resources.ts';
-import type { HttpClient } from '../../client/http-client.ts';
+import { parseArgs } from 'node:util';
+import type { Browser, Page } from 'playwright-core';
+import { Job, Node } from '../../api/kinds/resources.ts';
+import type { Client } from '../../client/client.ts';
 import { sleep, systemClock } from '../../lib/clock.ts';
-import { type LocalCluster, onLocalCluster, partsOf } from '../kit/local-cluster.ts';
-import { cpuSeconds, exactCpuSeconds } from '../kit/process-usage.ts';
+import { startBrowser } from '../../test/kit/browser.ts';
+import { type LocalCluster, onLocalCluster } from '../kit/local-cluster.ts';
+import { cpuSeconds } from '../kit/process-usage.ts';
 import { percentile, type Table } from '../kit/table.ts';
 
-const nodes = 1000;
-const jobs = 100;
+const tasksPerNode = 10;
 const tasksPerJob = 100;
-const loads = 7;
-/** How long to wait for the browser's startup work to finish. */
-const settlingMs = 7000;
-/** How long a page stays open. This is long enough for each of its queries to run at least once. */
-const watchedMs = 60_000;
-const changeMs = 5000;
-const repeats = 15;
+const loads = 5;
+const changes = 6;
+const changePauseMs = 700;
 
-/** The pages to load, each with a browser expression that is true once the page is fully rendered. */
-const pages = {
-  Jobs: { path: 'jobs', isFilled: `document.querySelectorAll('main tr').length > ${jobs}` },
-  Nodes: {
-    path: 'nodes',
-    isFilled: `document.querySelectorAll('a.square, [data-nodes="${nodes}"]').length > 0 && !document.querySelector('main').textContent.includes('…')`,
-  },
-  Cluster: {
-    path: 'cluster',
-    isFilled: `document.querySelector('main table') !== null && !document.querySelector('main').textContent.includes('…')`,
-  },
-  'One job': {
-    path: 'jobs/default/many-1',
-    isFilled: `document.querySelectorAll('.long tr').length > ${tasksPerJob} && !document.querySelector('main').textContent.includes('…')`,
-  },
-} as const;
-
-/** Runs the benchmark. Arguments such as `Jobs Nodes` select pages; the default is all. */
-export function run(names: string[]): Promise<Table> {
-  const chosen = Object.entries(pages).filter(([name]) => names.length === 0 || names.includes(name));
-  return onLocalCluster((cluster) => measure(cluster, chosen), ['--sim', String(nodes), '--nodes', '0']);
+interface Scenario {
+  path: string;
+  /** Makes a change, or reverts it. */
+  change?: (client: Client, isOn: boolean) => Promise<unknown>;
+  /** Matches the page's text only while the change is in effect. */
+  changed?: RegExp;
 }
 
-async function measure(
-  { client, env, home }: LocalCluster,
-  chosen: [name: string, page: Omit<PageTarget, 'address'>][],
-): Promise<Table> {
-  const apiServerPid = partsOf(home).parts['apiserver']?.pid;
-  const program = resolve(import.meta.dirname, '../../dist/cli/main.js');
-  const server = spawn(process.execPath, [program, 'dashboard'], {
-    env: { ...process.env, ...env },
-    stdio: ['ignore', 'pipe', 'inherit'],
+const scale: Scenario['change'] = (client, isOn) =>
+  client.patch(
+    Job,
+    { namespace: 'default', name: 'many-0' },
+    { type: 'merge', body: { spec: { replicas: tasksPerJob + Number(isOn) } } },
+  );
+
+const cordon: Scenario['change'] = async (client, isOn) => {
+  const { items } = await client.list(Node, { limit: 1 });
+  return client.patch(Node, items[0]!.metadata, { type: 'merge', body: { spec: { unschedulable: isOn } } });
+};
+
+const scenarios: Record<string, Scenario> = {
+  Overview: { path: '', change: scale, changed: /\/101 ready/ },
+  Workloads: { path: 'workloads', change: scale, changed: /\/101 ready/ },
+  Tasks: { path: 'tasks', change: scale, changed: /of [\d,]*01Previous/ },
+  Job: { path: 'jobs/default/many-0', change: scale, changed: /of 101 tasks/ },
+  Nodes: { path: 'nodes', change: cordon, changed: /1 Suspended/ },
+  Activity: { path: 'cluster' },
+};
+
+export function run(args: string[]): Promise<Table> {
+  const { values, positionals } = parseArgs({
+    args,
+    allowPositionals: true,
+    options: { nodes: { type: 'string', default: '1000' } },
   });
-  const browserServer = await chromium.launchServer({
-    executablePath: '/usr/bin/chromium',
-    args: ['--disable-background-networking', ...(process.getuid?.() === 0 ? ['--no-sandbox'] : [])],
-  });
-  const browser = await chromium.connect(browserServer.wsEndpoint());
-  try {
-    const address = await addressOf(server);
-    // This also gives the dashboard server and the browser time to finish starting.
-    await startTasks(client);
-    const watched = {
-      client,
-      browser,
-      apiServerPid,
-      serverPid: server.pid,
-      browserPid: browserServer.process().pid,
-    };
-    // Measure viewer cost before the repeated page loads, whose garbage collection would otherwise be
-    // counted.
-    const costs = [];
-    for (const [, page] of chosen) costs.push(await costOfViewer(watched, { address, ...page }));
-    const rows = [];
-    for (const [at, [name, page]] of chosen.entries()) {
-      const found: { ms: number; bytes: number }[] = [];
-      for (let load = 0; load < loads; load++) found.push(await loadPage(browser, { address, ...page }));
-      const cost = costs[at]!;
-      const median = (of: 'ms' | 'bytes'): number =>
-        percentile(
-          found.map((one) => one[of]),
-          0.5,
-        );
-      rows.push([
-        name,
-        median('ms') / 1000,
-        median('bytes') / 1024,
-        ...[cost.server, cost.apiServer, cost.server + cost.apiServer, cost.browser].map(percentOf),
-      ]);
-    }
-    return {
-      title: `The dashboard at ${nodes} nodes and ${jobs * tasksPerJob} tasks`,
-      columns: [
-        'page',
-        `load time in s, p50 of ${loads}`,
-        'KiB transferred',
-        '% of a core per viewer: dashboard',
-        'API server',
-        'both',
-        'browser',
-      ],
-      rows,
-      notes: [
-        'Each load uses a browser profile that has opened one page before.',
-        'Viewer cost: one viewer for one minute, sharing no cached responses, while the displayed job is scaled every five seconds.',
-        `To exclude the API server's other work, its share is the sum of the CPU times of the viewer's requests when replayed (p50 of ${repeats}).`,
-      ],
-    };
-  } finally {
-    await browser.close();
-    await browserServer.close();
-    server.kill();
-  }
+  const names = positionals.length > 0 ? positionals : Object.keys(scenarios);
+  const unknown = names.find((name) => !Object.hasOwn(scenarios, name));
+  if (unknown) throw new Error(`unknown page ${unknown}; choose from ${Object.keys(scenarios).join(', ')}`);
+  const jobs = Math.ceil((Number(values.nodes) * tasksPerNode) / tasksPerJob);
+  return onLocalCluster(
+    async (cluster) => {
+      await startJobs(cluster.client, jobs);
+      const browser = await startBrowser();
+      try {
+        const rows = [];
+        for (const name of names) rows.push([name, ...(await measure(cluster, browser, scenarios[name]!))]);
+        return {
+          title: `The dashboard at ${values.nodes} nodes and ${jobs * tasksPerJob} tasks`,
+          columns: [
+            'page',
+            'first load, s',
+            `load, s, p50 of ${loads}`,
+            `change, s, p50 of ${changes}`,
+            'max',
+            'dashboard server, % of a core',
+          ],
+          rows,
+          notes: [
+            'A load is a full page load until nothing is loading. The first is from a new dashboard server, which has no watches yet.',
+            "A change lasts from the write request until the page shows it; for Tasks it includes the controller's work.",
+          ],
+        };
+      } finally {
+        await browser.close();
+      }
+    },
+    ['--sim', values.nodes, '--nodes', '0'],
+  );
 }
 
-async function startTasks(client: HttpClient): Promise<void> {
+async function startJobs(client: Client, jobs: number): Promise<void> {
   const containers = [
     { name: 'main', command: ['sleep', 'infinity'], resources: { requests: { cpu: '100m' } } },
   ];
@@ -129,121 +102,60 @@ async function startTasks(client: HttpClient): Promise<void> {
       metadata: { namespace: 'default', name: `many-${index}` },
       spec: { type: 'Service', replicas: tasksPerJob, template: { spec: { containers } } },
     });
-  const running = async (): Promise<number> => {
-    const { items } = await client.list(Job, { namespace: 'default' });
-    return items.reduce((sum, { status }) => sum + (status.running ?? 0), 0);
-  };
-  while ((await running()) < jobs * tasksPerJob) await sleep(systemClock, 2000);
-  // Wait for the other components to finish processing the task updates.
-  await client.list(Task, { namespace: 'default', limit: 1 });
-  await sleep(systemClock, 20_000);
+  const isReady = async (): Promise<boolean> =>
+    (await client.list(Job, { namespace: 'default' })).items.every(
+      ({ status }) => status.readyReplicas === tasksPerJob,
+    );
+  while (!(await isReady())) await sleep(systemClock, 2000);
+  // Let the other components finish processing the task updates.
+  await sleep(systemClock, 200 * jobs);
 }
 
-async function addressOf({ stdout }: ChildProcess): Promise<string> {
-  const [text] = await once(stdout!, 'data');
-  return /http\S+/.exec(String(text))![0];
-}
-
-interface PageTarget {
-  address: string;
-  path: string;
-  isFilled: string;
-}
-
-/**
- * Opens a blank page that already has the dashboard's access key, as when a user navigates between pages. CSP
- * is bypassed because it would block evaluating the `isFilled` strings.
- */
-async function blankPage(browser: Browser, address: string): Promise<Page> {
+async function measure(
+  { client, env }: LocalCluster,
+  browser: Browser,
+  { path, change, changed }: Scenario,
+): Promise<(string | number)[]> {
+  const program = resolve(import.meta.dirname, '../../dist/cli/main.js');
+  // The Content Security Policy would block the evaluation of conditions.
   const page = await browser.newPage({ bypassCSP: true });
-  await page.goto(address);
-  await page.goto('about:blank');
-  return page;
-}
-
-async function fill(page: Page, { address, path, isFilled }: PageTarget): Promise<void> {
-  await page.goto(`${new URL(address).origin}/#/${path}`, { waitUntil: 'commit' });
-  await page.waitForFunction(isFilled, undefined, { polling: 'raf' });
-}
-
-async function loadPage(browser: Browser, wanted: PageTarget): Promise<{ ms: number; bytes: number }> {
-  const page = await blankPage(browser, wanted.address);
-  const session = await page.context().newCDPSession(page);
-  await session.send('Network.enable');
-  let bytes = 0;
-  session.on('Network.loadingFinished', ({ encodedDataLength }) => {
-    bytes += encodedDataLength;
+  const server = spawn(process.execPath, [program, 'dashboard'], {
+    env: { ...process.env, ...env },
+    stdio: ['ignore', 'pipe', 'inherit'],
   });
+  try {
+    const [, origin, key] = /(http\S+)\/#key=(\S+)/.exec(String(await once(server.stdout, 'data')))!;
+    await page.goto(`${origin}/main.css`);
+    await page.evaluate(`localStorage.key = ${JSON.stringify(key)}`);
+    const loadSeconds: number[] = [];
+    for (let at = 0; at <= loads; at++) loadSeconds.push(await load(page, `${origin}/#/${path}`));
+    const loading = [loadSeconds[0]!, percentile(loadSeconds.slice(1), 0.5)];
+    if (!change) return [...loading, '', '', ''];
+    const before = { cpu: cpuSeconds(server.pid), ms: performance.now() };
+    const changeSeconds: number[] = [];
+    for (let at = 0; at < changes; at++) {
+      await sleep(systemClock, changePauseMs);
+      const [isOn, startMs] = [at % 2 === 0, performance.now()];
+      await change(client, isOn);
+      await page.waitForFunction(`${changed}.test(document.body.textContent) === ${isOn}`, undefined, {
+        polling: 20,
+      });
+      changeSeconds.push(secondsSince(startMs));
+    }
+    const share = (cpuSeconds(server.pid) - before.cpu) / secondsSince(before.ms);
+    return [...loading, percentile(changeSeconds, 0.5), Math.max(...changeSeconds), 100 * share];
+  } finally {
+    server.kill();
+    await page.close();
+  }
+}
+
+async function load(page: Page, address: string): Promise<number> {
+  await page.goto(new URL('/main.css', address).href);
   const startMs = performance.now();
-  await fill(page, wanted);
-  const ms = performance.now() - startMs;
-  await page.close();
-  return { ms, bytes };
+  await page.goto(address, { waitUntil: 'commit' });
+  await page.waitForFunction(`document.querySelector('main:has(table):not(:has([aria-busy]))') !== null`);
+  return secondsSince(startMs);
 }
 
-interface Watched extends Record<'apiServerPid' | 'serverPid' | 'browserPid', number | undefined> {
-  client: HttpClient;
-  browser: Browser;
-}
-
-/** Returns the CPU usage of each process, as a fraction of a core, while the page is open. */
-async function costOfViewer(
-  watched: Watched,
-  wanted: PageTarget,
-): Promise<Record<'server' | 'apiServer' | 'browser', number>> {
-  const { client, browser, serverPid, browserPid = 0 } = watched;
-  const page = await blankPage(browser, wanted.address);
-  await fill(page, wanted);
-  await sleep(systemClock, settlingMs);
-  const questions: string[] = [];
-  page.on('request', (request) => questions.push(request.url()));
-  const before = { server: cpuSeconds(serverPid), browser: cpuOfTree(browserPid), ms: performance.now() };
-  for (let change = 1; change <= watchedMs / changeMs; change++) {
-    const body = { spec: { replicas: tasksPerJob + (change % 2) } };
-    await client.patch(Job, { namespace: 'default', name: 'many-1' }, { type: 'merge', body });
-    await sleep(systemClock, changeMs);
-  }
-  const seconds = (performance.now() - before.ms) / 1000;
-  const server = (cpuSeconds(serverPid) - before.server) / seconds;
-  const inBrowser = (cpuOfTree(browserPid) - before.browser) / seconds;
-  await page.close();
-  let apiServer = 0;
-  for (const question of new Set(questions)) {
-    const times = questions.filter((one) => one === question).length;
-    apiServer += (times * (await secondsToAnswer(watched.apiServerPid, question, wanted))) / seconds;
-  }
-  return { server, apiServer, browser: inBrowser };
-}
-
-/** Returns the API server's median CPU time, in seconds, for one dashboard request. */
-async function secondsToAnswer(
-  pid: number | undefined,
-  question: string,
-  { address }: PageTarget,
-): Promise<number> {
-  const headers = {
-    authorization: `Bearer ${new URLSearchParams(new URL(address).hash.slice(1)).get('key')}`,
-  };
-  const spent: number[] = [];
-  for (let time = 0; time < repeats; time++) {
-    const before = exactCpuSeconds(pid);
-    const answer = await fetch(question, { headers });
-    if (!answer.ok) throw new Error(`${question}: ${await answer.text()}`);
-    await answer.arrayBuffer();
-    await sleep(systemClock, 20);
-    spent.push(exactCpuSeconds(pid) - before);
-  }
-  return percentile(spent, 0.5);
-}
-
-function percentOf(share: number): string {
-  return (100 * share).toFixed(2);
-}
-
-/** Returns the CPU time of a process and all its descendants, because a browser runs many processes. */
-function cpuOfTree(pid: number): number {
-  const children = readdirSync(`/proc/${pid}/task`).flatMap((thread) =>
-    readFileSync(`/proc/${pid}/task/${thread}/children`, 'utf8').split(' ').filter(Boolean).map(Number),
-  );
-  return children.reduce((sum, child) => sum + cpuOfTree(child), cpuSeconds(pid));
-}
+const secondsSince = (startMs: number): number => (performance.now() - startMs) / 1000;

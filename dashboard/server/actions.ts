@@ -2,20 +2,33 @@
  * The actions behind the dashboard's buttons: the permission that each needs, and the operation that it
  * calls.
  */
+
 import { type KindNames, names } from '../../api/kinds/names.ts';
-import { ApiError } from '../../api/meta/api-error.ts';
-import type { Client } from '../../client/client.ts';
+import { WorkflowTemplate } from '../../api/kinds/resources.ts';
+import { ApiError, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { Clock } from '../../lib/clock.ts';
+import { UsageError } from '../../lib/usage-error.ts';
 import { undoChange, undoMessage } from '../../operations/history/undo.ts';
 import { promoteJob, promotionMessage, restartWorkload } from '../../operations/jobs/rollout.ts';
 import { scaleObject } from '../../operations/jobs/scale.ts';
+import { triggerRun } from '../../operations/jobs/trigger.ts';
 import { cordonMessage, setUnschedulable } from '../../operations/nodes/cordon.ts';
 import { type DrainEvent, drainNode } from '../../operations/nodes/drain.ts';
 import { drainEventMessages, drainedMessage } from '../../operations/nodes/drain-messages.ts';
 import type { ClusterAccess } from '../../operations/objects/cluster-access.ts';
 import { deleteObject } from '../../operations/objects/delete.ts';
-import { type Located, namedObjects } from '../../operations/objects/object-source.ts';
-import { type ActionRequest, invalid } from './read-action.ts';
+import type { Located } from '../../operations/objects/object-source.ts';
+import { shownName } from '../../operations/objects/resource-names.ts';
+import {
+  decideApproval,
+  retryWorkflow,
+  stopWorkflow,
+  type WorkflowKey,
+} from '../../operations/workflows/actions.ts';
+import { submitWorkflow } from '../../operations/workflows/submit.ts';
+import type { ActionRequest } from '../protocol/http.ts';
+import type { KindCatalog } from './kind-catalog.ts';
+import { invalid } from './request-fields.ts';
 
 /** Callbacks that receive an action's progress and warning lines, for display in the browser. */
 export interface ActionObserver {
@@ -24,14 +37,16 @@ export interface ActionObserver {
 }
 
 export interface ActionContext extends ClusterAccess, ActionObserver {
+  kinds: KindCatalog;
   clock: Clock;
   /** Aborts when the dashboard server shuts down, but not when the user's browser disconnects. */
   signal: AbortSignal;
 }
 
 interface Action {
-  kind: Pick<KindNames, 'group' | 'plural'>;
+  /** The permission that the action needs on its target, or on the kind that it `creates`. */
   verb: string;
+  creates?: KindNames;
   subresource?: string;
   /**
    * Performs the action and returns a success message. Unset for an action that opens a separate page
@@ -46,44 +61,109 @@ interface Action {
  */
 export const drainTimeoutMs = 3_600_000;
 
+type Actions = Readonly<Record<string, Action>>;
+
+const ofEveryKind: Actions = {
+  edit: { verb: 'update' },
+  undo: {
+    verb: 'update',
+    run: async ({ client }, object, { revision }) =>
+      undoMessage(object, await undoChange(client, object, revision)),
+  },
+  delete: { verb: 'delete', run: remove },
+};
+const restartable: Actions = { restart: { verb: 'patch', run: restart } };
+const scalable: Actions = { ...restartable, scale: { verb: 'patch', subresource: 'scale', run: scale } };
+
 /**
- * The available actions, keyed by object type (`job`) and then by action name (`restart`). The button labels
- * are in `web/action-texts.ts`.
+ * The available actions, keyed by object type (`job`, or `*` for all) and then by action name (`restart`). The
+ * button labels are in `web/actions/action-texts.ts`.
  */
-export const actions: Readonly<Record<string, Readonly<Record<string, Action>>>> = {
+export const actions: Readonly<Record<string, Actions>> = {
+  '*': ofEveryKind,
   job: {
-    restart: { kind: names.Job, verb: 'patch', run: restart },
-    scale: { kind: names.Job, verb: 'patch', subresource: 'scale', run: scale },
+    ...scalable,
     promote: {
-      kind: names.Job,
       verb: 'patch',
       run: async ({ client }, { key }) => promotionMessage(await promoteJob(client, key)),
     },
-    undo: {
-      kind: names.Job,
-      verb: 'update',
-      run: async ({ client }, job) => undoMessage(job, await undoChange(client, job)),
-    },
-    delete: { kind: names.Job, verb: 'delete', run: remove },
   },
-  task: {
-    shell: { kind: names.Task, verb: 'create', subresource: 'exec' },
-    delete: { kind: names.Task, verb: 'delete', run: remove },
+  'deployment.apps': scalable,
+  'statefulset.apps': scalable,
+  'daemonset.apps': restartable,
+  cronjob: scheduleActions(names.Job),
+  'cronjob.batch': scheduleActions(names.BatchJob),
+  cronworkflow: scheduleActions(names.Workflow),
+  workflow: {
+    retry: { verb: 'create', subresource: 'retry', run: retry },
+    stop: { verb: 'create', subresource: 'stop', run: stop },
+    approve: approval('Approved'),
+    reject: approval('Rejected'),
   },
+  workflowtemplate: { submit: { verb: 'create', creates: names.Workflow, run: submit } },
+  task: { shell: { verb: 'create', subresource: 'exec' } },
   node: {
     cordon: {
-      kind: names.Node,
       verb: 'patch',
       run: async ({ client }, { key }) => cordonMessage(await setUnschedulable(client, key.name, true)),
     },
     uncordon: {
-      kind: names.Node,
       verb: 'patch',
       run: async ({ client }, { key }) => cordonMessage(await setUnschedulable(client, key.name, false)),
     },
-    drain: { kind: names.Node, verb: 'patch', run: drain },
+    drain: { verb: 'patch', run: drain },
   },
 };
+
+function scheduleActions(creates: KindNames): Actions {
+  const suspension = (suspend: boolean): Action => ({
+    verb: 'patch',
+    async run({ client }, { resource, key }, { target }) {
+      await client.patch(
+        resource,
+        key,
+        { type: 'merge', body: { spec: { suspend } } },
+        { fieldManager: 'gantry' },
+      );
+      return `${target} ${suspend ? 'suspended' : 'resumed'}`;
+    },
+  });
+  const run: Action['run'] = async ({ client, clock }, cron) => {
+    const { metadata } = await triggerRun(client, { ...cron, nowMs: clock.now() });
+    return `${shownName(creates, metadata.name)} created`;
+  };
+  return { trigger: { verb: 'create', creates, run }, suspend: suspension(true), resume: suspension(false) };
+}
+
+function approval(decision: 'Approved' | 'Rejected'): Action {
+  const run: Action['run'] = async (context, { key }, { step }) =>
+    `step ${await decideApproval(context, key as WorkflowKey, { decision, step })} ${decision.toLowerCase()}`;
+  return { verb: 'create', subresource: 'approval', run };
+}
+
+async function retry(
+  { client }: ActionContext,
+  { key }: Located,
+  { target, step }: ActionRequest,
+): Promise<string> {
+  await retryWorkflow(client, key as WorkflowKey, step);
+  return `${target} retried`;
+}
+
+async function stop({ client }: ActionContext, { key }: Located, { target }: ActionRequest): Promise<string> {
+  await stopWorkflow(client, key as WorkflowKey);
+  return `${target} is stopping`;
+}
+
+/** The page reads the name of the new workflow from the message. */
+async function submit(
+  { client }: ActionContext,
+  { key }: Located,
+  { parameters = [] }: ActionRequest,
+): Promise<string> {
+  const { metadata } = await submitWorkflow(client, await client.get(WorkflowTemplate, key), parameters);
+  return `workflow/${metadata.name} created`;
+}
 
 async function restart(
   { client, clock }: ActionContext,
@@ -124,16 +204,20 @@ async function drain(context: ActionContext, { key }: Located, { force }: Action
 
 /** Returns the names of the actions that the user has permission to perform on the target object. */
 export async function allowedActions(
-  client: Client,
+  { client, kinds }: Pick<ActionContext, 'client' | 'kinds'>,
   { target, namespace }: { target: string; namespace: string | undefined },
 ): Promise<string[]> {
   const [type = '', name = ''] = target.split('/');
-  const allowed = Object.entries(actionsOf(type)).map(async ([action, { kind, verb, subresource }]) => {
+  const resource = await kinds.resourceOf(type).catch(undefinedIfNotFound);
+  if (!resource) return [];
+  const allowed = Object.entries(actionsOf(type)).map(async ([action, { creates, verb, subresource }]) => {
+    if (!resource.verbs.includes(verb)) return [];
+    const kind = creates ?? resource;
     const attributes = {
       verb,
       group: kind.group,
       resource: kind.plural,
-      name,
+      ...(creates ? {} : { name }),
       ...(subresource === undefined ? {} : { subresource }),
       ...(namespace === undefined ? {} : { namespace }),
     };
@@ -156,17 +240,20 @@ export async function allowedActions(
  */
 export async function runAction(context: ActionContext, request: ActionRequest): Promise<string> {
   const { action, target, namespace = context.namespace } = request;
-  const [type = ''] = target.split('/');
+  const [type = '', name = ''] = target.split('/');
   const { run } = actionsOf(type)[action] ?? {};
   if (!run)
     throw new ApiError(
       'BadRequest',
       `there is no action ${JSON.stringify(action)} for ${JSON.stringify(target)}`,
     );
-  const [object] = await namedObjects([target], { ...context, namespace });
-  return run(context, object!, request);
+  try {
+    return await run(context, await context.kinds.locate({ type, namespace, name }), request);
+  } catch (error) {
+    throw error instanceof UsageError ? new ApiError('BadRequest', error.message, {}, error) : error;
+  }
 }
 
-function actionsOf(type: string): Readonly<Record<string, Action>> {
-  return Object.hasOwn(actions, type) ? actions[type]! : {};
+function actionsOf(type: string): Actions {
+  return { ...(Object.hasOwn(actions, type) ? actions[type] : {}), ...ofEveryKind };
 }

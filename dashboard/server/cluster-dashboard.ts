@@ -12,7 +12,6 @@ import { connect } from '../../client/http-client.ts';
 import type { HttpServer } from '../../client/transport/http-server.ts';
 import { openStream } from '../../client/transport/open-stream.ts';
 import type { Clock } from '../../lib/clock.ts';
-import { Discovery } from '../../operations/objects/discovery.ts';
 import { withClientSecrets } from './client-secrets.ts';
 import { loginPaths, nameOf, serveLogin } from './login-routes.ts';
 import { dashboardServer } from './routes.ts';
@@ -76,7 +75,6 @@ function viewerWith(config: ClusterConfig, { signal, clock }: ClusterDashboardOp
   const client = connect(config, { userAgent: `gantry/${withBuildMetadata(`v${gantryVersion}`)}` });
   const connection: ViewerConnection = {
     client,
-    discovery: new Discovery(client, clock),
     namespace: config.namespace,
     withWarningHandler: (onWarning) => client.withWarningHandler(onWarning),
     openStream: (path) => openStream(config, path, { clock, signal }),

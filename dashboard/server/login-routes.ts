@@ -12,7 +12,7 @@ import { beginLogin, finishLogin, type Provider, renewTokens } from '../../clien
 import type { Client } from '../../client/client.ts';
 import type { HttpServer } from '../../client/transport/http-server.ts';
 import { type Authenticator, keyOf } from './authenticator.ts';
-import { fieldsIn, invalid } from './read-action.ts';
+import { fieldsIn, invalid, requiredText } from './request-fields.ts';
 
 export const loginPaths = ['/login', '/login/begin', '/login/finish', '/login/renew'];
 
@@ -32,11 +32,7 @@ export function serveLogin(
   const serve = (path: string, answer: (step: Step) => Promise<object>) =>
     server.post<{ Body: string | undefined }>(path, async ({ body = '', raw }) => {
       const fields = fieldsIn(body);
-      const text = (field: string): string => {
-        const value = fields[field];
-        if (typeof value !== 'string' || value === '') throw invalid(field, 'must be a non-empty string');
-        return value;
-      };
+      const text = (field: string): string => requiredText(fields, field);
       // Contact only identity providers that the cluster trusts. Never contact an arbitrary URL taken from
       // the request.
       const provider = (await providers()).find(({ url }) => url === text('provider'));

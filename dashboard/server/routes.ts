@@ -2,13 +2,15 @@
  * The dashboard's HTTP server. It serves the pages of dashboard/web and their data. All reads and actions use
  * the permissions of the logged-in user.
  *
- *   GET  /, /main.js, /main.css                  the static pages, without authentication
+ *   GET  /, /main.js, /main.css, /chunks/…       the static pages, without authentication
  *   GET  /api…, /apis…                           objects, as the API server returns them
  *   GET  /timeline?target=job/web&namespace=…    the output of `gantry timeline` for the last day
  *   GET  /why/<namespace>/<task>                 the output of `gantry why -o json`, and `warnings`
  *   GET  /why/<namespace>/job/<job>              the same for a job
  *   GET  /actions?target=job/web&namespace=…     the actions that the user may take on the target
  *   POST /actions                                runs an action (response format: action-response.ts)
+ *   /kinds, /object/…                            see objects/object-routes.ts
+ *   WebSocket /live                              lists, objects and problems as they change (protocol/live.ts)
  *   WebSocket /shell/<namespace>/<task>/<container>   an interactive shell in the container
  *
  * All routes except the static pages need a bearer token. When the API server serves the dashboard at `/ui`,
@@ -37,9 +39,12 @@ import { diagnose } from '../../operations/why/diagnose.ts';
 import { diagnosisJson } from '../../operations/why/diagnosis.ts';
 import { actionResponse } from './action-response.ts';
 import { type Authenticator, keyOf } from './authenticator.ts';
+import { LiveEndpoint } from './live/live-endpoint.ts';
+import { editPath, serveObjectRoutes } from './objects/object-routes.ts';
 import { maxActionBytes, readAction } from './read-action.ts';
 import { ResponseCache } from './response-cache.ts';
-import { acceptShell } from './shell.ts';
+import { shellEndpoint } from './shell.ts';
+import { acceptUpgrade } from './upgrade.ts';
 import type { About, Viewer } from './viewer.ts';
 
 export interface DashboardServerOptions {
@@ -61,10 +66,12 @@ const pages: ReadonlyMap<string, [file: string, type: string]> = new Map([
   ['/shell.js', ['shell.js', 'text/javascript; charset=utf-8']],
   ['/shell.css', ['shell.css', 'text/css; charset=utf-8']],
 ]);
+/** The scripts that pages load on demand. Their names contain a hash of their content. */
+const chunkPath = /^\/chunks\/[\w-]+\.js$/;
 const own = '/apis/gantry.dev/v1';
 const inNamespaces = ['jobs', 'tasks', 'workflows', 'cronjobs', 'frameworks'];
 /**
- * The API paths that the dashboard's pages read. The response for each path is the same for every authorized
+ * The API paths that the dashboard forwards. The response for each path is the same for every authorized
  * user, so all users can share one cache.
  */
 const readable = [
@@ -117,13 +124,16 @@ export function dashboardServer(setting: DashboardServerOptions): HttpServer {
   serveObjects(server, setting, cache);
   servePerUserRoutes(server, setting, cache);
   serveActions(server, setting.authenticator);
+  serveObjectRoutes(server, setting.authenticator, setting.clock);
   server.setNotFoundHandler(({ url }) => {
     throw notShown(url);
   });
-  onUpgrade(
-    server,
-    (request, socket, head) => void acceptShell({ request, socket, head }, setting.authenticator),
-  );
+  const live = new LiveEndpoint(setting.clock);
+  server.addHook('onClose', async () => live.close());
+  onUpgrade(server, (request, socket, head) => {
+    const endpoint = request.url === '/live' ? live : shellEndpoint;
+    void acceptUpgrade({ request, socket, head }, endpoint, setting.authenticator);
+  });
   return server;
 }
 
@@ -136,13 +146,13 @@ function admit(request: IncomingMessage, { authenticator, open = [] }: Dashboard
   const origin = authenticator.originOf(request);
   const [path = ''] = url.split('?', 1);
   const isOpen = open.includes(path);
-  const isAction = method === 'POST' && (isOpen || path === '/actions');
+  const isAction = method === 'POST' && (isOpen || path === '/actions' || path === editPath);
   if (method !== 'GET' && !isAction)
     throw new ApiError(
       'MethodNotAllowed',
-      'the dashboard accepts only GET requests, and POST for actions and login',
+      'the dashboard accepts only GET requests, and POST for actions, edits and login',
     );
-  if (!pages.has(path) && !isOpen) authenticator.requireKey(keyOf(request));
+  if (!pages.has(path) && !chunkPath.test(path) && !isOpen) authenticator.requireKey(keyOf(request));
   if (isAction && request.headers.origin !== origin)
     throw new ApiError(
       'Forbidden',
@@ -160,6 +170,13 @@ function servePages(server: HttpServer, files: string, cache: ResponseCache): vo
       reply.type(type).header('cache-control', 'no-cache');
       return cache.send(reply, () => readFile(join(files, file)));
     });
+  server.get<{ Params: { file: string } }>('/chunks/:file', async ({ params, url }, reply) => {
+    const script = await readFile(join(files, 'chunks', params.file)).catch(() => {
+      throw notShown(url);
+    });
+    reply.type('text/javascript; charset=utf-8').header('cache-control', 'max-age=31536000, immutable');
+    return cache.send(reply, async () => script);
+  });
 }
 
 function serveObjects(

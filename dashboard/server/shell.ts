@@ -1,18 +1,11 @@
-/**
- * Connects a browser's WebSocket to a shell in a task.
- *
- * Browsers let any page open a WebSocket to any server, so this server checks the Origin header. A page
- * cannot add headers to a WebSocket request, so it sends its bearer token as the second WebSocket
- * subprotocol.
- */
+/** Connects a browser's WebSocket to a shell in a task. */
 import type { IncomingMessage } from 'node:http';
-import type { Duplex } from 'node:stream';
 import { type WebSocket, WebSocketServer } from 'ws';
 import { ApiError, asApiError } from '../../api/meta/api-error.ts';
 import { channel, exitCodeOf, socketOptions } from '../../api/meta/streams/stream-channels.ts';
 import { ChannelSocket } from '../../client/transport/channel-socket.ts';
 import { systemClock } from '../../lib/clock.ts';
-import type { Authenticator } from './authenticator.ts';
+import type { SocketEndpoint } from './upgrade.ts';
 import type { ShellPlace } from './viewer.ts';
 
 const protocol = 'gantry.shell';
@@ -24,17 +17,9 @@ const webSockets = new WebSocketServer({
   handleProtocols: () => protocol,
 });
 
-/**
- * Upgrades a browser's request for a shell to a WebSocket connection. The returned promise never rejects. If
- * the request is refused, the browser gets an HTTP error and the socket is closed.
- */
-export async function acceptShell(
-  { request, socket, head }: { request: IncomingMessage; socket: Duplex; head: Buffer },
-  authenticator: Authenticator,
-): Promise<void> {
-  socket.on('error', () => socket.destroy());
-  try {
-    const viewer = await authenticator.viewerOf(keyOf(request, authenticator));
+export const shellEndpoint: SocketEndpoint = {
+  protocol,
+  accept({ request, socket, head }, viewer) {
     const place = placeOf(request);
     webSockets.handleUpgrade(
       request,
@@ -42,23 +27,8 @@ export async function acceptShell(
       head,
       (browser) => void join(browser, () => viewer.openShell(place)),
     );
-  } catch (error) {
-    const { code = 500, message } = asApiError(error).toStatus();
-    const lines = [`HTTP/1.1 ${code} Refused`, 'connection: close', 'content-type: text/plain', '', message];
-    socket.end(lines.join('\r\n'));
-  }
-}
-
-function keyOf(request: IncomingMessage, authenticator: Authenticator): string {
-  const { headers } = request;
-  const origin = authenticator.originOf(request);
-  if (headers.origin !== origin)
-    throw new ApiError('Forbidden', `shells can be opened only from the dashboard at ${origin}`);
-  const [asked, key = ''] = (headers['sec-websocket-protocol'] ?? '').split(/, */);
-  const given = asked === protocol ? key : '';
-  authenticator.requireKey(given);
-  return given;
-}
+  },
+};
 
 function placeOf({ url = '' }: IncomingMessage): ShellPlace {
   const [, namespace, task, container] = path.exec(url) ?? [];

@@ -4,12 +4,15 @@ import type { ChannelSocket } from '../../client/transport/channel-socket.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { ClusterAccess } from '../../operations/objects/cluster-access.ts';
 import { openExec } from '../../operations/tasks/open-exec.ts';
+import type { ActionRequest } from '../protocol/http.ts';
 import { type ActionObserver, allowedActions, runAction } from './actions.ts';
-import type { ActionRequest } from './read-action.ts';
+import { KindCatalog } from './kind-catalog.ts';
 import { timelineEntries } from './timeline.ts';
 
 export interface Viewer {
   client: Client;
+  withWarningHandler: (onWarning: (text: string) => void) => Client;
+  kinds: KindCatalog;
   /** Returns the timeline of an object, such as `job/web`, or of the cluster. */
   timeline: (about: About) => Promise<object>;
   allowedActions: (about: About & { target: string }) => Promise<readonly string[]>;
@@ -30,7 +33,7 @@ export interface ShellPlace {
 }
 
 /** A connection to the cluster that uses the dashboard user's credentials. */
-export interface ViewerConnection extends ClusterAccess {
+export interface ViewerConnection extends Omit<ClusterAccess, 'discovery'> {
   withWarningHandler: (onWarning: (text: string) => void) => Client;
   openStream: (path: string) => Promise<ChannelSocket>;
 }
@@ -55,15 +58,19 @@ export function createViewer(
   connection: ViewerConnection,
   { clock, signal }: { clock: Clock; signal: AbortSignal },
 ): Viewer {
+  const kinds = new KindCatalog(connection.client, clock);
+  const access = (): ClusterAccess => ({ ...connection, discovery: kinds.discovery });
   return {
     client: connection.client,
-    timeline: (about) => timelineEntries(connection, { ...about, from: clock.now() - dayMs }, signal),
-    allowedActions: (about) => allowedActions(connection.client, about),
+    withWarningHandler: (onWarning) => connection.withWarningHandler(onWarning),
+    kinds,
+    timeline: (about) => timelineEntries(access(), { ...about, from: clock.now() - dayMs }, signal),
+    allowedActions: (about) => allowedActions({ client: connection.client, kinds }, about),
     openShell: ({ namespace, task, container }) =>
       openExec({ ...connection, namespace }, { task, container }, shell),
     runAction(action, observer) {
       const client = connection.withWarningHandler((text) => observer.onWarning(`Warning: ${text}`));
-      return runAction({ ...connection, ...observer, client, clock, signal }, action);
+      return runAction({ ...access(), ...observer, kinds, client, clock, signal }, action);
     },
   };
 }

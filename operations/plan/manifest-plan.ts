@@ -72,6 +72,8 @@ export interface PlanOptions extends ProfileFlags {
   wanted: readonly DesiredObject[];
   clock: Clock;
   onWarning: WarningHandler;
+  /** Returns an object as it would be stored. Defaults to a dry run of `gantry apply`. */
+  dryRun?: (wanted: DesiredObject) => Promise<Applied>;
 }
 
 interface TaskCounts {
@@ -128,6 +130,10 @@ const workloadKinds: readonly Resource<KubeObject>[] = [
   BatchJob,
 ];
 
+export function affectsPlan(object: KubeObject): boolean {
+  return [...plannedKinds, ...workloadKinds].some(isKindOf(object));
+}
+
 export async function planManifest(options: PlanOptions): Promise<ManifestPlan> {
   const { client, clock, wanted, onWarning } = options;
   const whole = await readClusterSnapshot(client).catch((error: unknown) => {
@@ -139,8 +145,7 @@ export async function planManifest(options: PlanOptions): Promise<ManifestPlan> 
   const dryRuns = new DryRuns(client, wanted, live);
   const manifest = new Planned();
   for (const one of wanted)
-    if ([...plannedKinds, ...workloadKinds].some(isKindOf(one.object)))
-      manifest.add(await dryRuns.apply(one));
+    if (affectsPlan(one.object)) manifest.add(await (options.dryRun?.(one) ?? dryRuns.apply(one)));
   const jobs = [
     ...manifest.of(Job),
     ...(await jobsToCome(dryRuns, manifest, { live, now: clock.now() })),

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { execa } from 'execa';
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { accessibilityViolations } from '../kit/accessibility.ts';
 import { ApiServerProcess } from '../kit/api-server-process.ts';
 import { startBrowser } from '../kit/browser.ts';
 import { patience } from '../kit/eventually.ts';
@@ -19,6 +20,7 @@ let dashboard: Lines;
 let browser: Browser;
 let page: Page;
 let address = '';
+let dashboardFlags: string[];
 
 const jobs = '/apis/gantry.dev/v1/namespaces/team-a/jobs';
 
@@ -38,10 +40,8 @@ beforeAll(async () => {
     ...['--oidc-username-claim', 'email', '--oidc-groups-claim', 'groups'],
   ]);
   writeFileSync(ca, api.authority.certPem);
-  const program = join(import.meta.dirname, '../../dist/cluster/dashboard/main.js');
-  const flags = ['--server', server, '--ca-file', ca, '--socket', socket];
-  dashboard = new Lines(execa(process.execPath, [program, ...flags], { reject: false }));
-  await dashboard.until(/listening/);
+  dashboardFlags = ['--server', server, '--ca-file', ca, '--socket', socket];
+  await startDashboard();
   await createTeam();
   browser = await startBrowser();
   page = await browser.newPage({ ignoreHTTPSErrors: true });
@@ -54,6 +54,12 @@ afterAll(async () => {
   await provider?.stop();
   rmSync(directory, { recursive: true, force: true });
 });
+
+async function startDashboard(): Promise<void> {
+  const program = join(import.meta.dirname, '../../dist/cluster/dashboard/main.js');
+  dashboard = new Lines(execa(process.execPath, [program, ...dashboardFlags], { reject: false }));
+  await dashboard.until(/listening/);
+}
 
 async function createTeam(): Promise<void> {
   const apiGroup = 'rbac.authorization.k8s.io';
@@ -96,19 +102,41 @@ it('changes are recorded under the name of the logged-in user', async () => {
 });
 
 it('a user with access to only one namespace can select it', async () => {
-  await page.getByRole('link', { name: 'Jobs' }).click();
-  await page.getByText(/^jobs.* is forbidden/).waitFor();
-  await page.getByLabel('Namespace').fill('team-a');
-  await page.getByLabel('Namespace').press('Enter');
-  await page.getByRole('link', { name: 'team-a/shop' }).waitFor();
+  await page.getByRole('link', { name: 'Gantry' }).click();
+  await page.getByText('Choose a namespace').waitFor();
+  await page.getByRole('textbox', { name: 'Namespace' }).fill('team-a');
+  await page.getByRole('textbox', { name: 'Namespace' }).press('Enter');
+  await page.getByRole('link', { name: 'shop', exact: true }).waitFor();
   await page.reload();
-  await page.getByRole('link', { name: 'team-a/shop' }).waitFor();
+  await page.getByRole('link', { name: 'shop', exact: true }).waitFor();
+});
+
+it("another namespace's pages show no data and no actions", async () => {
+  await page.goto(`${address}#/secrets/kube-system/any`);
+  await page.getByText('You do not have permission to see this').waitFor();
+  expect(await page.getByRole('main').getByRole('button').count()).toBe(0);
+});
+
+it('a page says that the server was killed, keeps an unfinished edit, and catches up', async () => {
+  await page.goto(`${address}#/jobs/team-a/shop?tab=edit`);
+  const editor = page.getByRole('textbox', { name: 'YAML' });
+  await editor.getByText('replicas').click();
+  for (const key of ['End', '2']) await editor.press(key);
+  await page.getByRole('button', { name: 'Review changes' }).click();
+  await page.getByText('42 tasks would be created').waitFor();
+  await dashboard.end();
+  await page.getByText('Disconnected').waitFor();
+  await startDashboard();
+  await page.getByText('Disconnected').waitFor({ state: 'detached' });
+  await page.getByRole('button', { name: 'Apply' }).click();
+  await page.getByText('0 of 42 tasks').first().waitFor();
 });
 
 it('an expired token is renewed without a prompt', async () => {
   await page.evaluate(`
     sessionStorage.renewal = JSON.stringify({ ...JSON.parse(sessionStorage.renewal), key: 'ended' });
     localStorage.key = 'ended';
+    dispatchEvent(new StorageEvent('storage'));
   `);
   await expect.poll(key, patience).toMatch(/^ey/);
   await loggedInAs('anna');
@@ -120,6 +148,7 @@ it('logging out clears the stored credentials, and a pasted token logs in again'
   await page.getByLabel('Token').fill('guessed');
   await page.getByLabel('Token').press('Enter');
   await page.getByRole('alert').getByText('The token is invalid or has expired').waitFor();
+  expect(await accessibilityViolations(page)).toEqual([]);
   const token = await provider.token({ email: 'ben@example.com', email_verified: true });
   await page.getByLabel('Token').fill(` ${token} `);
   await page.getByLabel('Token').press('Enter');

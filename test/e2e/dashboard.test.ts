@@ -1,39 +1,35 @@
 /** Tests the dashboard in a real browser against a real cluster. */
-import type { Browser, Page } from 'playwright-core';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import type { Browser, Locator, Page } from 'playwright-core';
+import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
+import type { Job } from '../../api/kinds/resources.ts';
 import { systemClock } from '../../lib/clock.ts';
+import { breakSampleApp, deploySampleApp, samplePages, showPage } from '../dashboard/sample-app.ts';
+import { accessibilityViolations } from '../kit/accessibility.ts';
 import { startBrowser } from '../kit/browser.ts';
+import { patience } from '../kit/eventually.ts';
 import type { Lines } from '../kit/lines.ts';
 import { LocalCluster } from './local-cluster.ts';
 
-const manifest = `apiVersion: gantry.dev/v1
-kind: Job
-metadata: {name: greeter}
+const hostile = '<img src=x onerror="document.title=1">';
+const moreObjects = `apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata: {name: widgets.example.com}
 spec:
-  template:
-    spec:
-      nodeSelector: {kubernetes.io/hostname: n1}
-      containers: [{name: main, command: [echo, <b>hello</b> from a task]}, {name: other, command: [echo, hello beside it]}]
+  group: example.com
+  scope: Namespaced
+  names: {plural: widgets, kind: Widget}
+  versions:
+    - name: v1
+      served: true
+      storage: true
+      schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}
+      additionalPrinterColumns: [{name: Note, type: string, jsonPath: .spec.note}]
 ---
-apiVersion: gantry.dev/v1
-kind: Job
-metadata: {name: huge}
-spec: {template: {spec: {containers: [{name: main, command: [sleep, infinity], resources: {requests: {cpu: "1000"}}}]}}}
----
-apiVersion: gantry.dev/v1
-kind: Job
-metadata: {name: stays}
-spec:
-  type: Service
-  template: {spec: {nodeSelector: {kubernetes.io/hostname: n1}, containers: [{name: main, command: [sleep, infinity]}]}}
----
-apiVersion: gantry.dev/v1
-kind: Workflow
-metadata: {name: release}
-spec:
-  steps:
-    - {name: review, approval: {message: <b>Publish?</b>}}
-    - {name: publish, after: [review], job: {template: {spec: {containers: [{name: main, command: [ls]}]}}}}
+apiVersion: example.com/v1
+kind: Widget
+metadata: {name: knob, annotations: {note: '${hostile}'}}
+spec: {note: '${hostile}'}
+status: {conditions: [{type: Ready, status: "False", message: '${hostile}'}, {type: {not: text}}, 7]}
 ---
 apiVersion: gantry.dev/v1
 kind: Framework
@@ -47,146 +43,261 @@ spec: {schedulerName: frameworks, containers: [{name: main, command: [ls]}]}
 ---
 apiVersion: v1
 kind: Event
-metadata: {name: greeter}
-involvedObject: {kind: Service, namespace: default, name: greeter}
+metadata: {name: db}
+involvedObject: {kind: Service, namespace: default, name: db}
 reason: OfTheService
 `;
 
 const cluster = new LocalCluster('dashboard');
+const desktop = { width: 1360, height: 760 };
 let served: Lines;
 let browser: Browser;
 let page: Page;
+/** Script errors, failed requests and violations of the Content Security Policy. */
 const errors: string[] = [];
 
 beforeAll(async () => {
-  await cluster.up('--nodes', '1', '--sim', '600');
-  await cluster.gantry(['apply', '-f', '-'], { input: manifest });
-  await cluster.succeed('wait', 'job/greeter', '--for=condition=Complete', '--timeout=60s');
+  await cluster.up('--nodes', '1', '--sim', '64');
+  await deploySampleApp(cluster);
   served = cluster.lines('dashboard');
-  const [address = ''] = /http\S+/.exec(await served.next()) ?? [];
   browser = await startBrowser();
-  page = await browser.newPage();
+  page = await browser.newPage({ viewport: desktop });
+  page.context().setDefaultTimeout(patience.timeout);
   page.on('pageerror', ({ message }) => errors.push(message));
-  page.on('console', (message) => message.type() === 'error' && errors.push(message.text()));
-  await page.goto(address);
+  page.on(
+    'console',
+    (message) => message.type() === 'error' && errors.push(`${message.text()} ${message.location().url}`),
+  );
+  await page.goto(/http\S+/.exec(await served.next())![0]);
 });
+afterEach(() => expect(errors.splice(0)).toEqual([]));
 afterAll(async () => {
   await browser?.close();
   await served?.end();
   await cluster.remove();
 });
 
-it('shows the nodes', async () => {
-  await page.getByRole('link', { name: 'Nodes' }).click();
-  await page.getByRole('link', { name: /^n1: ready, CPU requested/ }).waitFor();
-  await page.getByRole('region', { name: 'zone z1' }).waitFor();
-  expect(await page.getByRole('link', { name: /^sim-\d+: ready/ }).count()).toBe(600);
+const button = (name: string, within: Page | Locator = page): Locator =>
+  within.getByRole('button', { name, exact: true });
+const link = (name: string | RegExp): Locator =>
+  page.getByRole('main').getByRole('link', { name, exact: true });
+const card = (name: string): Locator => page.getByRole('region', { name, exact: true });
+const row = (name: RegExp): Locator => page.getByRole('row', { name }).first();
+const shows = (text: string | RegExp, within: Page | Locator = page): Promise<void> =>
+  within.getByText(text).first().waitFor();
+
+async function act(name: string, result: string | RegExp): Promise<void> {
+  const dialog = page.getByRole('dialog');
+  await button(name).click();
+  await button(name, dialog).click();
+  await shows(result, dialog);
+  await button('Close', dialog).click();
+}
+
+it('says that nothing is wrong with a healthy application', async () => {
+  await shows('No problems found in the cluster');
+  await row(/^web Healthy default Deployment 1\/1 ready/).waitFor();
 });
 
-it('shows a day of metrics with events, and zooms with the keyboard', async () => {
-  const nowMs = systemClock.now();
-  const times = Array.from({ length: 60 }, (_, at) => nowMs - (60 - at) * 60_000);
-  const cpu = times.map((_, at) => 100 * at);
-  const series = [{ name: 'cluster', values: { cpu } }];
+it('maps, pages, sorts and searches the nodes', async () => {
+  await page.getByRole('navigation').getByRole('link', { name: 'Nodes' }).click();
+  await expect.poll(() => link(/^sim-\d+: Healthy/).count(), patience).toBe(64);
+  await button('Next').click();
+  await shows('26–50 of 65');
+  await button('Name').click();
+  await button('Name').click();
+  await shows(/^sim-0*6\d$/, page.getByRole('row').nth(1));
+  await page.getByRole('searchbox').fill('hostname=n1');
+  await page.reload();
+  await row(/^n1 Healthy \d+\.\d+\.\d+\.\d+ v/).waitFor();
+  expect(await page.getByRole('row').count()).toBe(2);
+});
+
+it('shows metrics with units, and zooms with the keyboard', async () => {
+  const times = Array.from({ length: 20 }, (_, at) => systemClock.now() - (20 - at) * 60_000);
+  const series = [{ name: 'cluster', values: { cpu: times.map((_, at) => 100 * at) } }];
   // A new cluster has no metrics history yet, so stub the response.
   await page.route('**/measurements?*', (route) => route.fulfill({ json: { of: 'cluster', times, series } }));
-  await page.getByRole('link', { name: 'Cluster' }).click();
-  await page.getByText('used 5.9').waitFor();
-  await page.getByRole('cell', { name: 'job/greeter' }).first().waitFor();
+  await showPage(page, 'cluster');
+  await shows('used 1.9 cores');
+  await shows('job/api', card('Timeline'));
   await page.getByRole('application', { name: /^CPU, cores/ }).press('+');
-  await page.getByText('as a table').first().click();
-  const minutes = await page.getByRole('table').first().getByRole('row').count();
-  expect(minutes).toBeLessThan(35);
+  await page.getByText('Show as a table').click();
+  await card('Usage').getByRole('table').waitFor();
+  expect(await card('Usage').getByRole('row').count()).toBeLessThan(15);
+  expect(await accessibilityViolations(page)).toEqual([]);
   await page.unroute('**/measurements?*');
-  expect(errors).toEqual([]);
 });
 
-it('shows the jobs and why tasks are pending', async () => {
-  await page.getByRole('link', { name: 'Jobs' }).click();
-  await page.getByRole('row', { name: 'default/greeter Batch 1/1' }).waitFor();
-  await page.getByText('insufficient cpu').first().waitFor();
-  await page.getByRole('link', { name: 'huge-0-0' }).click();
-  await page.getByText('if it requested cpu <=').waitFor();
+it('runs a cron job now, and shows its result and the log of each container', async () => {
+  await showPage(page, samplePages['cron-job']);
+  await act('Run now', /job\/dump-\w+ created/);
+  await shows('Complete', card('Summary'));
+  await link(/^Logs of dump-/).click();
+  await shows('<b>dumped</b> 42 orders', page.getByRole('log'));
+  await button('upload').click();
+  await shows('uploaded', page.getByRole('log'));
+  await page.getByRole('searchbox').fill('nobody');
+  await shows('No matching lines');
+  await act('Delete', /job\/dump-\w+ deleted/);
+  await shows('does not exist');
 });
 
-it('shows the logs of each container of a task', async () => {
-  await page.getByRole('link', { name: 'Jobs' }).click();
-  await page.getByRole('link', { name: 'default/greeter' }).click();
-  await page.getByRole('button', { name: 'greeter-0-0' }).click();
-  await page.getByText('<b>hello</b> from a task', { exact: true }).waitFor();
-  await page.getByRole('searchbox', { name: 'Filter log lines' }).fill('nobody');
-  await page.getByText('no matching lines').waitFor();
-  await page.getByRole('searchbox', { name: 'Filter log lines' }).fill('');
-  await page.getByRole('button', { name: 'other' }).click();
-  await page.getByText('hello beside it', { exact: true }).waitFor();
-  expect(errors).toEqual([]);
+it('starts a workflow from a form, draws it, and retries it after a rejection', async () => {
+  await showPage(page, samplePages.template);
+  await page.getByLabel('title').fill('$(a) <b>');
+  await page.getByLabel('region').selectOption('Asia');
+  await shows(`gantry submit workflowtemplate/report -p 'title=$(a) <b>'`);
+  await button('Start').click();
+  await shows('title="$(a) <b>"');
+  await act('Reject', 'step review rejected');
+  await row(/^publish Skipped/).waitFor();
+  const graph = page.getByLabel('Steps and dependencies');
+  await graph.getByRole('link', { name: /^render Complete \d+[sm]/ }).waitFor();
+  expect([await graph.locator('.edge').count(), await link(/^publish/).count()]).toEqual([4, 0]);
+  await act('Retry', 'retried');
+  await act('Approve', 'step review approved');
+  await row(/^publish Complete/).waitFor();
+});
+
+it('shows a new custom kind, whose text stays text', async () => {
+  await cluster.gantry(['apply', '-f', '-'], { input: moreObjects, reject: true });
+  await showPage(page, 'resources');
+  await link('Widgets').click();
+  await shows(hostile, row(/^knob/));
+  await link('knob').click();
+  for (const name of ['Summary', 'Conditions', 'Metadata']) await shows(hostile, card(name));
+  await link('YAML').click();
+  await shows(hostile, page.getByRole('textbox', { name: 'YAML' }));
+  await showPage(page, 'configmaps/default/settings');
+  await shows(hostile, card('Data'));
+  await showPage(page, `${encodeURIComponent(hostile)}/%E0`);
+  await shows(`no resource type "${hostile}"`);
+  expect(await page.locator('img').count()).toBe(0);
 });
 
 it('shows the events of a job, but not those of another kind with the same name', async () => {
-  await page.getByText('SuccessfulCreate').waitFor();
+  await showPage(page, 'jobs/default/db?tab=events');
+  await shows('SuccessfulCreate');
   expect(await page.getByText('OfTheService').count()).toBe(0);
 });
 
-it('shows the tasks of a framework', async () => {
-  await page.getByRole('link', { name: 'Jobs' }).click();
-  await page.getByRole('link', { name: 'default/crawler', exact: true }).click();
-  await page.getByText('Disconnected · 0 tasks · roles: research').waitFor();
-  await page.getByRole('button', { name: 'crawler-17' }).waitFor();
-  expect(errors).toEqual([]);
+it('shows the tasks of a framework, and those that mount a claim', async () => {
+  await showPage(page, 'frameworks/default/crawler');
+  await link('crawler-17').waitFor();
+  await showPage(page, samplePages.volume);
+  expect(await card('Mounted by').locator('td.title a').allTextContents()).toEqual(['db-0-0']);
 });
 
-it('shows the graph of a workflow, and what its steps wait for', async () => {
-  await page.getByRole('link', { name: 'Jobs' }).click();
-  await page.getByRole('link', { name: 'default/release' }).click();
-  await page.getByRole('cell', { name: 'waits for approval: <b>Publish?</b>' }).waitFor();
-  const graph = page.getByLabel('Steps and dependencies');
-  expect([await graph.locator('rect').count(), await graph.locator('path').count()]).toEqual([2, 1]);
-  expect(errors).toEqual([]);
+it('deletes a claim only after its name is typed', async () => {
+  await button('Delete').click();
+  await shows('gantry delete persistentvolumeclaim/data -n default');
+  expect(await button('Delete', page.getByRole('dialog')).isDisabled()).toBe(true);
+  await page.getByLabel('Type "data" to confirm').fill('data');
+  expect(await button('Delete', page.getByRole('dialog')).isEnabled()).toBe(true);
+  expect(await accessibilityViolations(page)).toEqual([]);
+  await button('Cancel').click();
+});
+
+it('reveals one value of a Secret on request', async () => {
+  await showPage(page, samplePages.secret);
+  await shows('<hidden, 21 bytes>');
+  await button('Reveal password').click();
+  await shows('correct-horse-battery');
+  await shows('<hidden, 4 bytes>');
 });
 
 it('shows the error of an action that fails', async () => {
-  await page.getByRole('link', { name: 'Jobs' }).click();
-  await page.getByRole('link', { name: 'default/stays' }).click();
-  await page.getByRole('button', { name: 'Undo' }).click();
-  const question = page.getByRole('dialog', { name: 'Undo job/stays' });
-  await question.getByRole('button', { name: 'Undo' }).click();
-  await question
-    .getByRole('alert')
-    .getByText(/^error: .*job\/stays/)
-    .waitFor();
-  await question.getByRole('button', { name: 'Close' }).click();
+  await showPage(page, 'jobs/default/db');
+  await act('Undo', /^error: .*job\/db/);
   expect(errors.splice(0)).toEqual([expect.stringContaining('409')]);
 });
 
-it('asks for confirmation and shows the equivalent command before an action', async () => {
-  await page.getByRole('link', { name: 'Jobs' }).click();
-  await page.getByRole('link', { name: 'default/greeter' }).click();
-  expect(await page.getByRole('button', { name: 'Scale' }).count()).toBe(0);
-  await page.getByRole('button', { name: 'Delete' }).click();
-  const question = page.getByRole('dialog', { name: 'Delete job/greeter' });
-  await question.getByText('gantry delete job/greeter -n default').waitFor();
-  await question.getByRole('button', { name: 'Delete' }).click();
-  await question.getByText('job/greeter deleted').waitFor();
-  await question.getByRole('button', { name: 'Close' }).click();
-  expect(await question.count()).toBe(0);
-});
-
-it('opens a shell in a task', async () => {
-  await page.getByRole('link', { name: 'Jobs' }).click();
-  await page.getByRole('link', { name: 'default/stays' }).click();
-  await page.getByRole('button', { name: 'stays-0-0' }).click();
-  // The page of the deleted job may have requested it once more and received a 404.
-  expect(errors.splice(0).filter((error) => !error.includes('404'))).toEqual([]);
-  await page.getByRole('link', { name: 'Details of stays-0-0' }).click();
+it("opens a shell with one click from a workload's page", async () => {
   const opening = page.context().waitForEvent('page');
-  await page.getByRole('link', { name: 'Shell' }).click();
+  await link('Shell in db-0-0').click();
   const shell = await opening;
   // Wait for the prompt: input typed before the shell starts is lost.
-  await shell
-    .getByText(/[#$]\s*$/)
-    .first()
-    .waitFor();
+  await shows(/[#$]\s*$/, shell);
   await shell.getByRole('textbox').pressSequentially('exit $((6 * 7))\n');
-  await shell.getByText('the shell exited with code 42').first().waitFor();
-  expect(errors).toEqual([]);
+  await shows('the shell exited with code 42', shell);
+  await shell.close();
+});
+
+it('shows the diff, the plan and a conflict before it applies an edit, and can restore a version', async () => {
+  await showPage(page, 'jobs/default/api');
+  await link('Edit').click();
+  const editor = page.getByRole('textbox', { name: 'YAML' });
+  await editor.getByText('replicas').click();
+  for (const key of ['End', 'Backspace', '3']) await editor.press(key);
+  await button('Review changes').click();
+  await shows(/^\+\s+replicas: 3$/);
+  await shows('2 tasks would be created');
+  expect(await accessibilityViolations(page)).toEqual([]);
+  await cluster.succeed('scale', 'job/api', '--replicas', '2');
+  await button('Apply').click();
+  await shows('was changed after your review');
+  await button('Review changes').click();
+  await shows('Someone else changed spec.replicas');
+  await button('Overwrite and apply').click();
+  await shows('spec.replicas: 2 → 3', card('Recent versions'));
+  await button('Restore').last().click();
+  await button('Restore', page.getByRole('dialog')).click();
+  await shows('job/api reverted');
+  expect((await cluster.json<Job>('get', 'job/api')).spec.replicas).toBe(1);
+  expect(errors.splice(0)).toEqual([expect.stringContaining('409')]);
+});
+
+it('shows an outage and its cause on the first page, without any further request', async () => {
+  await showPage(page, '');
+  const requests: string[] = [];
+  page.on('request', (request) => requests.push(request.url()));
+  await breakSampleApp(cluster);
+  const problem = card('Problems')
+    .getByRole('listitem')
+    .filter({ has: page.getByRole('heading', { name: 'job/api' }) });
+  for (const text of ['Unavailable', /code 1/, 'ingress/shop']) await shows(text, problem);
+  expect(requests).toEqual([]);
+  await problem.getByRole('link', { name: 'ingress/shop' }).click();
+  await shows('fatal: unknown host postgres', card('Why'));
+  for (const text of [/api-0-\d+\s*Unavailable/, /web-[\w-]+\s*Healthy/])
+    await shows(text, card('Request path'));
+});
+
+it('explains why a job is pending', async () => {
+  await showPage(page, 'jobs/default/search');
+  for (const text of ['insufficient cpu', 'if it requested cpu <=', '1,000 cores requested'])
+    await shows(text, card('Why'));
+});
+
+it.each(Object.entries(samplePages))(
+  'the page "%s" is accessible in both themes, and fits a phone',
+  async (_name, address) => {
+    await page.getByLabel('Namespace', { exact: true }).selectOption('default');
+    await page.setViewportSize(desktop);
+    await showPage(page, address);
+    expect(await page.getByRole('alert').allTextContents()).toEqual([]);
+    expect(await accessibilityViolations(page)).toEqual([]);
+    await page.setViewportSize({ width: 390, height: 760 });
+    const cutOff = `[...document.querySelectorAll('html, .table')].filter((box) => box.scrollWidth > box.clientWidth).length`;
+    await expect.poll(() => page.evaluate(cutOff), patience).toBe(0);
+  },
+);
+
+it('has a menu on a phone, and shows health in words there', async () => {
+  await button('Menu').click();
+  await page.getByRole('link', { name: 'Workloads' }).click();
+  await shows('Unavailable', row(/^api/));
+  expect(await accessibilityViolations(page)).toEqual([]);
+});
+
+it('says that it is disconnected while the API server is down, and then catches up', async () => {
+  const disconnected = page.getByRole('alert').getByText('Disconnected');
+  const seen = disconnected.waitFor();
+  process.kill(cluster.parts.parts['apiserver']!.pid!, 'SIGKILL');
+  await seen;
+  await disconnected.waitFor({ state: 'detached' });
+  await link('search').waitFor();
+  await cluster.succeed('delete', 'job/search', '--wait=false');
+  await link('search').waitFor({ state: 'detached' });
 });

@@ -17,8 +17,9 @@ const mayImport: Record<string, readonly string[]> = {
   ...Object.fromEntries(components.map((component) => [component, sdk])),
   cluster: [...sdk, ...components, 'api/store', 'api/server'],
   operations: [...sdk, ...components],
-  'dashboard/server': [...sdk, 'operations'],
-  'dashboard/web': ['lib', 'api/meta', 'api/kinds'],
+  'dashboard/protocol': ['lib', 'api/meta', 'api/kinds'],
+  'dashboard/server': [...sdk, 'operations', 'dashboard/protocol'],
+  'dashboard/web': ['lib', 'api/meta', 'api/kinds', 'dashboard/protocol'],
   // `gantry mesos` and `gantry dashboard` start those servers.
   cli: [...sdk, 'operations', 'cluster', 'mesos', 'dashboard/server'],
 };

@@ -18,6 +18,7 @@ export const sourceFolders = [
   'operations',
   'cli',
   'cluster',
+  'dashboard/protocol',
   'dashboard/server',
   'dashboard/web',
 ];

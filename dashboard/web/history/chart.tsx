@@ -4,9 +4,11 @@
  */
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
 import uPlot from 'uplot';
-import { timeText } from '../time-text.ts';
+import { useSubject } from '../data/observed.ts';
+import { shownTheme } from '../state/preferences.ts';
+import { timeText } from '../ui/time-text.ts';
 import type { Line, Mark } from './measured-lines.ts';
-import { plotOptions } from './plot-options.ts';
+import { markerWidth, plotOptions } from './plot-options.ts';
 import { afterKey, type Range } from './range.ts';
 import { addTouchGestures } from './touch.ts';
 
@@ -27,7 +29,7 @@ export interface ChartProps {
   choose: (range: Range) => void;
 }
 
-const height = 150;
+const height = 170;
 
 export function Chart(props: ChartProps) {
   const { title, times, lines, band, marks, format, range, whole, choose } = props;
@@ -36,7 +38,8 @@ export function Chart(props: ChartProps) {
   const latest = useRef(props);
   latest.current = props;
   const [at, pointAt] = useState<number | null>(null);
-  const isDark = useIsDark();
+  const [markText, setMarkText] = useState('');
+  const theme = useSubject(shownTheme);
   useEffect(() => {
     const element = place.current!;
     const options = plotOptions({ lines, marks, hasBand: band !== undefined, element });
@@ -48,7 +51,10 @@ export function Chart(props: ChartProps) {
         height,
         hooks: {
           ...options.hooks,
-          setCursor: [(self) => pointAt(self.cursor.idx ?? null)],
+          setCursor: [
+            (self) => pointAt(self.cursor.idx ?? null),
+            (self) => setMarkText(textAtCursor(self, marks)),
+          ],
           setSelect: [
             (self) => {
               const { left, width } = self.select;
@@ -74,7 +80,7 @@ export function Chart(props: ChartProps) {
       letGo();
       made.destroy();
     };
-  }, [times, lines, band, marks, isDark]);
+  }, [times, lines, band, marks, theme]);
   useEffect(() => plot.current?.setScale('x', { min: range.fromMs, max: range.toMs }), [range]);
   const onKeyDown = (event: KeyboardEvent): void => {
     if (event.ctrlKey || event.metaKey || event.altKey) return;
@@ -98,6 +104,7 @@ export function Chart(props: ChartProps) {
             );
           })}
         </div>
+        <small>{markText}</small>
       </figcaption>
       <div
         class="plot"
@@ -125,7 +132,7 @@ function Numbers({ times, lines, format, range }: ChartProps) {
   }, [times, range]);
   return (
     <details onToggle={({ currentTarget }) => setOpen(currentTarget.open)}>
-      <summary>as a table</summary>
+      <summary>Show as a table</summary>
       {isOpen && (
         <table>
           <thead>
@@ -154,13 +161,10 @@ function Numbers({ times, lines, format, range }: ChartProps) {
   );
 }
 
-function useIsDark(): boolean {
-  const query = useMemo(() => matchMedia('(prefers-color-scheme: dark)'), []);
-  const [isDark, setDark] = useState(query.matches);
-  useEffect(() => {
-    const follow = (): void => setDark(query.matches);
-    query.addEventListener('change', follow);
-    return () => query.removeEventListener('change', follow);
-  }, [query]);
-  return isDark;
+function textAtCursor(plot: uPlot, marks: readonly Mark[]): string {
+  const { left = -1 } = plot.cursor;
+  const near = marks.filter(
+    ({ timeMs }) => left >= 0 && Math.abs(plot.valToPos(timeMs, 'x') - left) < markerWidth,
+  );
+  return [...new Set(near.map(({ text }) => text))].join('; ');
 }

@@ -1,78 +1,124 @@
-/**
- * Shows the last day's history of an object or of the whole cluster. The view has charts of resource usage
- * and requests, and a timeline for the same time range.
- */
-import type { ComponentChildren } from 'preact';
-import { useCallback, useMemo, useState } from 'preact/hooks';
+/** The last day of an object or of the cluster: charts of its usage, and the timeline for the same range. */
+import { useMemo, useState } from 'preact/hooks';
 import type { TimelineEntry } from '../../../api/kinds/history/journal-entry.ts';
 import type { MeasurementScope, Measurements } from '../../../api/kinds/history/measurements.ts';
 import { systemClock } from '../../../lib/clock.ts';
-import { Loaded } from '../components.tsx';
-import { usePolled } from '../polled.ts';
-import { Chart } from './chart.tsx';
+import { useFetched } from '../data/fetched.ts';
+import { withQuery } from '../data/request.ts';
+import { lazy } from '../ui/lazy.tsx';
+import { Card, Empty, Loaded } from '../ui/panels.tsx';
+import { counted } from '../ui/units.ts';
 import { chartsOf, marksOf } from './measured-lines.ts';
 import type { Range } from './range.ts';
 import { Timeline } from './timeline.tsx';
 
+const Chart = lazy(async () => (await import('./chart.tsx')).Chart);
 const hourMs = 3_600_000;
 const spans = [1, 6, 24];
-const everyMs = 60_000;
+/** Neither the metrics nor the journal have a watch. */
+const everyMs = 30_000;
 
 interface HistoryProps {
-  of: MeasurementScope;
-  namespace?: string;
-  name?: string;
+  /** Unset for an object without metrics. */
+  of: MeasurementScope | undefined;
+  namespace?: string | undefined;
+  name?: string | undefined;
   /** The object whose timeline is shown, such as `job/web`. */
   target?: string;
-  /** Content to show between the charts and the timeline. */
-  children?: ComponentChildren;
+  /** The timeline is also read again when this changes. */
+  version?: string | undefined;
 }
 
-export function HistoryView({ of, namespace, name, target, children }: HistoryProps) {
-  const query = new URLSearchParams({ of, ...(namespace ? { namespace } : {}), ...(name ? { name } : {}) });
-  const measured = usePolled<Measurements>(`/measurements?${query}`, { everyMs });
-  const about = new URLSearchParams({ ...(namespace ? { namespace } : {}), ...(target ? { target } : {}) });
-  const happened = usePolled<TimelineEntry[]>(`/timeline?${about}`, { everyMs });
-  const [chosen, setChosen] = useState<Range | number>(6);
-  const choose = useCallback((range: Range) => setChosen(range), []);
-  const data = measured.data;
-  const charts = useMemo(() => (data ? chartsOf(data) : []), [data]);
-  const marks = useMemo(() => marksOf(happened.data ?? [], of), [happened.data, of]);
-  const { range, whole } = useMemo(() => rangesOf(chosen, data?.times ?? []), [chosen, data]);
+/** A time range, or a number of hours that ends now. */
+type Chosen = Range | number;
+
+export function HistoryView({ of, namespace, name, target, version }: HistoryProps) {
+  const timeline = useFetched<TimelineEntry[]>(withQuery('/timeline', { namespace, target }), {
+    everyMs,
+    version,
+    pauseMs: 2000,
+  });
+  const [chosen, choose] = useState<Chosen>(6);
+  const range =
+    typeof chosen === 'number'
+      ? { fromMs: systemClock.now() - chosen * hourMs, toMs: Number.POSITIVE_INFINITY }
+      : chosen;
+  const picker = (
+    <div class="row">
+      {spans.map((hours) => (
+        <button
+          key={hours}
+          type="button"
+          class="small"
+          aria-pressed={chosen === hours}
+          onClick={() => choose(hours)}
+        >
+          {counted(hours, 'hour')}
+        </button>
+      ))}
+    </div>
+  );
   return (
-    <section aria-label="The last day">
-      <h2>
-        The last{' '}
-        {spans.map((hours) => (
-          <button key={hours} type="button" aria-pressed={chosen === hours} onClick={() => setChosen(hours)}>
-            {hours === 1 ? 'hour' : `${hours} hours`}
-          </button>
-        ))}
-      </h2>
-      <Loaded of={measured}>
-        {({ times }) =>
-          times.length < 2 ? (
-            <p class="quiet">Metrics are sampled every minute. The chart appears after the second sample.</p>
-          ) : (
-            <div class="charts">
-              {charts.map((chart) => (
-                <Chart key={chart.title} {...{ ...chart, times, marks, range, whole, choose }} />
-              ))}
-            </div>
-          )
-        }
-      </Loaded>
-      {children}
-      <Loaded of={happened}>{(items) => <Timeline items={items} range={range} />}</Loaded>
-    </section>
+    <>
+      {of && (
+        <Card title="Usage" tools={picker}>
+          <Charts
+            of={of}
+            path={withQuery('/measurements', { of, namespace, name })}
+            entries={timeline.data}
+            chosen={chosen}
+            choose={choose}
+          />
+        </Card>
+      )}
+      <Card title="Timeline" tools={!of && picker}>
+        <Loaded of={timeline}>{(items) => <Timeline items={items} range={range} />}</Loaded>
+      </Card>
+    </>
   );
 }
 
-/**
- * Returns the selected time range and the full time range of the charts. Neither starts before the first
- * sample. `chosen` is either a time range or a number of hours. A number selects that many hours, ending now.
- */
-function rangesOf(chosen: Range | number, times: readonly number[]): { range: Range; whole: Range } {
+interface ChartsProps {
+  of: MeasurementScope;
+  path: string;
+  entries: TimelineEntry[] | undefined;
+  chosen: Chosen;
+  choose: (range: Range) => void;
+}
+
+function Charts({ of, path, entries, chosen, choose }: ChartsProps) {
+  const measured = useFetched<Measurements>(path, { everyMs });
+  const { data } = measured;
+  const charts = useMemo(() => (data ? chartsOf(data) : []), [data]);
+  const marks = useMemo(() => marksOf(entries ?? [], of), [entries, of]);
+  const ranges = useMemo(() => rangesOf(chosen, data?.times ?? []), [chosen, data, entries]);
+  return (
+    <Loaded of={measured}>
+      {({ times }) =>
+        times.length < 2 || charts.length === 0 ? (
+          <Empty title="No metrics yet">
+            Metrics are sampled every minute. The charts appear after the second sample.
+          </Empty>
+        ) : (
+          <>
+            <div class="charts">
+              {charts.map((chart) => (
+                <Chart key={chart.title} {...{ ...chart, ...ranges, times, marks, choose }} />
+              ))}
+            </div>
+            <small>
+              Above each chart, ● marks a change and ▲ a warning. Point below a marker to read it, and drag to
+              zoom.
+            </small>
+          </>
+        )
+      }
+    </Loaded>
+  );
+}
+
+/** Returns the selected and the full time range of the charts. Neither starts before the first sample. */
+function rangesOf(chosen: Chosen, times: readonly number[]): { range: Range; whole: Range } {
   const toMs = Math.max(systemClock.now(), times.at(-1) ?? 0);
   const firstMs = Math.min(times[0] ?? 0, toMs - 5 * 60_000);
   const whole = { fromMs: Math.max(firstMs, toMs - 24 * hourMs), toMs };

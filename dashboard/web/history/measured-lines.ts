@@ -2,10 +2,11 @@
 
 import type { TimelineEntry } from '../../../api/kinds/history/journal-entry.ts';
 import type { Measure, MeasurementScope, Measurements } from '../../../api/kinds/history/measurements.ts';
+import { bytesText, coresText } from '../ui/units.ts';
 
 export interface Line {
   label: string;
-  /** The line's color, as the name of a CSS custom property in main.css. */
+  /** The line's color, as the name of a CSS custom property in styles/theme.css. */
   colour: string;
   values: readonly (number | null)[];
   isDashed?: boolean;
@@ -63,23 +64,24 @@ function resourceChart(
   return {
     title,
     lines: [
-      ...line('used', '--running', used),
-      ...line('requested', '--succeeded', scaled(`${resource}Requests`)),
+      ...line('used', '--accent', used),
+      ...line('requested', '--good', scaled(`${resource}Requests`)),
       // Draw one line as the ceiling. For a node or the cluster, that is the capacity. The sum of the tasks'
       // limits is no ceiling there, because it may exceed the capacity. Charts without a capacity, such as a
       // job's, show the sum of the limits.
-      ...(capacity ? [] : line('limit', '--pending', scaled(`${resource}Limits`), true)),
+      ...(capacity ? [] : line('limit', '--warning', scaled(`${resource}Limits`), true)),
       ...line('capacity', '--quiet', capacity, true),
     ],
     ...(used && least && most ? { band: { least, most } } : {}),
-    format: (value) => (resource === 'cpu' ? shortNumber(value) : sizeText(value * size)),
+    format: (value) => (resource === 'cpu' ? coresText(value) : bytesText(value * size)),
   };
 }
 
 const states = [
-  ['running', '--running'],
-  ['pending', '--pending'],
-  ['failed', '--unknown'],
+  ['running', '--accent'],
+  ['ready', '--good'],
+  ['pending', '--warning'],
+  ['failed', '--bad'],
   ['unknown', '--quiet'],
 ] as const;
 
@@ -95,18 +97,6 @@ function taskChart(columnOf: (measure: Measure) => Column | undefined, length: n
       : [];
   });
   return { title: 'Tasks', lines: known, format: (value) => String(Math.round(value * 10) / 10) };
-}
-
-const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'];
-
-function sizeText(bytes: number): string {
-  const power = Math.max(0, Math.min(units.length - 1, Math.floor(Math.log2(Math.max(1, bytes)) / 10)));
-  return `${shortNumber(bytes / 1024 ** power)} ${units[power]}`;
-}
-
-/** Rounds to about three significant digits. */
-function shortNumber(value: number): string {
-  return value >= 100 ? String(Math.round(value)) : String(Number(value.toPrecision(3)));
 }
 
 const mostMarks = 200;

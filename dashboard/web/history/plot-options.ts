@@ -1,9 +1,9 @@
 /**
  * Builds the uPlot options for a chart. The options set the page's colors, the data lines, and a shaded band
- * behind the first line. They also draw markers for timeline events, with a label wherever one fits.
+ * behind the first line. They also draw markers for timeline events, in a strip above the lines.
  */
 import type uPlot from 'uplot';
-import { timeText } from '../time-text.ts';
+import { timeText } from '../ui/time-text.ts';
 import type { Line, Mark } from './measured-lines.ts';
 
 interface Drawn {
@@ -13,7 +13,13 @@ interface Drawn {
   element: HTMLElement;
 }
 
-const labelHeight = 18;
+const stripHeight = 20;
+/** Markers that are closer than this, in CSS pixels, are drawn as one. */
+export const markerWidth = 10;
+/** Room for half of a time label at the right edge. */
+const rightPadding = 22;
+
+const tickStepsMs = [1, 2, 5, 10, 15, 30, 60, 120, 180, 360, 720].map((minutes) => minutes * 60_000);
 
 export function plotOptions({
   lines,
@@ -24,8 +30,8 @@ export function plotOptions({
   const style = getComputedStyle(element);
   const colourOf = (name: string): string => style.getPropertyValue(name).trim();
   const quiet = colourOf('--quiet');
-  const grid = { stroke: colourOf('--grid'), width: 1 };
-  const axis = { stroke: quiet, grid, ticks: { show: false }, font: '12px system-ui, sans-serif' };
+  const grid = { stroke: colourOf('--line'), width: 1 };
+  const axis = { stroke: quiet, grid, ticks: { show: false }, font: `12px ${style.fontFamily}` };
   // Hide fractional axis labels if all values are integers, such as task counts.
   const isWhole = lines.every(({ values }) =>
     values.every((value) => value === null || Number.isInteger(value)),
@@ -35,11 +41,11 @@ export function plotOptions({
   return {
     ms: 1,
     legend: { show: false },
-    padding: [labelHeight, 8, 0, 0],
+    padding: [stripHeight, rightPadding, 0, 0],
     cursor: { drag: { x: true, y: false, setScale: false }, sync: { key: 'past' }, points: { size: 6 } },
     scales: { y: { range: (_self, _least, most) => [0, (most || 1) * 1.05] } },
     axes: [
-      { ...axis, size: 26, values: (_self, splits) => splits.map(tickText) },
+      { ...axis, size: 26, space: 70, incrs: tickStepsMs, values: (_self, splits) => splits.map(tickText) },
       { ...axis, size: 50, values: (_self, splits) => splits.map(amountText) },
     ],
     series: [
@@ -56,7 +62,7 @@ export function plotOptions({
     ...(hasBand
       ? { bands: [{ series: [lines.length + 2, lines.length + 1], fill: `${colourOf(lines[0]!.colour)}40` }] }
       : {}),
-    hooks: { draw: [(self) => drawMarks(self, marks, { quiet, warning: colourOf('--unknown') })] },
+    hooks: { draw: [(self) => drawMarks(self, marks, colourOf('--marker'))] },
   };
 }
 
@@ -69,33 +75,28 @@ function tickText(epochMs: number): string {
   return text === '00:00' ? timeText(epochMs, 'day') : text;
 }
 
-/**
- * Draws a vertical line and a label for each timeline event on the chart. A label is omitted if it would
- * overlap another label. The labels of warnings take precedence.
- */
-function drawMarks(self: uPlot, marks: readonly Mark[], colours: { quiet: string; warning: string }): void {
-  const { ctx, bbox, scales } = self;
-  const scale = devicePixelRatio;
-  const { min = 0, max = 0 } = scales['x'] ?? {};
-  const shown = marks
-    .filter(({ timeMs }) => timeMs >= min && timeMs <= max)
-    .map((mark) => ({ ...mark, x: Math.round(self.valToPos(mark.timeMs, 'x', true)) }))
-    .sort((left, right) => Number(right.isWarning) - Number(left.isWarning) || left.x - right.x);
-  const taken: { from: number; to: number }[] = [];
+/** Draws a triangle for each warning and a dot for each change. Where they overlap, warnings take precedence. */
+function drawMarks(self: uPlot, marks: readonly Mark[], colour: string): void {
+  const { ctx, bbox } = self;
+  const radius = 4 * devicePixelRatio;
+  const y = bbox.top - (stripHeight / 2 + 2) * devicePixelRatio;
+  const drawn: number[] = [];
   ctx.save();
-  ctx.font = `${12 * scale}px system-ui, sans-serif`;
-  // Reset the text alignment, which drawing the axes has changed.
-  ctx.textAlign = 'left';
-  ctx.textBaseline = 'alphabetic';
-  for (const { text, isWarning, x } of shown) {
-    ctx.fillStyle = isWarning ? colours.warning : colours.quiet;
-    ctx.fillRect(x, bbox.top - 4 * scale, scale, bbox.height + 4 * scale);
-    const { width } = ctx.measureText(text);
-    const from = Math.max(bbox.left, Math.min(x, bbox.left + bbox.width - width));
-    const to = from + width + 10 * scale;
-    if (taken.some((other) => from < other.to && to > other.from)) continue;
-    taken.push({ from, to });
-    ctx.fillText(text, from, bbox.top - 7 * scale);
+  ctx.fillStyle = colour;
+  for (const { timeMs, isWarning } of marks.toSorted(
+    (left, right) => Number(right.isWarning) - Number(left.isWarning),
+  )) {
+    const x = self.valToPos(timeMs, 'x', true);
+    if (x < bbox.left || x > bbox.left + bbox.width) continue;
+    if (drawn.some((other) => Math.abs(other - x) < markerWidth * devicePixelRatio)) continue;
+    drawn.push(x);
+    ctx.beginPath();
+    if (isWarning) {
+      ctx.moveTo(x, y - radius);
+      ctx.lineTo(x + radius, y + radius);
+      ctx.lineTo(x - radius, y + radius);
+    } else ctx.arc(x, y, 0.8 * radius, 0, 2 * Math.PI);
+    ctx.fill();
   }
   ctx.restore();
 }

@@ -1,8 +1,9 @@
 /** The login form, and the name of the logged-in user in the navigation bar. */
 import type { ComponentChildren } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import { usePolled } from '../polled.ts';
-import { RequestError, sendRequest } from '../request.ts';
+import { useFetched } from '../data/fetched.ts';
+import { RequestError, sendRequest } from '../data/request.ts';
+import { Notice } from '../ui/panels.tsx';
 import { currentKey, storeKey } from './key.ts';
 import { beginLogin, logOut } from './provider.ts';
 
@@ -28,9 +29,9 @@ export function LoggedIn({
 }
 
 export function User() {
-  const { data } = usePolled<{ name: string }>('/user', { everyMs: 60_000 });
+  const { data } = useFetched<{ name: string }>('/user', { everyMs: 60_000 });
   return (
-    <span class="choices user">
+    <span class="stack">
       {data?.name}
       <button type="button" onClick={logOut}>
         Log out
@@ -40,7 +41,7 @@ export function User() {
 }
 
 function Login({ problem }: { problem: string | undefined }) {
-  const { data: providers = [] } = usePolled<string[]>('/login', { everyMs: 60_000 });
+  const { data: providers = [] } = useFetched<string[]>('/login', { everyMs: 60_000 });
   const [token, setToken] = useState('');
   const [error, setError] = useState(problem);
   const show = ({ message }: Error): void => setError(message);
@@ -49,21 +50,20 @@ function Login({ problem }: { problem: string | undefined }) {
     logInWithToken(token.trim()).catch(show);
   };
   return (
-    <main class="login">
+    <main class="login card">
       <h1>Log in to Gantry</h1>
-      {error && (
-        <p class="error" role="alert">
-          {error}
-        </p>
-      )}
+      {error && <Notice type="error">{error}</Notice>}
       {providers.map((provider) => (
-        <p key={provider} class="choices">
-          <button type="button" onClick={() => void beginLogin(provider).catch(show)}>
-            Log in with {provider.replace('https://', '')}
-          </button>
-        </p>
+        <button
+          key={provider}
+          type="button"
+          class="primary"
+          onClick={() => void beginLogin(provider).catch(show)}
+        >
+          Log in with {provider.replace('https://', '')}
+        </button>
       ))}
-      <form class="choices" onSubmit={submit}>
+      <form class="stack" onSubmit={submit}>
         <label for="token">Token</label>
         <input
           id="token"

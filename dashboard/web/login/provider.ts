@@ -2,7 +2,7 @@
  * The browser's side of an OpenID Connect login (dashboard/server/login-routes.ts). The login state and the
  * refresh token are in session storage, so they are discarded when the tab closes.
  */
-import { sendRequest } from '../request.ts';
+import { jsonPost, sendRequest } from '../data/request.ts';
 import { currentKey, storeKey } from './key.ts';
 
 interface Tokens {
@@ -71,6 +71,5 @@ function take<T>(item: string): T | null {
 }
 
 async function step<T>(name: string, fields: object): Promise<T> {
-  const request = { method: 'POST', headers: { 'content-type': 'application/json' } };
-  return (await sendRequest(`/login/${name}`, { ...request, body: JSON.stringify(fields) })).json();
+  return (await sendRequest(`/login/${name}`, jsonPost(fields))).json();
 }

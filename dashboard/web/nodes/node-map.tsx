@@ -1,73 +1,76 @@
 /**
- * A map for large clusters: one square per node, grouped by zone and rack, and darker at higher utilization.
- * Arrow keys move between nodes.
+ * A map for large clusters: one square per node, grouped by zone and rack, and shaded by utilization. A node
+ * that is not healthy shows the icon of its state instead. Arrow keys move between nodes.
  */
-import { useRef, useState } from 'preact/hooks';
-import type { MeasuredSeries, Measurements } from '../../../api/kinds/history/measurements.ts';
-import type { Node } from '../../../api/kinds/resources.ts';
-import { percent } from '../bars.tsx';
-import { nodeState } from '../figures.ts';
-import { usePolled } from '../polled.ts';
-import { addressOf } from '../routing.ts';
+import { useMemo, useState } from 'preact/hooks';
+import type { MeasuredSeries } from '../../../api/kinds/history/measurements.ts';
+import type { NodeSummary } from '../../protocol/live.ts';
+import { addressOf } from '../state/routing.ts';
+import { Card } from '../ui/panels.tsx';
+import { StatusIcon, toneOf } from '../ui/status.tsx';
+import { percent } from '../ui/units.ts';
 import { type Fill, fills, partOf, racksOf } from './node-places.ts';
 
-/** The metrics history URL that returns only the latest sample of each node. */
-const latestPath = '/measurements?of=node&last=3m&step=24h';
+const shades = [0, 1, 2, 3, 4, 5];
 
-export function NodeMap({ nodes }: { nodes: readonly Node[] }) {
+export function NodeMap({
+  nodes,
+  series,
+}: {
+  nodes: readonly NodeSummary[];
+  series: ReadonlyMap<string, MeasuredSeries>;
+}) {
   const [fill, choose] = useState<Fill>('cpuRequests');
-  const measured = usePolled<Measurements>(latestPath, { everyMs: 60_000 });
-  const series = new Map(measured.data?.series.map((one) => [one.name, one]));
-  const map = useRef<HTMLDivElement>(null);
-  const [current, setCurrent] = useState(nodes[0]?.metadata.name);
-  const onKeyDown = (event: KeyboardEvent): void => {
-    const step = { ArrowRight: 1, ArrowDown: 1, ArrowLeft: -1, ArrowUp: -1 }[event.key];
-    if (step === undefined) return;
-    const squares = [...(map.current?.querySelectorAll<HTMLAnchorElement>('a.square') ?? [])];
-    const next = squares[squares.indexOf(document.activeElement as HTMLAnchorElement) + step];
-    if (!next) return;
-    event.preventDefault();
-    next.focus();
+  const zones = useMemo(() => racksOf(nodes), [nodes]);
+  const first = zones[0]?.racks[0]?.nodes[0]?.name;
+  const square = ({ name, state = 'Unknown' }: NodeSummary) => {
+    const part = partOf(series.get(name), fill);
+    const look =
+      state === 'Healthy' ? `shade-${Math.ceil(5 * Math.min(1, part ?? 0))}` : `marked ${toneOf(state)}`;
+    const title = `${name}: ${state}, ${fills[fill]} ${part === undefined ? 'unknown' : percent(part)}`;
+    return (
+      <a
+        key={name}
+        class={`square ${look}`}
+        href={addressOf('nodes', name)}
+        title={title}
+        tabIndex={name === first ? 0 : -1}
+      >
+        {state !== 'Healthy' && <StatusIcon state={state} />}
+      </a>
+    );
   };
-  return (
-    <>
-      <p class="choices">
+  const tools = (
+    <div class="row">
+      <span class="scale">
+        0%{' '}
+        {shades.map((shade) => (
+          <i key={shade} class={`square shade-${shade}`} />
+        ))}{' '}
+        100%
+      </span>
+      <select aria-label="Shade by" onChange={({ currentTarget }) => choose(currentTarget.value as Fill)}>
         {Object.entries(fills).map(([name, words]) => (
-          <button key={name} type="button" aria-pressed={fill === name} onClick={() => choose(name as Fill)}>
+          <option key={name} value={name}>
             {words}
-          </button>
+          </option>
         ))}
-        <span class="scale">
-          0 %{' '}
-          {[0, 0.25, 0.5, 0.75, 1].map((part) => (
-            <i key={part} class="square" style={shadeOf(part)} />
-          ))}{' '}
-          100 %
-        </span>
-        <span>
-          <i class="square cordoned" /> cordoned <i class="square lost" /> lost
-        </span>
-      </p>
+      </select>
+    </div>
+  );
+  return (
+    <Card title="Map" tools={tools}>
       {/* biome-ignore lint/a11y/noStaticElementInteractions: keys move between the links in it */}
-      <div class="map" ref={map} onKeyDown={onKeyDown}>
-        {racksOf(nodes).map(({ zone, racks }) => (
+      <div class="map" onKeyDown={moveFocus}>
+        {zones.map(({ zone, racks }) => (
           <section key={zone} aria-label={`zone ${zone}`}>
             <h3>{zone}</h3>
             <div class="racks">
               {racks.map(({ rack, nodes: within }) => (
-                <div key={rack} class="rack">
+                <div key={rack}>
                   <small>{rack}</small>
-                  <div
-                    style={{ gridTemplateColumns: `repeat(${Math.ceil(Math.sqrt(within.length))}, 14px)` }}
-                  >
-                    {within.map((node) => (
-                      <Square
-                        key={node.metadata.name}
-                        {...{ node, fill, series: series.get(node.metadata.name) }}
-                        isCurrent={node.metadata.name === current}
-                        onFocus={() => setCurrent(node.metadata.name)}
-                      />
-                    ))}
+                  <div style={{ maxWidth: `${16 * Math.ceil(Math.sqrt(within.length))}px` }}>
+                    {within.map(square)}
                   </div>
                 </div>
               ))}
@@ -75,39 +78,14 @@ export function NodeMap({ nodes }: { nodes: readonly Node[] }) {
           </section>
         ))}
       </div>
-    </>
+    </Card>
   );
 }
 
-interface SquareProps {
-  node: Node;
-  fill: Fill;
-  series: MeasuredSeries | undefined;
-  isCurrent: boolean;
-  onFocus: () => void;
-}
-
-function Square({ node, fill, series, isCurrent, onFocus }: SquareProps) {
-  const { name } = node.metadata;
-  const state = nodeState(node);
-  const part = partOf(series, fill);
-  const text = `${name}: ${state}, ${fills[fill]} ${part === undefined ? 'unknown' : percent(part)}`;
-  return (
-    <a
-      class={`square ${state}`}
-      href={addressOf('nodes', name)}
-      title={text}
-      tabIndex={isCurrent ? 0 : -1}
-      onFocus={onFocus}
-      style={part === undefined || state === 'lost' ? {} : shadeOf(part)}
-    >
-      {text}
-    </a>
-  );
-}
-
-function shadeOf(part: number): { background: string } {
-  return {
-    background: `color-mix(in oklab, var(--full) ${Math.round(8 + 92 * Math.min(1, part))}%, var(--empty))`,
-  };
+function moveFocus(event: KeyboardEvent): void {
+  const step = { ArrowRight: 1, ArrowDown: 1, ArrowLeft: -1, ArrowUp: -1 }[event.key];
+  if (step === undefined) return;
+  event.preventDefault();
+  const squares = [...(event.currentTarget as HTMLElement).querySelectorAll('a')];
+  squares[squares.indexOf(event.target as HTMLAnchorElement) + step]?.focus();
 }

@@ -1,12 +1,12 @@
 /** Pure functions that group nodes by zone and rack, and compute their utilization. */
 import type { Measure, MeasuredSeries } from '../../../api/kinds/history/measurements.ts';
-import type { Node } from '../../../api/kinds/resources.ts';
+import type { NodeSummary } from '../../protocol/live.ts';
 
 export const fills = {
   cpuRequests: 'CPU requested',
-  memoryRequests: 'memory requested',
+  memoryRequests: 'Memory requested',
   cpu: 'CPU used',
-  memory: 'memory used',
+  memory: 'Memory used',
 } as const satisfies Partial<Record<Measure, string>>;
 export type Fill = keyof typeof fills;
 
@@ -26,26 +26,20 @@ export function partOf(series: MeasuredSeries | undefined, fill: Fill): number |
 
 interface Zone {
   zone: string;
-  racks: { rack: string; nodes: Node[] }[];
+  racks: { rack: string; nodes: NodeSummary[] }[];
 }
 
-export const placeLabels = {
-  zone: 'topology.kubernetes.io/zone',
-  rack: 'topology.kubernetes.io/rack',
-} as const;
 const collator = new Intl.Collator('en', { numeric: true });
 
 /** Groups nodes by zone and rack, in natural order (n2 before n10). Nodes without the label come last. */
-export function racksOf(nodes: readonly Node[]): Zone[] {
-  const zones = new Map<string, Map<string, Node[]>>();
-  const sorted = [...nodes].sort((left, right) => collator.compare(left.metadata.name, right.metadata.name));
+export function racksOf(nodes: readonly NodeSummary[]): Zone[] {
+  const zones = new Map<string, Map<string, NodeSummary[]>>();
+  const sorted = [...nodes].sort((left, right) => collator.compare(left.name, right.name));
   for (const node of sorted) {
-    const [zone, rack] = [placeLabels.zone, placeLabels.rack].map(
-      (label) => node.metadata.labels?.[label] ?? '',
-    );
-    const racks = zones.get(zone!) ?? new Map<string, Node[]>();
-    zones.set(zone!, racks);
-    racks.set(rack!, [...(racks.get(rack!) ?? []), node]);
+    const { zone = '', rack = '' } = node;
+    const racks = zones.get(zone) ?? new Map<string, NodeSummary[]>();
+    zones.set(zone, racks);
+    racks.set(rack, [...(racks.get(rack) ?? []), node]);
   }
   const inOrder = <T>(map: Map<string, T>): [string, T][] =>
     [...map].sort(

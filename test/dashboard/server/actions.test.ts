@@ -11,18 +11,15 @@ import { defaultScheduler, systemNamespace } from '../../../api/kinds/names.ts';
 import { Job, Lease, Namespace, Node, RoleBinding, Task } from '../../../api/kinds/resources.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';
 import { type HttpServer, listenOn } from '../../../client/transport/http-server.ts';
-import { adminUser, type TestCluster, testCluster } from '../../../cluster/testing/test-cluster.ts';
+import { type TestCluster, testCluster } from '../../../cluster/testing/test-cluster.ts';
+import type { ActionRequest } from '../../../dashboard/protocol/http.ts';
 import { actionResponse } from '../../../dashboard/server/action-response.ts';
 import { actions, drainTimeoutMs } from '../../../dashboard/server/actions.ts';
-import type { ActionRequest } from '../../../dashboard/server/read-action.ts';
-import { dashboardServer } from '../../../dashboard/server/routes.ts';
-import { createViewer } from '../../../dashboard/server/viewer.ts';
-import { actionTexts } from '../../../dashboard/web/action-texts.ts';
+import { actionTexts } from '../../../dashboard/web/actions/action-texts.ts';
 import type { Clock } from '../../../lib/clock.ts';
-import { Discovery } from '../../../operations/objects/discovery.ts';
 import { leaseNameOf, profileAnnotation } from '../../../scheduler/scheduler.ts';
+import { dashboardOn, origin } from './served-dashboard.ts';
 
-const origin = 'http://dashboard.test';
 const web = { namespace: 'default', name: 'web' };
 const drain = { action: 'drain', target: 'node/n1' };
 
@@ -42,22 +39,7 @@ beforeEach(async () => {
     monotonicMs: () => cluster.clock.monotonicMs() + skippedMs,
     after: (delayMs, callback) => cluster.clock.after(delayMs, callback),
   };
-  const lifetime = { clock, signal: shutdown.signal };
-  const viewerOf = async (id: string) => {
-    const client = cluster.clientAs(
-      id === 'admin' ? adminUser : { name: id, groups: ['system:authenticated'] },
-    );
-    const connection = {
-      client,
-      discovery: new Discovery(client, clock),
-      namespace: 'default',
-      withWarningHandler: client.withWarningHandler.bind(client),
-      openStream: () => Promise.reject(new Error('no streams here')),
-    };
-    return { ...createViewer(connection, lifetime), id };
-  };
-  const authenticator = { originOf: () => origin, requireKey: () => {}, viewerOf };
-  server = dashboardServer({ authenticator, files: '', ...lifetime });
+  server = dashboardOn(cluster, { clock, signal: shutdown.signal });
   port = await listenOn(server, { host: '127.0.0.1', port: 0 });
   await cluster.client.create(Node, { metadata: { name: 'n1' } });
 });
@@ -150,13 +132,10 @@ async function whyJob(namespace: string, name: string, user: string): Promise<[n
 const isCordoned = async () => (await cluster.client.get(Node, { name: 'n1' })).spec.unschedulable === true;
 
 test('the page has a description for exactly the actions that the server can run', () => {
-  const runnable = Object.entries(actions).flatMap(([type, ofType]) =>
-    Object.entries(ofType).flatMap(([name, { run }]) => (run ? [`${name} ${type}`] : [])),
+  const runnable = Object.values(actions).flatMap((ofType) =>
+    Object.keys(ofType).filter((name) => ofType[name]?.run),
   );
-  const described = Object.entries(actionTexts).flatMap(([type, ofType]) =>
-    Object.keys(ofType).map((name) => `${name} ${type}`),
-  );
-  expect(described.sort()).toEqual(runnable.sort());
+  expect(new Set(Object.keys(actionTexts))).toEqual(new Set(runnable));
 });
 
 test('actions change the cluster and report the same messages as the CLI', async () => {
@@ -282,4 +261,20 @@ test('a drain stops when the server shuts down', async () => {
   const response = await send('/actions', 'admin', drain);
   shutdown.abort();
   expect(await text(response)).toMatch(/^error: interrupted/m);
+});
+
+test('a user of another namespace is offered no action, and can run none', async () => {
+  await cluster.client.create(Namespace, { metadata: { name: 'other' } });
+  const roleRef = { kind: 'ClusterRole' as const, name: 'edit' };
+  await cluster.client.create(RoleBinding, {
+    metadata: { namespace: 'other', name: 'ben' },
+    subjects: [{ kind: 'User', name: 'ben' }],
+    roleRef,
+  });
+  for (const [type, ofType] of Object.entries(actions)) {
+    const target = `${type.replace('*', 'secret')}/n1`;
+    expect(await text(await send(`/actions?target=${target}&namespace=default`, 'ben'))).toBe('[]');
+    for (const action of Object.keys(ofType).filter((name) => ofType[name]?.run))
+      expect((await act({ action, target, replicas: 1 }, 'ben'))[0], `${action} ${target}`).toBe(403);
+  }
 });

@@ -9,8 +9,9 @@ import { Job, Lease, Task } from '../../../api/kinds/resources.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';
 import { microTimestamp } from '../../../api/meta/object-meta.ts';
 import { masterLease } from '../../../client/framework/master-address.ts';
+import type { ActionRequest } from '../../../dashboard/protocol/http.ts';
+import { KindCatalog } from '../../../dashboard/server/kind-catalog.ts';
 import { dashboard } from '../../../dashboard/server/local-dashboard.ts';
-import type { ActionRequest } from '../../../dashboard/server/read-action.ts';
 import { systemClock } from '../../../lib/clock.ts';
 import { ControlPlane } from '../../controllers/control-plane.ts';
 import { patience } from '../../kit/eventually.ts';
@@ -27,6 +28,8 @@ beforeAll(async () => {
   writeFileSync(join(files, 'index.html'), 'the page');
   const options = {
     client: plane.client,
+    withWarningHandler: () => plane.client,
+    kinds: new KindCatalog(plane.client, systemClock),
     port: 0,
     files,
     signal: stop.signal,
@@ -126,6 +129,8 @@ test('the API proxy is read-only and serves only the resources that the pages sh
     '/apis/gantry.dev/v1/namespaces/default/tasks/a/exec',
     '/../package.json',
     '/main.map',
+    '/chunks/missing.js',
+    '/chunks/..%2findex.html',
     '/constructor',
   ])
     expect((await ask(other, withKey())).status, other).toBe(404);

@@ -1,6 +1,6 @@
 /** Tests how the dashboard buffers the end of a log. */
 import { expect, test } from 'vitest';
-import { type LogEnd, withText } from '../../../dashboard/web/log-lines.ts';
+import { type LogEnd, withText } from '../../../dashboard/web/logs/log-lines.ts';
 
 const after = (...texts: string[]): LogEnd => texts.reduce(withText, { lines: [], rest: '' });
 

@@ -1,6 +1,5 @@
 /** Tests the history charts: their time range, their lines and the labels of their markers. */
 import { expect, test } from 'vitest';
-import type { Node } from '../../../../api/kinds/resources.ts';
 import { chartsOf, marksOf } from '../../../../dashboard/web/history/measured-lines.ts';
 import { afterKey, moved, zoomed } from '../../../../dashboard/web/history/range.ts';
 import { partOf, racksOf } from '../../../../dashboard/web/nodes/node-places.ts';
@@ -67,13 +66,7 @@ test('markers show what was changed and which nodes failed', () => {
 });
 
 test('nodes are grouped by zone and rack, in natural sort order', () => {
-  const node = (name: string, zone?: string, rack?: string) =>
-    ({
-      metadata: {
-        name,
-        labels: { ...(zone && { 'topology.kubernetes.io/zone': zone, 'topology.kubernetes.io/rack': rack }) },
-      },
-    }) as Node;
+  const node = (name: string, zone?: string, rack?: string) => ({ name, zone, rack });
   const zones = racksOf([
     node('n10', 'z1', 'z1-r0'),
     node('alone'),
@@ -83,7 +76,7 @@ test('nodes are grouped by zone and rack, in natural sort order', () => {
   expect(
     zones.map(({ zone, racks }) => [
       zone,
-      racks.map(({ rack, nodes }) => [rack, nodes.map(({ metadata }) => metadata.name)]),
+      racks.map(({ rack, nodes }) => [rack, nodes.map(({ name }) => name)]),
     ]),
   ).toEqual([
     ['z0', [['r9', ['n3']]]],

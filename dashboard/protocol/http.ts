@@ -1,0 +1,91 @@
+/** The bodies of the dashboard's HTTP requests and responses, as far as the pages use them. */
+import type { Health } from '../../api/meta/health.ts';
+import type { ObjectAddress, ObjectReference } from './kinds.ts';
+
+export interface ChainLink {
+  object: ObjectReference;
+  health?: Health | undefined;
+}
+
+export interface Remedy {
+  description: string;
+  command: string;
+}
+
+/** One entry of `gantry why` without an argument. */
+export interface Problem {
+  object: ObjectReference;
+  health: Health;
+  cause: string;
+  /** The first few of the `affectedCount` objects that are unhealthy because of this one. */
+  affected: ChainLink[];
+  affectedCount: number;
+  remedies: Remedy[];
+}
+
+/** The answer of `gantry why` for one object. */
+export interface Diagnosis {
+  cause?: string | undefined;
+  chain: ChainLink[];
+  evidence: { type: string; title: string; lines: string[] }[];
+  remedies: Remedy[];
+  details?: object | undefined;
+  warnings: string[];
+}
+
+export interface ObjectVersion {
+  /** The value for `gantry undo --to`. Unset for a deletion. */
+  revision?: string | undefined;
+  generation?: number | undefined;
+  time?: string | undefined;
+  by?: string | undefined;
+  summary: string;
+  images: string[];
+  diff: string[];
+}
+
+export interface EditRequest extends ObjectAddress {
+  /** The YAML with which the editor started. */
+  original: string;
+  edited: string;
+  /** The `version` of the review that the user accepted. Without it, nothing is stored. */
+  apply?: string | undefined;
+}
+
+export interface EditReview {
+  /** Identifies the stored content to which the diff refers. */
+  version: string;
+  /** Lines as in `diff -u`. Empty if the edit changes nothing. */
+  diff: string[];
+  /** The edited fields that someone else has changed since the editor was opened. */
+  conflicts: string[];
+  warnings: string[];
+  plan?: PlanSummary | undefined;
+}
+
+export interface PlanSummary {
+  created: number;
+  kept: number;
+  terminated: number;
+  queued: number;
+  pending: number;
+  /** Groups of new tasks with the same outcome, problems first. Empty if the user may not see the placement. */
+  placements: { tasks: number; node?: string | undefined; note: string }[];
+}
+
+export interface ActionRequest {
+  /** The name of the action, such as `restart`. */
+  action: string;
+  /** The object to act on, such as `job/web` or `deployment.apps/web`. */
+  target: string;
+  namespace?: string;
+  replicas?: number;
+  /** Whether a drain also evicts tasks that no controller would recreate. */
+  force?: boolean;
+  /** The revision that `undo` restores. Defaults to the one before the last change. */
+  revision?: string;
+  /** The workflow step to approve, to reject or to retry from. */
+  step?: string;
+  /** The arguments of a workflow template, as `NAME=VALUE`. */
+  parameters?: string[];
+}

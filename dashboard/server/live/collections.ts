@@ -1,0 +1,135 @@
+/**
+ * The collections that open pages watch. Subscriptions to the same collection share one watch.
+ *
+ * Invariant: a viewer receives a collection only while the API server allows that viewer to list it. The API
+ * server authorizes a watch only when it starts, so each subscription repeats a list request for one object.
+ */
+import {
+  catchError,
+  concat,
+  ignoreElements,
+  merge,
+  Observable,
+  ReplaySubject,
+  repeat,
+  type Subscription,
+  switchMap,
+} from 'rxjs';
+import { hasReason } from '../../../api/meta/api-error.ts';
+import type { Clock, Timer } from '../../../lib/clock.ts';
+import { after, request } from '../../../operations/watch/streams.ts';
+import { typeOf } from '../../protocol/kinds.ts';
+import type { AuthenticatedViewer } from '../authenticator.ts';
+import { type Collection, type CollectionQuery, watchCollection } from './collection.ts';
+
+/** How long a revoked permission can stay in effect. */
+export const recheckMs = 25_000;
+/** These collections are large, and the same for everyone who may list them, so viewers share them. */
+const sharedTypes = ['tasks', 'nodes', 'jobs'];
+/** How long an unused watch stays open for the next page. With a selector, it only has to outlast a re-sort. */
+const idleMs = { whole: 5 * 60_000, selected: 2000 };
+const maxIdle = 200;
+
+interface Watch {
+  key: string;
+  /** The viewer whose credentials the watch uses. */
+  viewerId: string;
+  latest: ReplaySubject<Collection>;
+  upstream: Subscription;
+  subscribers: number;
+}
+
+export class Collections {
+  readonly #clock: Clock;
+  readonly #watches = new Map<string, Watch>();
+  /** The watches without subscribers, oldest first. */
+  readonly #idle = new Map<Watch, Timer>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  watch(viewer: AuthenticatedViewer, query: CollectionQuery): Observable<Collection> {
+    const { resource, labelSelector, fieldSelector } = query;
+    const namespace = resource.namespaced ? query.namespace : undefined;
+    const scope = { namespace, labelSelector, fieldSelector };
+    const check = request((signal) => viewer.client.list(resource, { ...scope, limit: 1, signal })).pipe(
+      ignoreElements(),
+    );
+    const rechecks = after(this.#clock, recheckMs).pipe(
+      switchMap(() => check),
+      repeat(),
+    );
+    const poll = (error: unknown): Observable<Collection> => {
+      if (!hasReason(error, 'Forbidden')) throw error;
+      return concat(check, this.#join(viewer, { ...query, namespace, isPolled: true }));
+    };
+    return concat(check, merge(this.#join(viewer, { ...query, namespace }).pipe(catchError(poll)), rechecks));
+  }
+
+  close(): void {
+    for (const watch of this.#watches.values()) this.#stop(watch);
+  }
+
+  #join(viewer: AuthenticatedViewer, query: CollectionQuery): Observable<Collection> {
+    return new Observable((subscriber) => {
+      const watch = this.#watchFor(viewer, query);
+      watch.subscribers++;
+      this.#idle.get(watch)?.cancel();
+      this.#idle.delete(watch);
+      subscriber.add(() =>
+        this.#leave(watch, query.labelSelector || query.fieldSelector ? idleMs.selected : idleMs.whole),
+      );
+      const takeOver = (error: unknown): Observable<Collection> => {
+        if (watch.viewerId === viewer.id || !hasReason(error, 'Unauthorized', 'Forbidden')) throw error;
+        return this.#join(viewer, query);
+      };
+      return watch.latest.pipe(catchError(takeOver)).subscribe(subscriber);
+    });
+  }
+
+  #watchFor({ id, client }: AuthenticatedViewer, query: CollectionQuery): Watch {
+    const { resource, namespace, labelSelector, fieldSelector, asTable = false } = query;
+    const type = typeOf(resource);
+    const key = JSON.stringify([
+      sharedTypes.includes(type) || id,
+      type,
+      resource.version,
+      namespace,
+      labelSelector,
+      fieldSelector,
+      asTable,
+      query.isPolled,
+    ]);
+    const known = this.#watches.get(key);
+    if (known) return known;
+    const latest = new ReplaySubject<Collection>(1);
+    const upstream = watchCollection(client, query, this.#clock).subscribe({
+      next: (collection) => latest.next(collection),
+      error: (error: unknown) => {
+        this.#stop(watch);
+        latest.error(error);
+      },
+    });
+    const watch: Watch = { key, viewerId: id, latest, upstream, subscribers: 0 };
+    this.#watches.set(key, watch);
+    return watch;
+  }
+
+  #leave(watch: Watch, keepMs: number): void {
+    if (--watch.subscribers > 0 || this.#watches.get(watch.key) !== watch) return;
+    this.#idle.set(
+      watch,
+      this.#clock.after(keepMs, () => this.#stop(watch)),
+    );
+    const [oldest] = this.#idle.keys();
+    if (this.#idle.size > maxIdle) this.#stop(oldest!);
+  }
+
+  #stop(watch: Watch): void {
+    this.#idle.get(watch)?.cancel();
+    this.#idle.delete(watch);
+    this.#watches.delete(watch.key);
+    watch.upstream.unsubscribe();
+  }
+}

@@ -1,0 +1,138 @@
+/** Combines the collections that a view needs, and limits how often the view is computed. */
+import {
+  catchError,
+  combineLatest,
+  concat,
+  defer,
+  ignoreElements,
+  map,
+  type Observable,
+  type OperatorFunction,
+  of,
+  repeat,
+  startWith,
+  switchMap,
+  throttle,
+} from 'rxjs';
+import { healthOf, type Related, relatedIn, relatedKindsOf } from '../../../api/kinds/health/health.ts';
+import { ApiError, hasReason } from '../../../api/meta/api-error.ts';
+import { type AnyObject, controllerOf } from '../../../api/meta/object-meta.ts';
+import type { Clock } from '../../../lib/clock.ts';
+import { groupBy } from '../../../lib/group-by.ts';
+import { after } from '../../../operations/watch/streams.ts';
+import { runTypes, typeOf } from '../../protocol/kinds.ts';
+import type { AuthenticatedViewer } from '../authenticator.ts';
+import type { Collection, CollectionQuery } from './collection.ts';
+import { type Collections, recheckMs } from './collections.ts';
+import type { Surroundings } from './columns.ts';
+
+export interface ViewContext {
+  viewer: AuthenticatedViewer;
+  collections: Collections;
+  clock: Clock;
+}
+
+type Scope = Omit<CollectionQuery, 'resource'>;
+
+export interface Sources {
+  readable: Collection[];
+  /** The error for each type that the viewer may not list, or that the cluster does not serve. */
+  refused: Map<string, ApiError>;
+}
+
+export function watchType(
+  { viewer, collections }: ViewContext,
+  type: string,
+  scope: Scope,
+): Observable<Collection> {
+  return defer(() => viewer.kinds.resourceOf(type)).pipe(
+    switchMap((resource) => collections.watch(viewer, { ...scope, resource })),
+  );
+}
+
+/** Watches those of the types that the viewer may list, and keeps trying the others. */
+export function watchTypes(
+  context: ViewContext,
+  types: readonly string[],
+  scope: Scope,
+): Observable<Sources> {
+  const refusal = (error: unknown): Observable<ApiError> => {
+    if (!hasReason(error, 'Forbidden', 'NotFound')) throw error;
+    return concat(of(error), after(context.clock, recheckMs).pipe(ignoreElements()));
+  };
+  const each = types.map((type) => watchType(context, type, scope).pipe(catchError(refusal), repeat()));
+  return (each.length === 0 ? of([]) : combineLatest(each)).pipe(
+    map((results) => ({
+      readable: results.flatMap((result) => (result instanceof ApiError ? [] : result)),
+      refused: new Map(
+        results.flatMap((result, at) => (result instanceof ApiError ? [[types[at]!, result] as const] : [])),
+      ),
+    })),
+  );
+}
+
+/** Watches the objects on which the health and the columns of the types depend. */
+export function watchRelated(
+  context: ViewContext,
+  types: readonly string[],
+  namespace: string | undefined,
+): Observable<Sources> {
+  const runs = types.flatMap((type) => runTypes.get(type) ?? []);
+  return defer(() =>
+    Promise.all([...types, ...runs].map((type) => context.viewer.kinds.resourceOf(type))),
+  ).pipe(
+    switchMap((resources) =>
+      watchTypes(context, [...new Set([...runs, ...resources.flatMap(relatedKindsOf).map(typeOf)])], {
+        namespace,
+      }),
+    ),
+  );
+}
+
+export function objectsOf(collections: readonly Collection[]): AnyObject[] {
+  return collections.flatMap(({ items }) => Array.from(items.values(), ({ object }) => object));
+}
+
+/** The indexes are built on first use, because a list may be empty while its related collections are large. */
+export function surroundingsOf({ readable, refused }: Sources, nowMs: number): Surroundings {
+  let related: Related | undefined;
+  let runs: Map<string | undefined, AnyObject[]> | undefined;
+  const createdMs = ({ metadata }: AnyObject): number => Date.parse(metadata.creationTimestamp ?? '');
+  return {
+    healthOf(object) {
+      // With an incomplete index, objects that the viewer may not see would count as missing.
+      if (relatedKindsOf(object).some((kind) => refused.has(typeOf(kind))))
+        return healthOf(object, { nowMs });
+      related ??= relatedIn(objectsOf(readable), nowMs);
+      return healthOf(object, related);
+    },
+    lastRunOf({ metadata }) {
+      runs ??= groupBy(objectsOf(readable), (run) => controllerOf(run)?.uid);
+      return runs.get(metadata.uid)?.reduce((last, run) => (createdMs(run) < createdMs(last) ? last : run));
+    },
+  };
+}
+
+const pauseMs = { least: 100, most: 500 };
+/** Health also changes with time alone, for example when a grace period ends. */
+const tickMs = 5000;
+
+/** Computes a result at once, and then after changes. The longer that takes, the more changes are batched. */
+export function computed<T, Result>(
+  clock: Clock,
+  compute: (input: T) => Result,
+): OperatorFunction<T, Result> {
+  return (inputs) => {
+    let costMs = 0;
+    const pause = () => after(clock, Math.min(pauseMs.most, Math.max(pauseMs.least, 10 * costMs)));
+    return combineLatest([inputs, after(clock, tickMs).pipe(repeat(), startWith(undefined))]).pipe(
+      throttle(pause, { leading: true, trailing: true }),
+      map(([input]) => {
+        const startMs = clock.monotonicMs();
+        const result = compute(input);
+        costMs = clock.monotonicMs() - startMs;
+        return result;
+      }),
+    );
+  };
+}

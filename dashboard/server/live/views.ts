@@ -1,0 +1,106 @@
+/** The result of each type of query (protocol/live.ts), as a stream that follows the cluster. */
+import { combineLatest, type Observable } from 'rxjs';
+import { healthOf } from '../../../api/kinds/health/health.ts';
+import { zoneLabel } from '../../../api/kinds/nodes/node-labels.ts';
+import { findProblems, problemKinds } from '../../../operations/why/problems.ts';
+import { typeOf } from '../../protocol/kinds.ts';
+import { type LiveQuery, nameSelector, type Views } from '../../protocol/live.ts';
+import { hasOwnColumns } from './columns.ts';
+import { listPage } from './list-page.ts';
+import {
+  computed,
+  objectsOf,
+  surroundingsOf,
+  type ViewContext,
+  watchRelated,
+  watchType,
+  watchTypes,
+} from './sources.ts';
+
+type View<Name extends keyof Views> = (
+  query: Views[Name]['query'],
+  context: ViewContext,
+) => Observable<Views[Name]['result']>;
+
+const maxObjects = 500;
+const maxProblems = 50;
+const maxAffected = 6;
+const rackLabel = 'topology.kubernetes.io/rack';
+
+const list: View<'list'> = (query, context) => {
+  const { types, namespace, labelSelector, fieldSelector } = query;
+  const scope = { namespace, labelSelector, fieldSelector, asTable: !types.every(hasOwnColumns) };
+  return combineLatest([watchTypes(context, types, scope), watchRelated(context, types, namespace)]).pipe(
+    computed(context.clock, ([{ readable, refused }, related]) => {
+      if (readable.length === 0) throw refused.get(types[0]!);
+      return {
+        ...listPage(readable, query, surroundingsOf(related, context.clock.now())),
+        unreadable: [...refused.keys()],
+      };
+    }),
+  );
+};
+
+const object: View<'object'> = ({ type, namespace, name }, context) =>
+  combineLatest([
+    watchType(context, type, { namespace, fieldSelector: nameSelector(name) }),
+    watchRelated(context, [type], namespace),
+  ]).pipe(
+    computed(context.clock, ([collection, related]) => {
+      const found = objectsOf([collection]).find(({ metadata }) => metadata.name === name);
+      return found
+        ? { object: found, health: surroundingsOf(related, context.clock.now()).healthOf(found) }
+        : {};
+    }),
+  );
+
+const objects: View<'objects'> = ({ type, ...selection }, context) =>
+  watchType(context, type, selection).pipe(
+    computed(context.clock, (collection) => ({
+      items: objectsOf([collection]).slice(0, maxObjects),
+      total: collection.items.size,
+    })),
+  );
+
+const nodes: View<'nodes'> = (selection, context) =>
+  watchType(context, 'nodes', selection).pipe(
+    computed(context.clock, (collection) =>
+      objectsOf([collection]).map((node) => {
+        const { name, labels = {} } = node.metadata;
+        return {
+          name,
+          zone: labels[zoneLabel],
+          rack: labels[rackLabel],
+          state: healthOf(node, { nowMs: context.clock.now() })?.state,
+        };
+      }),
+    ),
+  );
+
+const problems: View<'problems'> = ({ namespace }, context) =>
+  watchTypes(context, problemKinds.map(typeOf), { namespace }).pipe(
+    computed(context.clock, ({ readable, refused }) => {
+      if (refused.has('jobs') && refused.has('tasks')) throw refused.get('jobs');
+      const unreadable = problemKinds.filter((kind) => refused.has(typeOf(kind)));
+      const found = findProblems(objectsOf(readable), context.clock.now(), unreadable).filter(
+        (problem) =>
+          namespace === undefined ||
+          [problem, ...problem.affected].some((link) => link.object.namespace === namespace),
+      );
+      return {
+        problems: found.slice(0, maxProblems).map(({ affected, ...problem }) => ({
+          ...problem,
+          affected: affected.slice(0, maxAffected),
+          affectedCount: affected.length,
+        })),
+        total: found.length,
+        unreadable: unreadable.filter(({ namespaced }) => namespaced || namespace === undefined).map(typeOf),
+      };
+    }),
+  );
+
+const views = { list, object, objects, nodes, problems };
+
+export function viewOf({ view, ...query }: LiveQuery, context: ViewContext): Observable<unknown> {
+  return views[view](query as never, context);
+}

@@ -1,0 +1,75 @@
+/** Finds the log to show for a workload, a task or a deleted task. */
+import { useLayoutEffect, useState } from 'preact/hooks';
+import type { TimelineEntry } from '../../../api/kinds/history/journal-entry.ts';
+import type { Task } from '../../../api/kinds/resources.ts';
+import type { ObjectAddress } from '../../protocol/kinds.ts';
+import { maxPageSize, type Selection } from '../../protocol/live.ts';
+import { useFetched } from '../data/fetched.ts';
+import { useLive } from '../data/live.ts';
+import { withQuery } from '../data/request.ts';
+import { Card, Empty, Loaded } from '../ui/panels.tsx';
+import { Log } from './log.tsx';
+
+function logPath({ namespace = '', name }: Omit<ObjectAddress, 'type'>): string {
+  return `/apis/gantry.dev/v1/namespaces/${encodeURIComponent(namespace)}/tasks/${encodeURIComponent(name)}/log`;
+}
+
+/** Starts with the least healthy task, and stays with it for as long as it exists. */
+export function WorkloadLogs(selection: Selection) {
+  const tasks = useLive('list', { ...selection, types: ['tasks'], sort: 'Health', limit: maxPageSize });
+  const [chosen, choose] = useState<string>();
+  const rows = tasks.data?.rows ?? [];
+  const name = (rows.find((row) => row.name === chosen) ?? rows[0])?.name;
+  useLayoutEffect(() => choose(name), [name]);
+  const picker = name && (
+    <select aria-label="Task" value={name} onChange={({ currentTarget }) => choose(currentTarget.value)}>
+      {rows.map((row) => (
+        <option key={row.name} value={row.name}>{`${row.name} (${row.health?.state})`}</option>
+      ))}
+    </select>
+  );
+  return (
+    <Card title="Log" tools={picker}>
+      <Loaded of={tasks}>
+        {() =>
+          name ? (
+            <NamedTaskLog type="tasks" namespace={selection.namespace} name={name} />
+          ) : (
+            <Empty title="No tasks">The timeline under Activity links to the logs of deleted tasks.</Empty>
+          )
+        }
+      </Loaded>
+    </Card>
+  );
+}
+
+function NamedTaskLog(address: ObjectAddress) {
+  return (
+    <Loaded of={useLive('object', address)}>
+      {({ object }) => object && <TaskLog task={object as Task} />}
+    </Loaded>
+  );
+}
+
+export function TaskLog({ task: { metadata, spec, status } }: { task: Task }) {
+  const started = [...(status.containerStatuses ?? []), ...(status.initContainerStatuses ?? [])]
+    .filter(({ state, lastState }) => !state.waiting || lastState?.terminated)
+    .map(({ name }) => name);
+  if (!spec.nodeName || started.length === 0) return <Empty title="No container has started yet" />;
+  return <Log key={metadata.uid} path={logPath(metadata)} containers={started} />;
+}
+
+/** Shows the log of a deleted task, which its node retains. */
+export function RetainedLog({ address }: { address: ObjectAddress }) {
+  const timeline = useFetched<TimelineEntry[]>(
+    withQuery('/timeline', { namespace: address.namespace, target: `task/${address.name}` }),
+  );
+  const { ended } = timeline.data?.findLast((entry) => entry.ended) ?? {};
+  if (!ended) return null;
+  const { uid, node, containers } = ended;
+  return (
+    <Card title={`Log retained on ${node}`}>
+      <Log key={uid} path={logPath(address)} containers={containers} query={{ uid, node }} />
+    </Card>
+  );
+}

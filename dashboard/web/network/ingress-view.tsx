@@ -1,0 +1,55 @@
+/** The page of an Ingress: the path of each rule to its tasks, and the certificates. */
+import type { Ingress } from '../../../api/kinds/resources.ts';
+import { groupBy } from '../../../lib/group-by.ts';
+import { Summary } from '../objects/generic-cards.tsx';
+import type { KindView, ViewProps } from '../objects/kind-view.ts';
+import { nameLink } from '../ui/object-link.tsx';
+import { Card, Facts } from '../ui/panels.tsx';
+import { Table } from '../ui/table.tsx';
+import { routesOf } from './ingress-routes.ts';
+import { ServicePath } from './service-path.tsx';
+
+/** Each drawn path takes two of the tab's subscriptions. */
+const maxDrawnPaths = 20;
+
+export const ingressView: KindView<Ingress> = { Overview };
+
+function Overview({ object, address }: ViewProps<Ingress>) {
+  const { namespace } = address;
+  const { tls = [] } = object.spec ?? {};
+  const services = [...groupBy(routesOf(object), ({ service }) => service)];
+  const others = services.slice(maxDrawnPaths).flatMap(([, routes]) => routes);
+  return (
+    <>
+      <Card title="Request path">
+        {services.slice(0, maxDrawnPaths).map(([service, routes]) => (
+          <ServicePath key={service} namespace={namespace} name={service}>
+            <small>Ingress</small>
+            {routes.map(({ text, port }, at) => (
+              <p key={at}>
+                <code>{text}</code> → port {port}
+              </p>
+            ))}
+          </ServicePath>
+        ))}
+        <Facts
+          of={Object.fromEntries(
+            others.map(({ text, service }) => [text, nameLink('Service', service, namespace)]),
+          )}
+        />
+      </Card>
+      <Summary address={address} />
+      {tls.length > 0 && (
+        <Card title="Certificates">
+          <Table
+            rows={tls}
+            columns={[
+              { name: 'Hosts', role: 'title', cell: ({ hosts }) => hosts?.join(', ') ?? 'All hosts' },
+              { name: 'Secret', cell: ({ secretName }) => nameLink('Secret', secretName, namespace) },
+            ]}
+          />
+        </Card>
+      )}
+    </>
+  );
+}

@@ -1,0 +1,28 @@
+/** The charts and the timeline of one object. */
+import { type MeasurementScope, measurementScopes } from '../../../api/kinds/history/measurements.ts';
+import type { ObjectAddress } from '../../protocol/kinds.ts';
+import { HistoryView } from '../history/history.tsx';
+import type { ViewProps } from './kind-view.ts';
+
+/** Returns undefined for a kind without metrics. */
+export function scopeOf({ type }: ObjectAddress): MeasurementScope | undefined {
+  return measurementScopes.find((scope) => `${scope}s` === type);
+}
+
+/** `measured` is the object whose metrics are shown. */
+export function ObjectActivity({
+  object,
+  address,
+  on,
+  measured = address,
+}: ViewProps & { measured?: ObjectAddress }) {
+  return (
+    <HistoryView
+      of={scopeOf(measured)}
+      namespace={address.namespace}
+      name={measured.name}
+      target={on.target}
+      version={object.metadata.resourceVersion}
+    />
+  );
+}

@@ -1,0 +1,159 @@
+/** Tests the subscriptions at `/live` against an in-process API server. */
+import { once } from 'node:events';
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { ClusterRole, ConfigMap, Job, Namespace, RoleBinding } from '../../../api/kinds/resources.ts';
+import type { Kind } from '../../../dashboard/protocol/kinds.ts';
+import { maxSubscriptions } from '../../../dashboard/protocol/live.ts';
+import { recheckMs } from '../../../dashboard/server/live/collections.ts';
+import { Outbox } from '../../../dashboard/server/live/outbox.ts';
+import { ServedDashboard } from './served-dashboard.ts';
+
+let served: ServedDashboard;
+beforeEach(async () => {
+  served = await ServedDashboard.start();
+  for (const name of ['team-a', 'team-b'])
+    await served.cluster.client.create(Namespace, { metadata: { name } });
+});
+afterEach(() => served.stop());
+
+const rows = (...names: string[]) => ({ result: { rows: names.map((name) => ({ name })) } });
+const forbidden = { error: { reason: 'Forbidden', isTransient: false } };
+const jobsIn = (namespace?: string) => ({ view: 'list', types: ['jobs'], namespace });
+const createJob = (namespace: string, name: string): Promise<Job> =>
+  served.cluster.client.create(Job, {
+    metadata: { namespace, name },
+    spec: { template: { spec: { containers: [{ name: 'main', image: 'a' }] } } },
+  });
+
+test('a list is searched, sorted and paged by the server, and follows changes', async () => {
+  const { client } = served.cluster;
+  const query = { view: 'list', types: ['configmaps'], namespace: 'default', search: 'Map app=x' };
+  const [all, secondPage, largest] = await Promise.all(
+    [{}, { limit: 2, offset: 2 }, { sort: 'Data', descending: true, limit: 1 }].map((more) =>
+      served.subscribe({ ...query, ...more }),
+    ),
+  );
+  await all!.becomes(rows());
+  for (const name of ['map-10', 'map-2', 'map-1', 'other'])
+    await client.create(ConfigMap, {
+      metadata: { namespace: 'default', name, labels: { app: 'x' } },
+      data: name === 'map-2' ? { a: '' } : {},
+    });
+  await all!.becomes(rows('map-1', 'map-2', 'map-10'));
+  await largest!.becomes({ result: { columns: ['Data'], total: 3, rows: [{ name: 'map-2', cells: [1] }] } });
+  await secondPage!.becomes(rows('map-10'));
+  await client.delete(ConfigMap, { namespace: 'default', name: 'map-10' });
+  await secondPage!.becomes(rows('map-1', 'map-2'));
+});
+
+test('every kind from discovery can be listed, and its objects watched by name', async () => {
+  const kinds = await served.request<Kind[]>('/kinds');
+  expect(kinds.map(({ type }) => type)).toEqual(expect.arrayContaining(['jobs', 'jobs.batch', 'pods']));
+  for (const { type } of kinds) {
+    const queries = [
+      { view: 'list', types: [type] },
+      { view: 'object', type, namespace: 'default', name: 'a:b,c=d' },
+    ];
+    await Promise.all(
+      queries.map(async (query) => {
+        const { socket, messages, becomes } = await served.subscribe(query);
+        await becomes({ id: 1 });
+        expect
+          .soft(
+            messages.flatMap(({ error }) => error ?? []),
+            type,
+          )
+          .toEqual([]);
+        socket.close();
+      }),
+    );
+  }
+});
+
+test('a user of another namespace receives nothing, even from a watch that is already open', async () => {
+  await served.grant('ben', 'view', 'team-b');
+  await createJob('team-a', 'private');
+  for (const namespace of ['team-a', undefined]) {
+    await (await served.subscribe(jobsIn(namespace))).becomes(rows('private'));
+    for (const view of ['list', 'object', 'objects', 'nodes', 'problems']) {
+      const { becomes, messages } = await served.subscribe(
+        { ...jobsIn(namespace), view, type: 'jobs', name: 'private' },
+        'ben',
+      );
+      await becomes(forbidden);
+      expect(messages).toHaveLength(1);
+    }
+  }
+  await (await served.subscribe({ view: 'problems', namespace: 'team-b' }, 'ben')).becomes({
+    result: { problems: [] },
+  });
+});
+
+test('a revoked permission ends the updates of that user only, and a new one resumes them', async () => {
+  await served.grant('anna', 'view');
+  const anna = await served.subscribe(jobsIn('default'), 'anna');
+  await anna.becomes(rows());
+  const admin = await served.subscribe(jobsIn('default'));
+  await served.cluster.client.delete(RoleBinding, { namespace: 'default', name: 'anna' });
+  await served.cluster.clock.advance(recheckMs);
+  await anna.becomes(forbidden);
+  await createJob('default', 'later');
+  await admin.becomes(rows('later'));
+  // The shared watch still has Anna's credentials. It ends after an hour at most, and must then be taken over.
+  for (let seconds = 0; seconds < 3640; seconds += 40) await served.cluster.clock.advance(40_000);
+  await createJob('default', 'latest');
+  await admin.becomes(rows('later', 'latest'));
+  expect(admin.messages.filter(({ error }) => error)).toEqual([]);
+  expect(JSON.stringify(anna.messages)).not.toContain('later');
+  await served.grant('anna', 'view');
+  await served.cluster.clock.advance(recheckMs);
+  await anna.becomes(rows('later', 'latest'));
+});
+
+test('a user who may list but not watch still sees changes, and which types are missing', async () => {
+  await served.cluster.client.create(Namespace, { metadata: { name: 'team-c' } });
+  await served.cluster.client.create(ClusterRole, {
+    metadata: { name: 'lister' },
+    rules: [{ apiGroups: ['gantry.dev'], resources: ['jobs'], verbs: ['list'] }],
+  });
+  await served.grant('cleo', 'lister', 'team-c');
+  const cleo = await served.subscribe({ ...jobsIn('team-c'), types: ['jobs', 'deployments.apps'] }, 'cleo');
+  await cleo.becomes({ result: { rows: [], unreadable: ['deployments.apps'] } });
+  await createJob('team-c', 'new');
+  await served.cluster.clock.advance(recheckMs);
+  await cleo.becomes(rows('new'));
+  expect(cleo.messages.filter(({ error }) => error)).toEqual([]);
+});
+
+test.each([
+  [7, 'query: must be an object'],
+  [{ view: 'constructor' }, 'view: must be'],
+  [{ view: 'list', types: 'jobs' }, 'types: must be a list'],
+  [{ ...jobsIn(), limit: 1e6 }, 'limit: must be at most'],
+  [jobsIn('..'), 'may not be'],
+  [{ view: 'list', types: ['jbos'] }, 'no resource type "jbos"'],
+])('the invalid query %j gets an error', async (query, message) => {
+  await (await served.subscribe(query)).becomes({ error: { message: expect.stringContaining(message) } });
+});
+
+test('other origins, and tabs with too many subscriptions, are refused', async () => {
+  await expect(served.subscribe(jobsIn(), 'admin', 'http://other.test')).rejects.toThrow('403');
+  const { socket } = await served.subscribe({});
+  for (let id = 0; id <= maxSubscriptions; id++) socket.send(JSON.stringify({ id, query: {} }));
+  expect(String((await once(socket, 'close'))[1])).toContain('at most 64 subscriptions');
+});
+
+test('only the latest message of each subscription waits for a browser that does not read', () => {
+  const sent: string[] = [];
+  const unfinished: (() => void)[] = [];
+  const outbox = new Outbox<string>((text, onSent) => {
+    sent.push(text);
+    unfinished.push(onSent);
+  });
+  for (let version = 0; version < 1000; version++)
+    for (const key of ['a', 'b', 'c']) outbox.put(key, `${key}${version}`);
+  outbox.drop('c');
+  expect(sent).toEqual(['a0']);
+  for (const finish of unfinished) finish();
+  expect(sent).toEqual(['a0', 'b999', 'a999']);
+});
