@@ -22,7 +22,7 @@ const serverPorts: PortRow[] = [
   [
     defaultServerPort,
     'TCP',
-    'API server, and the dashboard at `/ui/`',
+    'API server, the dashboard at `/ui/`, and the image registry at `/v2/`',
     'Users, nodes, tasks, other servers',
     '`gantry server --port`, `gantry join --server --port`',
   ],

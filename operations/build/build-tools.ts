@@ -38,9 +38,19 @@ type Runner = Pick<ToolRequest, 'env' | 'cacheDirectory' | 'signal'>;
 export async function buildah(runner: Runner, run: ToolRun): Promise<string> {
   const path = (name: string): string => join(runner.cacheDirectory, name);
   await mkdir(path('tmp'), { recursive: true, mode: 0o700 });
-  const args = ['--root', path('storage'), '--runroot', path('run'), ...run.args];
-  // buildah keeps the directories of `RUN --mount=type=cache` under TMPDIR.
-  return runTool('buildah', runner, { ...run, args, env: { TMPDIR: path('tmp'), ...run.env } });
+  const store = ['--root', path('storage'), '--runroot', path('run')];
+  try {
+    // buildah keeps the directories of `RUN --mount=type=cache` under TMPDIR.
+    return await runTool('buildah', runner, {
+      ...run,
+      args: [...store, ...run.args],
+      env: { TMPDIR: path('tmp'), ...run.env },
+    });
+  } finally {
+    // An interrupted buildah leaves its store mounted. Any command that ends normally unmounts an idle store.
+    if (runner.signal.aborted)
+      await execa('buildah', [...store, 'containers'], { env: runner.env, reject: false });
+  }
 }
 
 export function skopeo(runner: Runner, run: ToolRun): Promise<string> {
@@ -48,10 +58,13 @@ export function skopeo(runner: Runner, run: ToolRun): Promise<string> {
 }
 
 async function runTool(program: string, { env, signal }: Runner, run: ToolRun): Promise<string> {
+  signal.throwIfAborted();
   const registries = env['CONTAINERS_REGISTRIES_CONF'];
   const child = execa(program, [...(registries ? ['--registries-conf', registries] : []), ...run.args], {
     env: { ...env, ...run.env },
     cancelSignal: signal,
+    // execa's own handler would end this process at Ctrl-C, before the temporary files are deleted.
+    cleanup: false,
     stdin: 'ignore',
     buffer: false,
     reject: false,
@@ -59,7 +72,8 @@ async function runTool(program: string, { env, signal }: Runner, run: ToolRun): 
   const lastLineOf = async (from: 'stdout' | 'stderr'): Promise<string> => {
     let [last, error] = ['', ''];
     for await (const line of child.iterable({ from })) {
-      run.onLine?.(line);
+      // The caller reports buildah's error, without the Go values in these lines.
+      if (!/^Error: building at STEP |&imagebuilder\.Step\{/.test(line)) run.onLine?.(line);
       if (line.trim() !== '') last = line;
       if (from === 'stderr' && line.startsWith('Error: ')) error = line;
     }
@@ -75,10 +89,13 @@ async function runTool(program: string, { env, signal }: Runner, run: ToolRun): 
   throw new ApiError('BadRequest', `${run.failure}: ${cause}`);
 }
 
-/** Removes the log format and the dumps of Go values from an error line. */
+/** Removes the log format, internal IDs and dumps of Go values from an error line. */
 function errorText(line: string): string {
   const logged = /^time=.*? msg="(.*)"/.exec(line)?.[1]?.replaceAll('\\"', '"');
-  return (logged ?? line).replace(/^Error: /, '').replace(/ &imagebuilder\.Step\{.*/, '');
+  return (logged ?? line)
+    .replace(/^Error: (pushing image "\w+" to "[^"]+": )?/, '')
+    .replace(/\?_state=[^"\s]+/, '')
+    .replace(/ &imagebuilder\.Step\{.*/, '');
 }
 
 /** Runs `work` with a directory that only the user can read, and deletes the directory afterwards. */

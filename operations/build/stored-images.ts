@@ -76,7 +76,7 @@ export async function deleteStoredImage(
   { force }: { force: boolean },
 ): Promise<void> {
   const { client, namespace, signal } = request;
-  const name = requireReference(image);
+  const name = requireReference(await withFullDigest(request, image));
   const reference = name.digest ?? name.tag ?? '';
   if (!force) {
     const { image: stored, version } = await findStored(request, name);
@@ -90,6 +90,16 @@ export async function deleteStoredImage(
     method: 'DELETE',
     signal,
   });
+}
+
+/** Completes a digest that is abbreviated as in `gantry image list`. */
+async function withFullDigest(request: NamespaceRequest, image: string): Promise<string> {
+  const [, name, prefix = ''] = /^(.+)@(sha256:[a-f0-9]{12,63})$/.exec(image) ?? [];
+  if (name === undefined) return image;
+  const { image: stored } = await findStored(request, requireReference(name));
+  const matches = (stored?.versions ?? []).filter(({ digest }) => digest.startsWith(prefix));
+  if (matches.length === 1) return `${name}@${matches[0]!.digest}`;
+  throw new ApiError('NotFound', `${image} matches ${matches.length} stored images; see 'gantry image list'`);
 }
 
 /** Deletes the versions that have no tag and that no workload refers to. Returns their references. */

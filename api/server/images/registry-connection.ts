@@ -22,13 +22,18 @@ import { WebSocketStream } from '../streams/web-socket-stream.ts';
 import { forwardRequest } from '../verbs/proxied-request.ts';
 import { ensureRegistry, registryKey, registryPort } from './registry-job.ts';
 
-/** How long a request waits for a registry that is starting, moving or collecting garbage. */
-const startMs = 45_000;
 const retryMs = 200;
 const inSystemNamespace = `${imageRegistry.name} -n ${imageRegistry.namespace}`;
 
-/** Starts the registry if necessary. Throws ApiError ServiceUnavailable or InsufficientStorage. */
-export async function requestRegistry(backend: Backend, request: ApiRequest): Promise<ApiResponse> {
+/**
+ * Starts the registry if necessary, and waits up to `waitMs` for it. Throws ApiError ServiceUnavailable or
+ * InsufficientStorage.
+ */
+export async function requestRegistry(
+  backend: Backend,
+  request: ApiRequest,
+  waitMs: number,
+): Promise<ApiResponse> {
   // Without agents, no registry can ever start.
   agentClient(backend);
   await ensureRegistry(backend);
@@ -36,7 +41,7 @@ export async function requestRegistry(backend: Backend, request: ApiRequest): Pr
     prefix: '',
     path: request.url,
     isSecure: false,
-    connect: () => connectWhenRunning(backend, request.signal),
+    connect: () => connectWhenRunning(backend, request.signal, waitMs),
   });
   if (response.status === 200 && request.method === 'GET') return response;
   if (response.status === 206) return response;
@@ -57,9 +62,9 @@ export async function requestRegistry(backend: Backend, request: ApiRequest): Pr
 
 async function* noBody(): AsyncGenerator<Buffer> {}
 
-async function connectWhenRunning(backend: Backend, signal: AbortSignal): Promise<TLSSocket> {
+async function connectWhenRunning(backend: Backend, signal: AbortSignal, waitMs: number): Promise<TLSSocket> {
   const { clock } = backend;
-  const untilMs = clock.monotonicMs() + startMs;
+  const untilMs = clock.monotonicMs() + waitMs;
   for (;;) {
     try {
       return await connectToRegistry(backend, signal);

@@ -5,7 +5,10 @@
  * Invariant: requests to docker-registry are built from checked parts, and name only repositories of the
  * namespace that was authorized. A version is recorded only after docker-registry has all of it.
  */
+
 import { createHash } from 'node:crypto';
+import { Readable } from 'node:stream';
+import { finished } from 'node:stream/promises';
 import {
   findVersion,
   storedImageName,
@@ -29,6 +32,7 @@ import type { Backend } from '../call.ts';
 import { type ApiRequest, type ApiResponse, jsonResponse } from '../http/request.ts';
 import { methodNotAllowed } from '../http/routing-errors.ts';
 import { notFound } from '../objects/object-lifecycle.ts';
+import { nodeNameOf } from '../user.ts';
 import { changeVersions, pinWaitingTasks, versionsOf } from './image-records.ts';
 import { requestRegistry } from './registry-connection.ts';
 import { contentPermission, type RegistryRequest } from './registry-permissions.ts';
@@ -39,6 +43,11 @@ interface RegistryCall extends RegistryRequest, RegistryPath {
   namespaceUid: string;
 }
 
+/**
+ * How long a request waits for a registry that is starting, moving or collecting garbage. A node retries by itself,
+ * and its other pulls queue behind this one.
+ */
+const waitMs = { user: 45_000, node: 3000 };
 const noBody = Buffer.alloc(0);
 const acceptManifests = { accept: manifestMediaTypes.join(', ') };
 
@@ -82,25 +91,32 @@ function listTags(call: RegistryCall): ApiResponse {
   return jsonResponse(200, { name: `${namespace}/${repository}`, tags }, hasMore ? { link: next } : {});
 }
 
-function upload(call: RegistryCall): Promise<ApiResponse> {
+async function upload(call: RegistryCall): Promise<ApiResponse> {
   const { request, query, reference } = call;
   const passed = new URLSearchParams([
     ...[...query].filter(([name]) => name === '_state' || name === 'digest'),
     ...Object.entries(mountParameters(call)),
   ]);
+  const path = `blobs/uploads/${reference}?${passed}`;
+  // Node.js does not frame the body of a GET or DELETE, so it could pass as a second request.
+  if (request.method === 'GET' || request.method === 'DELETE') return forward(call, path, { headers: {} });
+  // With the content type of a form, docker-registry would read the parameters of a mount from the body.
+  const headers = {
+    ...headersOf(call, ['content-length', 'content-range']),
+    'content-type': 'application/octet-stream',
+  };
   request.allowSlowBody?.();
-  return forward(call, `blobs/uploads/${reference}?${passed}`, {
-    // With the content type of a form, docker-registry would read the parameters of a mount from the body.
-    headers: {
-      ...headersOf(call, ['content-length', 'content-range']),
-      'content-type': 'application/octet-stream',
-    },
-    body: request.body,
-    // Node.js does not frame the body of a GET or DELETE, so it could pass as a second request.
-    ...(['POST', 'PATCH', 'PUT'].includes(request.method)
-      ? { bodyStream: request.bodyStream?.bind(request) }
-      : { headers: {}, body: noBody }),
-  });
+  try {
+    return await forward(call, path, {
+      headers,
+      body: request.body,
+      bodyStream: request.bodyStream?.bind(request),
+    });
+  } catch (error) {
+    // A client that cannot send its whole layer reports a broken pipe, and never reads the cause.
+    await finished(Readable.from(request.bodyStream?.() ?? []).resume()).catch(() => {});
+    throw error;
+  }
 }
 
 /** Allows a blob to be reused from a repository of the same namespace. Otherwise the client has to upload it. */
@@ -191,18 +207,22 @@ function headersOf({ request }: RegistryCall, passed: readonly string[]): ApiReq
 }
 
 async function forward(
-  { backend, request: { method, signal }, namespace, namespaceUid, repository }: RegistryCall,
+  { backend, request: { method, signal }, user, namespace, namespaceUid, repository }: RegistryCall,
   path: string,
   fields: Pick<ApiRequest, 'headers'> & Partial<ApiRequest>,
 ): Promise<ApiResponse> {
   const root = `${registryRoot}/${storageName(namespaceUid, storedImageName(repository))}`;
-  const response = await requestRegistry(backend, {
-    method,
-    signal,
-    url: `${root}/${path}`,
-    body: noBody,
-    ...fields,
-  });
+  const response = await requestRegistry(
+    backend,
+    {
+      method,
+      signal,
+      url: `${root}/${path}`,
+      body: noBody,
+      ...fields,
+    },
+    nodeNameOf(user) === undefined ? waitMs.user : waitMs.node,
+  );
   const { headers } = response;
   if (typeof headers['location'] === 'string')
     headers['location'] = headers['location'].replace(root, repositoryPath(namespace, repository));

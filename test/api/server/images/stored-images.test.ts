@@ -1,0 +1,123 @@
+/** What the API server decides without the registry. test/e2e/builds.test.ts covers pushes and pulls. */
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { imagePinsAnnotation, imagePinsOf } from '../../../../api/kinds/images/image-pins.ts';
+import { Namespace, Node, RoleBinding, StoredImage, Task } from '../../../../api/kinds/resources.ts';
+import type { ApiError } from '../../../../api/meta/api-error.ts';
+import type { AnyObject } from '../../../../api/meta/object-meta.ts';
+import { type TestCluster, testCluster } from '../../../../cluster/testing/test-cluster.ts';
+
+const namespace = 'default';
+const digestOf = (digit: string): string => `sha256:${digit.repeat(64)}`;
+const version = (digit: string, tag: string) => ({
+  digest: digestOf(digit),
+  tags: [tag],
+  sizeBytes: 1,
+  pushTime: '2030-01-01T00:00:00Z',
+});
+const specWith = (...images: string[]) => ({
+  containers: images.map((image, index) => ({ name: `c${index}`, image })),
+});
+const pinsOf = (task: unknown) =>
+  [...imagePinsOf((task as AnyObject).metadata)].map(([image, { digest }]) => [image, digest]);
+
+let cluster: TestCluster;
+beforeAll(async () => {
+  cluster = await testCluster();
+  const { client } = cluster;
+  await client.create(Namespace, { metadata: { name: 'other' } });
+  for (const name of ['shop', 'moving', 'postgres'])
+    await client.create(StoredImage, {
+      metadata: { namespace, name },
+      repository: name,
+      versions: [version('1', '1')],
+      mirror: name === 'postgres',
+    });
+  for (const [user, role, place] of [
+    ['editor', 'edit', namespace],
+    ['viewer', 'view', namespace],
+    ['stranger', 'admin', 'other'],
+  ] as const)
+    await client.create(RoleBinding, {
+      metadata: { namespace: place, name: user },
+      subjects: [{ kind: 'User', name: user }],
+      roleRef: { kind: 'ClusterRole', name: role },
+    });
+  await client.create(Node, {
+    metadata: { name: 'n1' },
+    status: { allocatable: { pods: '9', cpu: '1', memory: '1Gi' } },
+  });
+  await client.create(Task, {
+    metadata: { namespace, name: 'bound' },
+    spec: { ...specWith('shop:1'), nodeName: 'n1' },
+  });
+});
+afterAll(() => cluster.stop());
+
+it("a missing tag of the namespace's own image is pinned to nothing, and that of a copy is not pinned", async () => {
+  const spec = specWith('docker.io/library/shop:1', 'shop:9', 'postgres:9', 'busybox');
+  expect(pinsOf(await cluster.client.create(Task, { metadata: { namespace, name: 'tags' }, spec }))).toEqual([
+    ['docker.io/library/shop:1', digestOf('1')],
+    ['shop:9', undefined],
+  ]);
+});
+
+it('a Pod keeps its digest when the tag moves, until its image is changed', async () => {
+  const { client } = cluster;
+  const pods = `/api/v1/namespaces/${namespace}/pods`;
+  const patch = (path: string, body: object) =>
+    client.raw(path, { method: 'PATCH', contentType: 'application/strategic-merge-patch+json', body });
+  await client.raw(pods, {
+    method: 'POST',
+    body: { apiVersion: 'v1', kind: 'Pod', metadata: { name: 'pod' }, spec: specWith('moving:1') },
+  });
+  const image = await client.get(StoredImage, { namespace, name: 'moving' });
+  await client.update(StoredImage, { ...image, versions: [version('2', '1'), version('3', '3')] });
+  expect(pinsOf(await patch(`${pods}/pod`, { metadata: { annotations: null } }))).toEqual([
+    ['moving:1', digestOf('1')],
+  ]);
+  expect(pinsOf(await patch(`${pods}/pod`, { spec: specWith('moving:3') }))).toEqual([
+    ['moving:3', digestOf('3')],
+  ]);
+});
+
+it('a task of another namespace gets no pin, even if it is a copy of a pinned task', async () => {
+  const { client } = cluster;
+  const { annotations } = (await client.get(Task, { namespace, name: 'bound' })).metadata;
+  expect(annotations).toHaveProperty([imagePinsAnnotation]);
+  const task = await client.create(Task, {
+    metadata: { namespace: 'other', name: 'copy', annotations },
+    spec: specWith('shop:1'),
+  });
+  expect(pinsOf(task)).toEqual([]);
+  expect(pinsOf(await client.update(Task, { ...task, metadata: { ...task.metadata, annotations } }))).toEqual(
+    [],
+  );
+});
+
+it.each([
+  ['editor', 'GET', 'default/shop/tags/list', 'allowed'],
+  ['viewer', 'GET', 'default/shop/tags/list', 'Forbidden'],
+  ['stranger', 'GET', 'default/shop/tags/list', 'Forbidden'],
+  ['stranger', 'GET', `default/shop/blobs/${digestOf('1')}`, 'Forbidden'],
+  ['stranger', 'PUT', 'default/shop/manifests/1', 'Forbidden'],
+  ['stranger', 'DELETE', 'default/shop/manifests/1', 'Forbidden'],
+  ['stranger', 'GET', 'other/../default/shop/tags/list', 'BadRequest'],
+  ['stranger', 'GET', '_catalog', 'NotFound'],
+  ['system:node:n1', 'GET', 'default/shop/tags/list', 'allowed'],
+  ['system:node:n1', 'GET', 'default/postgres/tags/list', 'Forbidden'],
+  ['system:node:n1', 'POST', 'default/shop/blobs/uploads/', 'Forbidden'],
+  ['system:node:n2', 'GET', 'default/shop/tags/list', 'Forbidden'],
+  ['editor', 'POST', 'default/registry.example/shop/blobs/uploads/', 'Forbidden'],
+  ['editor', 'PUT', 'default/registry__5000/shop/manifests/1', 'Forbidden'],
+  ['editor', 'PUT', 'default/library/shop/manifests/1', 'BadRequest'],
+  ['editor', 'POST', 'shop/blobs/uploads/', 'BadRequest'],
+])('%s: %s /v2/%s is %s', async (name, method, path, expected) => {
+  const groups = ['system:authenticated', ...(name.startsWith('system:') ? ['system:nodes'] : [])];
+  const request = cluster.clientAs({ name, groups }).raw(`/v2/${path}`, { method });
+  expect(
+    await request.then(
+      () => 'allowed',
+      ({ reason }: ApiError) => reason,
+    ),
+  ).toBe(expected);
+});

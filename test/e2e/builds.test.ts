@@ -1,0 +1,280 @@
+/** Builds with the real buildah, skopeo and docker-registry. Each test builds on the ones before it. */
+
+import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
+import { request } from 'node:https';
+import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
+import { execa } from 'execa';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { imageRegistry } from '../../api/kinds/images/registry-names.ts';
+import {
+  Job,
+  Namespace,
+  PersistentVolume,
+  RoleBinding,
+  ServiceAccount,
+  StoredImage,
+  Task,
+} from '../../api/kinds/resources.ts';
+import type { ClusterConfig } from '../../client/access/cluster-config.ts';
+import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
+import { connect, type HttpClient } from '../../client/http-client.ts';
+import { requestServer } from '../../client/transport/server-request.ts';
+import { eventually } from '../kit/eventually.ts';
+import { TestRegistry } from '../kit/registry.ts';
+import { commandInProcess } from './command-in-process.ts';
+import { type CommandResult, LocalCluster } from './local-cluster.ts';
+
+const dockerfile = `ARG BASE=busybox
+FROM $BASE AS app
+ARG GREETING
+COPY . /app
+RUN --mount=type=secret,id=key echo "$GREETING $(wc -c </run/secrets/key)" $(ls /app) >/text
+CMD ["cat", "/text"]
+FROM app
+RUN exit 3
+`;
+
+describe('built images', () => {
+  const cluster = new LocalCluster('builds');
+  const path = (...names: string[]): string => join(cluster.directory, 'work', ...names);
+  let config: ClusterConfig;
+  let client: HttpClient;
+  let first = '';
+  let token = '';
+
+  const gantry = (...args: string[]): Promise<CommandResult> =>
+    commandInProcess(args, {
+      env: { ...cluster.environment, KEY: '12345', CONTAINERS_REGISTRIES_CONF: path('registries.conf') },
+      timeoutMs: 120_000,
+    });
+
+  async function succeed(...args: string[]): Promise<string> {
+    const { exitCode, stdout, stderr } = await gantry(...args);
+    expect(exitCode, stderr).toBe(0);
+    return stdout;
+  }
+
+  const buildArgs = (greeting: string): string[] => [
+    'build',
+    path('app'),
+    '-t',
+    'shop:1',
+    '--secret=id=key,env=KEY',
+    `--build-arg=GREETING=${greeting}`,
+  ];
+  const build = (greeting: string, ...flags: string[]): Promise<string> =>
+    succeed(...buildArgs(greeting), '--target=app', '-q', ...flags);
+
+  /** The pull policy keeps nodes away from public registries, and does not apply to stored images. */
+  const start = (image: string, { namespace = 'default', node = 'n1' } = {}): Promise<Task> =>
+    client.create(Task, {
+      metadata: { namespace, generateName: 'run-' },
+      spec: {
+        restartPolicy: 'Never',
+        nodeSelector: { 'kubernetes.io/hostname': node },
+        containers: [{ name: 'main', image, imagePullPolicy: 'Never' }],
+      },
+    });
+
+  async function outputOf({ metadata }: Task): Promise<string> {
+    await eventually(
+      'the task succeeds',
+      async () => (await client.get(Task, metadata)).status.phase === 'Succeeded',
+    );
+    return succeed('logs', metadata.name, '-n', metadata.namespace!);
+  }
+
+  const refusalOf = ({ metadata }: Task): Promise<string> =>
+    eventually('the node refuses the image', async () => {
+      const waiting = (await client.get(Task, metadata)).status.containerStatuses?.[0]?.state?.waiting;
+      return waiting?.reason === 'ErrImageNeverPull' && waiting.message;
+    });
+
+  const skopeo = (command: string, ...args: string[]) =>
+    execa('skopeo', [command, `--authfile=${path('auth.json')}`, ...args], {
+      reject: false,
+      env: cluster.environment,
+    });
+  const urlOf = (image: string): string => `docker://${new URL(config.server).host}/${image}`;
+  const push = (image: string) =>
+    skopeo('copy', `--dest-cert-dir=${path('ca')}`, `oci-archive:${path('busybox.tar')}`, urlOf(image));
+  const send = async (method: string, url: string) =>
+    (
+      await requestServer(config, { method, path: `/v2/${url}`, signal: new AbortController().signal })
+    ).resume();
+  const configDigestOf = async (namespace: string, name: string) =>
+    (await client.get(StoredImage, { namespace, name })).versions[0]!.configDigest;
+  const volumePath = async (): Promise<string> =>
+    (await client.list(PersistentVolume)).items[0]!.spec.local!.path;
+
+  beforeAll(async () => {
+    await cluster.up('--nodes', '1');
+    config = await loadClusterConfig([cluster.environment['KUBECONFIG']!]);
+    client = connect(config);
+    for (const directory of ['app', 'ca']) mkdirSync(path(directory), { recursive: true });
+    writeFileSync(path('ca/ca.crt'), config.ca!);
+    writeFileSync(path('registries.conf'), '[[registry]]\nlocation = "docker.io"\nblocked = true\n');
+    writeFileSync(path('app/Dockerfile'), `\ufeff${dockerfile.replaceAll('\n', '\r\n')}`);
+    writeFileSync(path('app/.dockerignore'), '\ufeff*.key\r\nDockerfile\r\n');
+    for (const name of ['main.js', 'private.key']) writeFileSync(path('app', name), name);
+    await succeed('image', 'save', 'busybox', '-o', path('busybox.tar'));
+  });
+  afterAll(async () => {
+    client?.close();
+    await cluster.remove();
+  });
+
+  it('start a task that was waiting for them', async () => {
+    const task = await start('shop:1');
+    await refusalOf(task);
+    expect((await client.list(Job)).items).toEqual([]);
+    first = await build('hello');
+    expect(await outputOf(task)).toBe('hello 5 main.js');
+  });
+
+  it('keep their digest if nothing changed, and their tag if a build fails', async () => {
+    expect(await build('hello', '-t', 'team/shop')).toBe(first);
+    const { exitCode, stderr } = await gantry(...buildArgs('hello'));
+    expect(exitCode).toBe(1);
+    expect(stderr).toMatch(/Using cache[\s\S]*cannot build shop:1: .*RUN exit 3/);
+    expect(await succeed('image', 'list')).toMatch(
+      new RegExp(`\nshop:1 +${first.slice(5, 24)}.*\nteam/shop:latest`),
+    );
+  });
+
+  it('can be base images, and replace a tag for new tasks', async () => {
+    await build('again', '--build-arg=BASE=team/shop');
+    const tasks = await Promise.all([start('shop:1'), start(first)]);
+    expect(await Promise.all(tasks.map(outputOf))).toEqual(['again 5 main.js', 'hello 5 main.js']);
+    expect(await refusalOf(await start('shop:9'))).toContain('is not stored in the namespace "default"');
+  });
+
+  it("are pushed by skopeo with a token, only to the token's namespace", async () => {
+    const metadata = { namespace: 'team', name: 'ci' };
+    await client.create(Namespace, { metadata: { name: 'team' } });
+    await client.create(ServiceAccount, { metadata });
+    await client.create(RoleBinding, {
+      metadata,
+      subjects: [{ kind: 'ServiceAccount', ...metadata }],
+      roleRef: { kind: 'ClusterRole', name: 'edit' },
+    });
+    token = (await cluster.kubectl('create', 'token', 'ci', '-n', 'team')).stdout;
+    const logIn = (password: string) =>
+      skopeo('login', `--cert-dir=${path('ca')}`, '-u', 'ci', '-p', password, new URL(config.server).host);
+    expect((await logIn('wrong')).exitCode).not.toBe(0);
+    expect(await logIn(token)).toMatchObject({ exitCode: 0 });
+    expect(await push('team/tools:1')).toMatchObject({ exitCode: 0, stderr: '' });
+    expect((await push('default/shop:1')).stderr).toMatch(/403|forbidden/i);
+  });
+
+  it('cannot be read, mounted or run from another namespace', async () => {
+    const blob = await configDigestOf('default', 'shop');
+    const mount = `blobs/uploads/?mount=${blob}&from=default/shop`;
+    expect((await send('POST', `default/tools/${mount}`)).statusCode).toBe(201);
+    expect((await send('POST', `team/shop/${mount}`)).statusCode).toBe(202);
+    expect((await send('GET', `team/shop/blobs/${blob}`)).statusCode).toBe(404);
+    expect(await refusalOf(await start(first, { namespace: 'team' }))).toContain('it is private');
+    const [registry] = (await client.list(Task, { namespace: imageRegistry.namespace })).items;
+    const direct = `/api/v1/namespaces/kube-system/pods/https:${registry!.metadata.name}:5000/proxy/v2/_catalog`;
+    await expect(client.raw(direct)).rejects.toThrow('error trying to reach service');
+  });
+
+  it('survive the end of the registry during a push, and start from the cache while it is down', async () => {
+    const { location } = (await send('POST', 'team/tools/blobs/uploads/')).headers;
+    const upload = request(`${config.server}${location}`, {
+      method: 'PATCH',
+      ca: config.ca,
+      auth: `ci:${token}`,
+    });
+    const ended = new Promise((resolve) =>
+      upload.on('response', (response) => resolve(response.resume().statusCode)).on('error', resolve),
+    );
+    upload.write(randomBytes(4 * 1024 ** 2));
+    const volume = await volumePath();
+    await eventually(
+      'the registry has a part of the layer',
+      async () =>
+        (await execa('find', [`${volume}/`, '-path', '*/_uploads/*', '-size', '+3M'])).stdout !== '',
+    );
+    await succeed('scale', 'job/image-registry', '-n', 'kube-system', '--replicas=0');
+    await eventually(
+      'the registry is gone',
+      async () => (await client.list(Task, { namespace: 'kube-system' })).items.length === 0,
+    );
+    upload.end();
+    expect(await ended).toBe(503);
+    expect(await outputOf(await start('shop:1'))).toBe('again 5 main.js');
+    await succeed('scale', 'job/image-registry', '-n', 'kube-system', '--replicas=1');
+    expect(await push('team/tools:2')).toMatchObject({ exitCode: 0 });
+  });
+
+  it('are refused with the cause when the volume is full', async () => {
+    const volume = await volumePath();
+    const { location } = (await send('POST', 'team/full/blobs/uploads/')).headers;
+    const { stdout: file } = await execa('find', [`${volume}/`, '-path', '*.full/_uploads/*/data']);
+    // A volume may have a soft limit, so filling it could fill the machine's disk.
+    await execa('ln', ['-sf', '/dev/full', file]);
+    const upload = request(`${config.server}${location}`, {
+      method: 'PATCH',
+      ca: config.ca,
+      auth: `ci:${token}`,
+    });
+    const [[response]] = await Promise.all([
+      once(upload, 'response'),
+      once(upload.end(Buffer.alloc(40 * 1024 ** 2)), 'finish'),
+    ]);
+    expect(await text(response)).toContain("registry's volume is full");
+  });
+
+  it('are not in a new namespace of the same name', async () => {
+    const blob = `team/tools/blobs/${await configDigestOf('team', 'tools')}`;
+    expect((await send('GET', blob)).statusCode).toBe(200);
+    await succeed('delete', 'namespace', 'team');
+    await eventually('the name is free', () => client.create(Namespace, { metadata: { name: 'team' } }));
+    for (const url of [blob, 'team/tools/manifests/1']) expect((await send('GET', url)).statusCode).toBe(404);
+  });
+
+  it('free their space when they are deleted and pruned', async () => {
+    const waiting = await start(first, { node: 'absent' });
+    expect((await gantry('image', 'delete', first.slice(0, 24))).stderr).toContain(
+      `task/${waiting.metadata.name} uses`,
+    );
+    await succeed('delete', 'task', waiting.metadata.name);
+    await succeed('image', 'delete', 'team/shop');
+    expect(await succeed('image', 'prune', '--stored')).toMatch(
+      new RegExp(`^${first} deleted .*\n[4-9]Mi freed$`),
+    );
+    expect(readdirSync(join(await volumePath(), 'docker/registry/v2/repositories'))).toEqual([
+      expect.stringMatching(/\.shop$/),
+    ]);
+  });
+
+  it('run on a node that joins later', async () => {
+    // The nodes of a local cluster share their images, so remove those first.
+    expect(await succeed('image', 'prune')).toContain('default/shop');
+    expect(await succeed('image', 'list', '--node=n1')).not.toContain('shop');
+    await cluster.up('--nodes', '2');
+    expect(await outputOf(await start('shop:1', { node: 'n2' }))).toBe('again 5 main.js');
+  });
+
+  it('are copied from Docker Hub, or built on its images, by their short names', async () => {
+    const hub = await new TestRegistry(path()).up({ open: true });
+    onTestFinished(() => hub.down());
+    await hub.push(`oci-archive:${path('busybox.tar')}`, 'library/base:1');
+    writeFileSync(
+      path('registries.conf'),
+      `[[registry]]\nprefix = "docker.io"\nlocation = "${hub.host}"\ninsecure = true\n`,
+    );
+    writeFileSync(path('Short'), 'FROM base:1\n');
+    await succeed('build', '-t', 'short', '-f', path('Short'), path('app'));
+    await succeed('image', 'copy', 'base:1');
+    expect(await outputOf(await start('base:1'))).toBe('');
+    expect((await gantry('image', 'copy', 'absent:1')).stderr).toMatch(
+      /cannot copy absent:1 from docker.io: .*unknown/,
+    );
+    expect(await succeed('get', 'storedimages')).not.toContain('absent');
+  });
+});
