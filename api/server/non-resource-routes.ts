@@ -149,7 +149,7 @@ export const nonResourceRoutes: readonly NonResourceRoute[] = [
   {
     paths: [registryRoot, `${registryRoot}/*`],
     isLongRunning: true,
-    permission: (authenticated, { backend }) => registryPermission(backend.cache, authenticated),
+    permission: registryPermission,
     handle: ({ backend }, authenticated) => handleRegistry(backend, authenticated),
   },
   readOnly(['/version'], ({ version }) => jsonResponse(200, version)),

@@ -1,9 +1,11 @@
 /** `gantry build`: builds a Dockerfile, and stores the image in the cluster. The flags are those of `docker build`. */
+
 import { printableLog } from '../../lib/terminal/output.ts';
 import { decodeText } from '../../lib/text-encoding.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import { type BuildRequest, type BuildSecret, buildImage } from '../../operations/build/build-image.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
+import { exitCodes } from '../output/failure.ts';
 import { buildTools } from './build-tools.ts';
 
 interface BuildOptions extends Pick<BuildRequest, 'target' | 'pull' | 'network' | 'platform'> {
@@ -40,7 +42,10 @@ export const build: CommandFunction<BuildOptions> = async (context, [directory =
     noCache: !options.cache,
     signal,
     onOutput: quiet ? () => {} : (line) => io.err(`${printableLog(line, io)}\n`),
+  }).catch((error: unknown) => {
+    if (!signal.aborted) throw error;
   });
+  if (!built) return exitCodes.interrupted;
   if (quiet) io.out(`${built.image}\n`);
   else io.out(`${built.tags.join(', ')} stored in namespace ${namespace} (${built.digest.slice(0, 19)})\n`);
   return 0;

@@ -1,5 +1,5 @@
 /** Sends a request without a body to an API server, for callers that handle the status and headers themselves. */
-import type { IncomingMessage } from 'node:http';
+import type { IncomingMessage, OutgoingHttpHeaders } from 'node:http';
 import { request as httpsRequest } from 'node:https';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { systemClock } from '../../lib/clock.ts';
@@ -28,7 +28,7 @@ export async function requestServer(
     ...connection,
     method,
     signal,
-    headers: { ...headers, ...identity },
+    headers: { ...headers, ...identity } as OutgoingHttpHeaders,
     timeout: idleTimeoutMs,
   };
   const problems: string[] = [];

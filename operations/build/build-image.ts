@@ -1,4 +1,5 @@
 /** Builds a Dockerfile with buildah on this machine, and stores the image in a namespace of the cluster. */
+import { setMaxListeners } from 'node:events';
 import { existsSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
@@ -44,6 +45,7 @@ export async function buildImage(request: BuildRequest): Promise<BuiltImage> {
   // The registry starts while the build runs. The first failure stops the other activity.
   const failed = new AbortController();
   const linked = { ...request, signal: AbortSignal.any([request.signal, failed.signal]) };
+  setMaxListeners(0, linked.signal);
   const building = runBuild(linked, files, flags);
   const activities = [building, ...names.map((name) => preparePush(linked, name))];
   await Promise.all(activities.map((activity) => activity.catch((error: unknown) => failed.abort(error))));

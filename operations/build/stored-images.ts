@@ -119,11 +119,9 @@ export async function pruneStoredImages(request: NamespaceRequest): Promise<stri
 /** Maps each digest that a workload or an unfinished task mentions to one such object, as `kind/name`. */
 async function usersByDigest({ client, namespace, signal }: NamespaceRequest): Promise<Map<string, string>> {
   const tasks = await client.list(Task, { namespace, signal });
-  const lists = await Promise.all(workloadKinds.map((kind) => client.list(kind, { namespace, signal })));
-  const objects = [
-    ...lists.flatMap(({ items }) => items),
-    ...tasks.items.filter(({ status }) => !isTerminal(status.phase)),
-  ];
+  const lists: KubeObject[][] = [];
+  for (const kind of workloadKinds) lists.push((await client.list(kind, { namespace, signal })).items);
+  const objects = [...lists.flat(), ...tasks.items.filter(({ status }) => !isTerminal(status.phase))];
   const users = new Map<string, string>();
   for (const object of objects)
     for (const digest of JSON.stringify(object).match(/sha256:[a-f0-9]{64}/g) ?? [])

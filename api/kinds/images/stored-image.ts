@@ -23,7 +23,7 @@ export const maxTags = 1000;
 const description =
   "The versions of one image name in the cluster's registry. Tasks of the same namespace run them by that name. gantry build and pushes to the registry create and update the object.";
 
-const digestPattern = { pattern: '^sha256:[a-f0-9]{64}$' };
+const digestPattern = { pattern: '^sha256:[a-f0-9]{64}$', expected: 'sha256: and 64 hexadecimal digits' };
 
 const versionShape = closedObject({
   digest: text('The digest of the manifest.', digestPattern),

@@ -1,25 +1,28 @@
 /** Disconnects a client that sends its request body too slowly. */
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { systemClock } from '../../../lib/clock.ts';
+import type { Clock } from '../../../lib/clock.ts';
 
 const slowBodies = new WeakSet<IncomingMessage>();
 
-/** Uses real time, as the listener's other timeouts for requests do. */
-export function limitBodyTime(request: IncomingMessage, response: ServerResponse, limitMs: number): void {
+export function limitBodyTime(
+  request: IncomingMessage,
+  response: ServerResponse,
+  { clock, limitMs }: { clock: Clock; limitMs: number },
+): void {
   const { socket } = request;
   let seenBytes = 0;
   const check = (): void => {
     if (request.complete || socket.destroyed) return;
     if (slowBodies.has(request) && socket.bytesRead > seenBytes) {
       seenBytes = socket.bytesRead;
-      timer = systemClock.after(limitMs, check);
+      timer = clock.after(limitMs, check);
       return;
     }
     if (response.socket && !response.headersSent)
       socket.write('HTTP/1.1 408 Request Timeout\r\nConnection: close\r\n\r\n');
     socket.destroy();
   };
-  let timer = systemClock.after(limitMs, check);
+  let timer = clock.after(limitMs, check);
   // The listener closes the connection after a response to an incomplete request.
   response.once('close', () => timer.cancel());
 }

@@ -7,7 +7,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { createServer as createHttpsServer, type Server } from 'node:https';
 import type { AddressInfo, Socket } from 'node:net';
 import type { SecureContextOptions, TLSSocket } from 'node:tls';
-import type { Clock } from '../../../lib/clock.ts';
+import { type Clock, systemClock } from '../../../lib/clock.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import type { Validity } from '../../meta/certificates/certificate.ts';
 import { ClientConnections, certificateOf } from '../../meta/certificates/client-connections.ts';
@@ -180,11 +180,13 @@ function createServer(
       const { commonName } = certificateOf(socket) ?? {};
       if (commonName !== undefined) onClient(commonName, peerValidity(socket));
     });
+  // Use real time, as Node.js does for the header timeout.
+  const bodyLimit = { clock: systemClock, limitMs: clientTimeouts.requestMs };
   const chunks = new SharedChunks();
   server.on('request', (raw, response) => {
     // Disable keep-alive during shutdown, because closing the server waits for all connections to close.
     if (!server.listening) response.shouldKeepAlive = false;
-    if (hasBody(raw)) limitBodyTime(raw, response, clientTimeouts.requestMs);
+    if (hasBody(raw)) limitBodyTime(raw, response, bodyLimit);
     void answer(handle, raw, new ResponseWriter(response, { clock, chunks, readMs: clientTimeouts.readMs }));
   });
   return server;

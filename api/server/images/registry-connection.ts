@@ -27,7 +27,7 @@ const inSystemNamespace = `${imageRegistry.name} -n ${imageRegistry.namespace}`;
 
 /**
  * Starts the registry if necessary, and waits up to `waitMs` for it. Throws ApiError ServiceUnavailable or
- * InsufficientStorage.
+ * RequestEntityTooLarge.
  */
 export async function requestRegistry(
   backend: Backend,
@@ -43,15 +43,15 @@ export async function requestRegistry(
     isSecure: false,
     connect: () => connectWhenRunning(backend, request.signal, waitMs),
   });
-  if (response.status === 200 && request.method === 'GET') return response;
-  if (response.status === 206) return response;
+  if (request.method === 'GET' && response.status < 300) return response;
   const body = await readAll(response.body as AsyncIterable<Buffer>);
   // A streamed body keeps the registry's Content-Length, which is the result of a HEAD request.
   if (response.status < 500)
     return request.method === 'HEAD' ? { ...response, body: noBody() } : { ...response, body };
+  // Registry clients show the message of a 4xx response, but only the status of a 5xx response.
   if (/"Err":28\b|no space left/.test(body.toString()))
     throw new ApiError(
-      'InsufficientStorage',
+      'RequestEntityTooLarge',
       `the image registry's volume is full; an administrator can free space with 'gantry image prune --stored', or expand pvc/${inSystemNamespace}`,
     );
   throw new ApiError(

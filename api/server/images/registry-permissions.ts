@@ -21,8 +21,8 @@ export interface RegistryRequest {
 }
 
 export function registryPermission(
-  cache: WatchCache,
   { request: { method }, path, user }: RegistryRequest,
+  { backend: { cache } }: { backend: { cache: WatchCache } },
 ): ResourceAttributes | 'granted' {
   if (user.name === anonymousUser.name) throw new ApiError('Unauthorized', 'Unauthorized');
   // Clients check their credentials at the root.
