@@ -186,6 +186,7 @@ it('shows the tasks of a framework, and those that mount a claim', async () => {
   await showPage(page, 'frameworks/default/crawler');
   await link('crawler-17').waitFor();
   await showPage(page, samplePages.volume);
+  await link('db-0-0').waitFor();
   expect(await card('Mounted by').locator('td.title a').allTextContents()).toEqual(['db-0-0']);
 });
 

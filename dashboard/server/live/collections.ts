@@ -1,29 +1,16 @@
 /**
  * The collections that open pages watch. Subscriptions to the same collection share one watch.
  *
- * Invariant: a viewer receives a collection only while the API server allows that viewer to list it. The API
- * server authorizes a watch only when it starts, so each subscription repeats a list request for one object.
+ * Invariant: a viewer receives a collection only while the API server allows that viewer to list it.
  */
-import {
-  catchError,
-  concat,
-  ignoreElements,
-  merge,
-  Observable,
-  ReplaySubject,
-  repeat,
-  type Subscription,
-  switchMap,
-} from 'rxjs';
+import { catchError, exhaustMap, Observable, ReplaySubject, type Subscription } from 'rxjs';
 import { hasReason } from '../../../api/meta/api-error.ts';
 import type { Clock, Timer } from '../../../lib/clock.ts';
-import { after, request } from '../../../operations/watch/streams.ts';
 import { typeOf } from '../../protocol/kinds.ts';
 import type { AuthenticatedViewer } from '../authenticator.ts';
 import { type Collection, type CollectionQuery, watchCollection } from './collection.ts';
+import { ListPermissions } from './list-permissions.ts';
 
-/** How long a revoked permission can stay in effect. */
-export const recheckMs = 25_000;
 /** These collections are large, and the same for everyone who may list them, so viewers share them. */
 const sharedTypes = ['tasks', 'nodes', 'jobs'];
 /** How long an unused watch stays open for the next page. With a selector, it only has to outlast a re-sort. */
@@ -41,30 +28,26 @@ interface Watch {
 
 export class Collections {
   readonly #clock: Clock;
+  readonly #permissions: ListPermissions;
   readonly #watches = new Map<string, Watch>();
   /** The watches without subscribers, oldest first. */
   readonly #idle = new Map<Watch, Timer>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
+    this.#permissions = new ListPermissions(clock);
   }
 
-  watch(viewer: AuthenticatedViewer, query: CollectionQuery): Observable<Collection> {
-    const { resource, labelSelector, fieldSelector } = query;
-    const namespace = resource.namespaced ? query.namespace : undefined;
-    const scope = { namespace, labelSelector, fieldSelector };
-    const check = request((signal) => viewer.client.list(resource, { ...scope, limit: 1, signal })).pipe(
-      ignoreElements(),
-    );
-    const rechecks = after(this.#clock, recheckMs).pipe(
-      switchMap(() => check),
-      repeat(),
-    );
+  watch(viewer: AuthenticatedViewer, asked: CollectionQuery): Observable<Collection> {
+    const query = asked.resource.namespaced ? asked : { ...asked, namespace: undefined };
+    // A role may allow `list` but not `watch`.
     const poll = (error: unknown): Observable<Collection> => {
       if (!hasReason(error, 'Forbidden')) throw error;
-      return concat(check, this.#join(viewer, { ...query, namespace, isPolled: true }));
+      return this.#join(viewer, { ...query, isPolled: true });
     };
-    return concat(check, merge(this.#join(viewer, { ...query, namespace }).pipe(catchError(poll)), rechecks));
+    return this.#permissions
+      .checks(viewer, query)
+      .pipe(exhaustMap(() => this.#join(viewer, query).pipe(catchError(poll))));
   }
 
   close(): void {

@@ -19,7 +19,8 @@ import { heartbeatMs, liveProtocol, maxSubscriptions, type ServerMessage } from 
 import type { AuthenticatedViewer } from '../authenticator.ts';
 import { fieldsIn, invalid, optionalCount } from '../request-fields.ts';
 import type { SocketEndpoint, Upgrade } from '../upgrade.ts';
-import { Collections, recheckMs } from './collections.ts';
+import { Collections } from './collections.ts';
+import { recheckMs } from './list-permissions.ts';
 import { Outbox } from './outbox.ts';
 import { readQuery } from './read-query.ts';
 import type { ViewContext } from './sources.ts';

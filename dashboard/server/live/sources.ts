@@ -23,8 +23,9 @@ import { after } from '../../../operations/watch/streams.ts';
 import { runTypes, typeOf } from '../../protocol/kinds.ts';
 import type { AuthenticatedViewer } from '../authenticator.ts';
 import type { Collection, CollectionQuery } from './collection.ts';
-import { type Collections, recheckMs } from './collections.ts';
+import type { Collections } from './collections.ts';
 import type { Surroundings } from './columns.ts';
+import { recheckMs } from './list-permissions.ts';
 
 export interface ViewContext {
   viewer: AuthenticatedViewer;

@@ -64,7 +64,11 @@ export function HistoryView({ of, namespace, name, target, version }: HistoryPro
         <Card title="Usage" tools={picker}>
           <Charts
             of={of}
-            path={withQuery('/measurements', { of, namespace, name })}
+            path={withQuery('/measurements', {
+              of,
+              name,
+              namespace: of === 'namespace' ? undefined : namespace,
+            })}
             entries={timeline.data}
             chosen={chosen}
             choose={choose}

@@ -4,7 +4,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { ClusterRole, ConfigMap, Job, Namespace, RoleBinding } from '../../../api/kinds/resources.ts';
 import type { Kind } from '../../../dashboard/protocol/kinds.ts';
 import { maxSubscriptions } from '../../../dashboard/protocol/live.ts';
-import { recheckMs } from '../../../dashboard/server/live/collections.ts';
+import { recheckMs } from '../../../dashboard/server/live/list-permissions.ts';
 import { Outbox } from '../../../dashboard/server/live/outbox.ts';
 import { ServedDashboard } from './served-dashboard.ts';
 

@@ -1,0 +1,58 @@
+/**
+ * Checks that a viewer may still list a collection. The API server authorizes a watch only when it starts, so
+ * this repeats a list request for one object, with the viewer's own credentials.
+ */
+import { concat, defer, from, ignoreElements, type Observable, repeat } from 'rxjs';
+import type { Clock } from '../../../lib/clock.ts';
+import { after } from '../../../operations/watch/streams.ts';
+import { typeOf } from '../../protocol/kinds.ts';
+import type { AuthenticatedViewer } from '../authenticator.ts';
+import type { CollectionQuery } from './collection.ts';
+
+/** How long a revoked permission can stay in effect. */
+export const recheckMs = 25_000;
+const maxChecks = 10_000;
+
+interface Check {
+  passed: Promise<void>;
+  untilMs: number;
+}
+
+export class ListPermissions {
+  readonly #clock: Clock;
+  /** The checks that have not failed or expired, oldest first. A viewer's subscriptions share them. */
+  readonly #checks = new Map<string, Check>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** Emits after each successful check, and fails with the API server's error. */
+  checks(viewer: AuthenticatedViewer, query: CollectionQuery): Observable<void> {
+    return defer(() => {
+      const { passed, untilMs } = this.#current(viewer, query);
+      const expiry = defer(() => after(this.#clock, Math.max(0, untilMs - this.#clock.monotonicMs())));
+      return concat(from(passed), expiry.pipe(ignoreElements()));
+    }).pipe(repeat());
+  }
+
+  #current(
+    { id, client }: AuthenticatedViewer,
+    { resource, namespace, labelSelector, fieldSelector }: CollectionQuery,
+  ): Check {
+    const nowMs = this.#clock.monotonicMs();
+    for (const [old, { untilMs }] of this.#checks) {
+      if (untilMs > nowMs && this.#checks.size < maxChecks) break;
+      this.#checks.delete(old);
+    }
+    const scope = { namespace, labelSelector, fieldSelector };
+    const key = JSON.stringify([id, typeOf(resource), scope]);
+    const known = this.#checks.get(key);
+    if (known) return known;
+    const passed = client.list(resource, { ...scope, limit: 1 }).then(() => undefined);
+    passed.catch(() => this.#checks.delete(key));
+    const check = { passed, untilMs: nowMs + recheckMs };
+    this.#checks.set(key, check);
+    return check;
+  }
+}
