@@ -108,7 +108,7 @@ async function traceObject(
     const trace = tracerOf(graph)(object);
     // These lookups follow the trace, and their kinds must be read too.
     detailSubjects(trace, graph);
-    for (const each of trace.chain) graph.health(trace.cause ? workloadOf(each, graph) : each);
+    for (const each of trace.chain) graph.health(workloadOf(each, graph));
     if (await reader.read(graph.wanted)) continue;
     for (const warning of reader.warnings) onWarning(warning);
     return { ...trace, graph };

@@ -48,10 +48,13 @@ export async function secretValuesOf(
   );
   try {
     const values = (await Promise.all(reads))
-      .flatMap((secret) => Object.values(secret?.data ?? {}))
-      .flatMap((encoded) => [encoded, ...Buffer.from(encoded, 'base64').toString().split('\n')])
+      .flatMap((secret) => Object.entries(secret?.data ?? {}))
+      .flatMap(([key, encoded]) => {
+        const value = Buffer.from(encoded, 'base64').toString();
+        return isPlainSetting(key, value) ? [] : [encoded, ...value.split('\n')];
+      })
       .map((value) => value.trim())
-      // A user name such as `postgres` is often part of the task's name, which must stay readable.
+      // The task's name must stay readable, and hiding a part of it would give the value away.
       .filter((value) => value.length >= minSecretLength && !metadata.name.includes(value))
       .flatMap((value) => [value, encodeURIComponent(value), JSON.stringify(value).slice(1, -1)]);
     return [...new Set(values)].sort((left, right) => right.length - left.length);
@@ -59,4 +62,13 @@ export async function secretValuesOf(
     if (hasReason(error, 'Forbidden', 'Expired', 'Gone')) return undefined;
     throw error;
   }
+}
+
+/** A Secret that was made from an environment file also holds settings such as `PGUSER=postgres`. */
+function isPlainSetting(key: string, value: string): boolean {
+  return (
+    /(^|[_-]|^pg)((user|host|db|database)([_-]?name)?|port|env|environment)$/i.test(key) &&
+    !/pass|pw|secret|token|key|auth/i.test(key) &&
+    /^[\w.-]{1,63}$/.test(value)
+  );
 }

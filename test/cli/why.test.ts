@@ -57,7 +57,7 @@ beforeAll(async () => {
     '{apiVersion: v1, kind: Namespace, metadata: {name: other}}',
     '{apiVersion: v1, kind: Node, metadata: {name: n1}}',
     '{apiVersion: v1, kind: ConfigMap, metadata: {name: settings}}',
-    '{apiVersion: v1, kind: Secret, metadata: {name: login}, stringData: {PW: "open sesame"}}',
+    '{apiVersion: v1, kind: Secret, metadata: {name: login}, stringData: {PW: "open sesame", PGUSER: admin, PASSWORD_DB: hunter2}}',
     viewer('member', namespace),
     viewer('neighbor', 'other'),
   );
@@ -66,7 +66,7 @@ beforeAll(async () => {
   await createCrashed('api', [{ job: 'db' }]);
   line.logs.set(
     'db-0-0/main',
-    '\u001b[31m\u001b]0;title\u0007url pg://u:open%20sesame@db\u202e\nError: open sesame\n    at main\n',
+    '\u001b[31m\u001b]0;title\u0007url pg://admin:open%20sesame@hunter2\u202e\nError: open sesame\n    at main\n',
   );
 });
 afterAll(() => line.stop());
@@ -76,7 +76,7 @@ test('an app whose dependency is down leads there, with a log that has no Secret
   expect(out).toMatch(
     /^.*\nCause: job api depends on job db, which is down: task db-0-0.*\nLog: Error: \[redacted\]\n/,
   );
-  expect(out).toContain('\n  \\u001b]0;title\\u0007url pg://u:[redacted]@db\\u202e\n');
+  expect(out).toContain('\n  \\u001b]0;title\\u0007url pg://admin:[redacted]@[redacted]\\u202e\n');
   const json = (await line.gantry('why api -o json')).out;
   expect(json).not.toContain('sesame');
   expect(JSON.parse(json)).toMatchObject({
@@ -159,6 +159,24 @@ test('the cause of a custom object comes from its conditions', async () => {
   ]);
   expect((await line.gantry('why pages')).out).toMatch(
     /^cache.example.com\/pages is Unavailable\nCause: .*no quorum\n/,
+  );
+});
+
+test('the cause names each job of a chain of dependencies', async () => {
+  const conditions = [{ type: 'DependenciesMet', status: 'False', reason: 'WaitingForDependency' }];
+  for (const [name, job] of [
+    ['migrate', 'db'],
+    ['web', 'migrate'],
+  ] as const) {
+    const template = { spec: { containers: [{ name: 'main', command: ['run'] }] } };
+    await line.cluster.client.create(Job, {
+      metadata: { namespace, name },
+      spec: { after: [{ job }], template },
+    });
+    await report(Job, name, { conditions });
+  }
+  expect((await line.gantry('why web')).out).toContain(
+    'Cause: job web waits for job migrate, which waits for job db: task db-0-0',
   );
 });
 

@@ -89,9 +89,21 @@ export function tracerOf(graph: ObjectGraph): (start: KubeObject) => Trace {
     }
     const last = findings.findLastIndex(({ cause }) => cause);
     if (last < 0) return { chain, cause: undefined, context: undefined };
-    const context = findings.slice(0, last).find((finding) => finding.context)?.context;
+    const context = findings
+      .slice(0, last)
+      .flatMap((finding) => finding.context ?? [])
+      .reduce(joinClauses, undefined);
     return { chain: chain.slice(0, last + 1), cause: findings[last]?.cause, context };
   };
+}
+
+/** Continues with `which` if the clause is about the object with which the text ends. */
+function joinClauses(text: string | undefined, clause: string): string {
+  if (text === undefined) return clause;
+  const subject = clause.split(' ', 2).join(' ');
+  return text.endsWith(` ${subject}`)
+    ? `${text}, which${clause.slice(subject.length)}`
+    : `${text}; ${clause}`;
 }
 
 function examine(object: KubeObject, graph: ObjectGraph): Finding {
