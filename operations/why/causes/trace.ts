@@ -92,7 +92,7 @@ export function tracerOf(graph: ObjectGraph): (start: KubeObject) => Trace {
     const context = findings
       .slice(0, last)
       .flatMap((finding) => finding.context ?? [])
-      .reduce(joinClauses, undefined);
+      .reduce<string | undefined>(joinClauses, undefined);
     return { chain: chain.slice(0, last + 1), cause: findings[last]?.cause, context };
   };
 }
