@@ -75,7 +75,7 @@ export const storedImageKind = defineKind<StoredImage>({
       name: 'Tags',
       type: 'string',
       description: 'The five newest tags.',
-      cell: ({ versions }) =>
+      cell: ({ versions = [] }) =>
         versions
           .flatMap(({ tags = [] }) => tags)
           .slice(0, 5)
@@ -85,7 +85,7 @@ export const storedImageKind = defineKind<StoredImage>({
       name: 'Versions',
       type: 'integer',
       description: 'The number of versions, with or without tags.',
-      cell: ({ versions }) => versions.length,
+      cell: ({ versions = [] }) => versions.length,
     },
     ageColumn,
   ],
