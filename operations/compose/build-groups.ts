@@ -1,10 +1,11 @@
 /** Finds the distinct builds of a Compose project. An app, its worker and its migration often share one. */
 import { posix, resolve } from 'node:path';
+import { parseReference } from '../../api/kinds/tasks/image-reference.ts';
 import { shellWord } from '../../lib/shell-quote.ts';
 import { shownPath } from './file/local-file.ts';
 import type { Project } from './file/project.ts';
 import type { Build, ComposeService } from './file/service.ts';
-import { imageNameOf } from './objects/convert.ts';
+import { objectName } from './objects/compose-object.ts';
 
 export interface BuildGroup {
   /** The first service of the file that has this build. */
@@ -13,6 +14,13 @@ export interface BuildGroup {
   tags: string[];
   /** The services that run the image, including those that only name one of its tags. */
   users: ComposeService[];
+}
+
+/** Returns the name of the image that the service pulls or builds. */
+export function imageNameOf({ name, image, fields }: ComposeService, project: Project): string {
+  if (image && fields.image && !parseReference(image))
+    throw fields.image.error(`${JSON.stringify(image)} is not a valid image name`);
+  return image ?? objectName(`${project.name}-${name}`);
 }
 
 export function buildGroups(project: Project): BuildGroup[] {
@@ -24,14 +32,18 @@ export function buildGroups(project: Project): BuildGroup[] {
     if (!build) continue;
     const secrets = build.secrets.map(({ source, target }) => [source, target]);
     const key = JSON.stringify({ ...build, secrets, at: undefined, tags: undefined });
-    const group = groups.get(key) ?? { name, build, tags: [], users: [] };
-    group.tags = [...new Set([...group.tags, imageNameOf(service, project), ...build.tags])];
+    const group = groups.get(key) ?? { name, build, tags: [imageNameOf(service, project)], users: [] };
+    // Each tag costs a push, so further services add only the names that the file gives.
+    const named = service.image ? [imageNameOf(service, project)] : [];
+    group.tags = [...new Set([...group.tags, ...named, ...build.tags])];
     group.users.push(service);
     groups.set(key, group);
   }
   const short = (image = ''): string => image.replace(/:latest$/, '');
-  for (const { tags, users } of groups.values())
-    users.push(...services.filter(({ build, image }) => !build && tags.map(short).includes(short(image))));
+  for (const { tags, users } of groups.values()) {
+    const names = [...tags, ...users.map((user) => imageNameOf(user, project))].map(short);
+    users.push(...services.filter(({ build, image }) => !build && names.includes(short(image))));
+  }
   return [...groups.values()];
 }
 

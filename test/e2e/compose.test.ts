@@ -10,7 +10,11 @@ import { LocalCluster } from './local-cluster.ts';
 it('gantry up builds, migrates and serves a Compose project', needs(root, program('buildah')), async () => {
   const cluster = new LocalCluster('compose', { alwaysStartsProgram: true });
   onTestFinished(() => cluster.remove());
-  const directory = directoryWith({ '.dockerignore': 'compose.yaml' });
+  const directory = directoryWith({
+    'registries.conf': '[[registry]]\nlocation = "docker.io"\nblocked = true\n',
+  });
+  // The base image must come from the nodes.
+  cluster.environment['CONTAINERS_REGISTRIES_CONF'] = join(directory, 'registries.conf');
   cpSync(join(import.meta.dirname, 'compose-app'), directory, { recursive: true });
   const file = join(directory, 'compose.yaml');
 

@@ -1,11 +1,12 @@
 /** Converts a Compose project to API objects. The same files and images always give the same objects. */
-import { parseReference } from '../../../api/kinds/tasks/image-reference.ts';
+
 import type { PackedUpload } from '../../run/pack-upload.ts';
+import { buildGroups, imageNameOf } from '../build-groups.ts';
 import type { Project } from '../file/project.ts';
 import type { ComposeService } from '../file/service.ts';
 import { type BindSources, readBindSources } from './bind-sources.ts';
 import { claimsOf } from './claims.ts';
-import { type ComposeObject, objectName } from './compose-object.ts';
+import type { ComposeObject } from './compose-object.ts';
 import { type ConvertedJob, convertJob } from './job.ts';
 import { runsOnce } from './job-policy.ts';
 import { serviceObjects, warnOfSeparateNetworks } from './network.ts';
@@ -33,21 +34,17 @@ export async function convertProject(project: Project): Promise<Conversion> {
   };
 }
 
-/** Returns the name of the image that the service pulls or builds. */
-export function imageNameOf({ name, image, fields }: ComposeService, project: Project): string {
-  if (image && fields.image && !parseReference(image))
-    throw fields.image.error(`${JSON.stringify(image)} is not a valid image name`);
-  return image ?? objectName(`${project.name}-${name}`);
-}
-
 function objectsOf(
   project: Project,
   binds: BindSources,
   images: ReadonlyMap<string, string>,
 ): ComposeObject[] {
   const claims = claimsOf(project, binds);
+  const groups = buildGroups(project);
   const imageOf = (service: ComposeService): string =>
-    images.get(service.name) ?? imageNameOf(service, project);
+    images.get(service.name) ??
+    groups.find(({ users }) => users.includes(service))?.tags[0] ??
+    imageNameOf(service, project);
   const converted = new Map<string, ConvertedJob>();
   const objects = [...claims.objects];
   for (const service of project.services) {

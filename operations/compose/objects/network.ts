@@ -20,6 +20,9 @@ import {
   objectName,
 } from './compose-object.ts';
 
+/** The limit of a Service object. */
+const maxPorts = 100;
+
 export function usesHostNetwork({ fields }: ComposeService): boolean {
   return fields.network_mode?.text() === 'host';
 }
@@ -35,7 +38,7 @@ export function serviceObjects(service: ComposeService, project: Project): Compo
       spec: compact({ ...spec, selector, ports }),
     });
   const own = servicePorts([...ports, ...exposed].map((port) => ({ ...port, published: undefined })));
-  const named = hostsOf(service, project).map(([host, at]) => {
+  const named = ownHostsOf(service, project).map(([host, at]) => {
     const annotations = healthCheck || host !== objectName(host) ? { [hostAnnotation]: host } : {};
     return objectOf(at, { name: objectName(host), annotations }, { clusterIP: 'None', ports: own });
   });
@@ -71,6 +74,10 @@ function servicePorts(ports: readonly Port[]): Json[] {
     const { target } = unique.get(name) ?? port;
     if (target !== port.target) throw port.at.error(`the published port already leads to port ${target}`);
     unique.set(name, port);
+    if (unique.size > maxPorts)
+      throw port.at.error(
+        `a service can have at most ${maxPorts} ports; for more, use network_mode: host instead`,
+      );
   }
   return [...unique].map(([name, { target, published = target, protocol, appProtocol }]) =>
     compact({
@@ -81,6 +88,19 @@ function servicePorts(ports: readonly Port[]): Json[] {
       appProtocol,
     }),
   );
+}
+
+/** A name leads to one job: to the service of that name, or else to the first that has it as an alias. */
+function ownHostsOf(service: ComposeService, project: Project): [string, Value][] {
+  const { services, warn } = project;
+  return hostsOf(service, project).filter(([host, at]) => {
+    const isSame = (other: string): boolean => objectName(other) === objectName(host);
+    const owner =
+      [service, ...services].find(({ name }) => isSame(name)) ??
+      services.find((each) => hostsOf(each, project).some(([other]) => isSame(other)));
+    if (owner !== service) warn(at, `the name ${host} resolves only to the service ${owner?.name}`);
+    return owner === service;
+  });
 }
 
 /** Returns the names by which other services reach this one, each with its place in the file. */

@@ -36,7 +36,7 @@ test('an app with a migration and a database becomes readable manifests', async 
   await expect(manifestText(conversion)).toMatchFileSnapshot('shop-manifests.yaml');
   expect(warnings).toEqual([]);
   expect(buildGroups(conversion.project).map((group) => buildCommand(group, conversion.project))).toEqual([
-    'gantry build -t shop-api -t shop-migrate test/operations/compose/corpus/shop',
+    'gantry build -t shop-api test/operations/compose/corpus/shop',
   ]);
 });
 
@@ -59,6 +59,7 @@ test.each([
   ['ports: ["80:99999"]', 'expected a port from 1 to 65535'],
   ['ports: ["localhost:80:80"]', '"localhost" is not an IP address'],
   ['ports: ["80:81", "80:82"]', 'already leads to port 81'],
+  ['ports: [10000-20000]', 'at most 100 ports'],
   ['environment: [A: b]', 'expected a string'],
   ['volumes: [data:/data]', '"data" is not defined under the top-level key volumes'],
   ['volumes: [./compose.yml:/c]', 'does not exist (did you mean "compose.yaml"?)'],
@@ -119,6 +120,14 @@ describe('networking', () => {
     const { names, warnings } = await converted('networks');
     expect(names('Service')).toEqual(['mysql', 'db-internal', 'database', 'laravel-test', 'edge']);
     expect(warnings).toContainEqual(expect.stringContaining('edge can reach mysql'));
+  });
+
+  test('an alias of two services leads to the first, with a warning', async () => {
+    const { service, warnings } = await converted({
+      'compose.yaml': 'services: {a: &a {image: x, hostname: box}, b: *a}',
+    });
+    expect(service('box').selector).toEqual({ 'gantry.dev/job': 'a' });
+    expect(warnings).toEqual([expect.stringContaining('resolves only to the service a')]);
   });
 
   test('two names that become the same are refused', async () => {
@@ -188,4 +197,9 @@ test('deploy sets replicas and resources, and a limit reserves nothing', async (
     limits: { cpu: '500m', memory: '512Mi' },
   });
   expect((await converted(app('cpus: 8'))).container('app').resources.requests).toEqual({ cpu: '0' });
+});
+
+test('a pasted no-break space before a comment does not make the comment part of a variable', async () => {
+  const { container } = await converted({ ...app('environment: [A]'), '.env': 'A=1\u00a0# one' });
+  expect(container('app').env).toEqual([{ name: 'A', value: '1' }]);
 });

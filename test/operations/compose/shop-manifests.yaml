@@ -73,7 +73,7 @@ spec:
       terminationGracePeriodSeconds: 10
       containers:
         - name: migrate
-          image: shop-migrate
+          image: shop-api
           args: [npm, run, migrate]
 ---
 apiVersion: v1
