@@ -126,6 +126,8 @@ function parsed({ text, file }: SourceText): Document.Parsed[] {
 
 function yamlMessage({ code, message }: YAMLError): string {
   if (code === 'MULTILINE_IMPLICIT_KEY') return 'expected KEY: VALUE';
+  if (code === 'BLOCK_AS_IMPLICIT_KEY')
+    return 'a value cannot contain ": " unless the whole value is in quotes; otherwise, check the indentation of the next line';
   if (code === 'RESOURCE_EXHAUSTION') return 'nested too deeply';
   if (code === 'NON_STRING_KEY') return 'a key must be a string';
   return message;

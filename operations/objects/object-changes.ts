@@ -2,7 +2,7 @@
 import { followedAnnotation } from '../../api/kinds/jobs/job-labels.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
 import { isJsonObject } from '../../lib/json.ts';
-import { canonicalJson, type Json } from '../apply/canonical-json.ts';
+import { type Json, sameJson, sorted } from '../apply/canonical-json.ts';
 import { lastAppliedAnnotation } from '../apply/three-way-merge.ts';
 import { withSettingsApart } from '../jobs/job-settings.ts';
 import { secretSizes } from './secret-sizes.ts';
@@ -30,7 +30,7 @@ function contentOf({ status: _status, metadata, ...rest }: AnyObject): Json {
 }
 
 function differences(before: unknown, after: unknown, path: string): Change[] {
-  if (canonicalJson(before) === canonicalJson(after)) return [];
+  if (sameJson(before, after)) return [];
   if (isJsonObject(before) && isJsonObject(after)) {
     const keys = new Set([...Object.keys(before), ...Object.keys(after)]);
     return [...keys].flatMap((key) =>
@@ -39,7 +39,29 @@ function differences(before: unknown, after: unknown, path: string): Change[] {
   }
   if (Array.isArray(before) && Array.isArray(after) && before.length === after.length)
     return before.flatMap((item, index) => differences(item, after[index], `${path}[${index}]`));
-  return [{ path, before, after }];
+  return namedDifferences(before, after, path) ?? [{ path, before, after }];
+}
+
+/**
+ * Compares lists of named items by name, so that one new variable does not show as a change of the whole `env`.
+ * Returns undefined for other values, and if the order has changed.
+ */
+function namedDifferences(before: unknown, after: unknown, path: string): Change[] | undefined {
+  const [old, next] = [before, after].map(itemsByName);
+  if (!old || !next) return undefined;
+  const [oldOrder, nextOrder] = [old, next].map((items) =>
+    [...items.keys()].filter((name) => old.has(name) && next.has(name)),
+  );
+  if (!sameJson(oldOrder, nextOrder)) return undefined;
+  const names = new Set([...old.keys(), ...next.keys()]);
+  return [...names].flatMap((name) => differences(old.get(name), next.get(name), `${path}[${name}]`));
+}
+
+function itemsByName(list: unknown): Map<unknown, Json> | undefined {
+  if (!Array.isArray(list)) return undefined;
+  const named = list.filter(isJsonObject).filter(({ name }) => typeof name === 'string');
+  const items = new Map(named.map(({ name, ...rest }) => [name, rest]));
+  return items.size === list.length ? items : undefined;
 }
 
 function withoutSecrets({ path, before, after }: Change): Change {
@@ -69,7 +91,7 @@ export function changeLine({ path, before, after }: Change, longest = 40): strin
 
 function formatValue(value: unknown): string {
   if (value === undefined) return 'none';
-  return typeof value === 'string' ? value.replaceAll('\n', '\\n') : canonicalJson(value);
+  return typeof value === 'string' ? value.replaceAll('\n', '\\n') : JSON.stringify(sorted(value));
 }
 
 function commonStart(left: string, right: string): number {

@@ -10,7 +10,8 @@ import type { Progress } from './job-progress.ts';
 import type { WatchContext } from './streams.ts';
 import { type LogSource, logLines } from './task-logs.ts';
 
-const tailLines = 10;
+/** Enough to reach the message above an ordinary stack trace. */
+const tailLines = 30;
 const longestLine = 500;
 const logTimeoutMs = 5000;
 

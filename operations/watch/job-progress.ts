@@ -1,8 +1,11 @@
 /** Summarizes a job's rollout progress, and the reasons why its tasks are not running. Pure functions. */
 import { dependencyWait, desiredTaskCount, waitingForDependency } from '../../api/kinds/jobs/job-state.ts';
 import type { Job, Task } from '../../api/kinds/resources.ts';
+import { taskHealth } from '../../api/kinds/tasks/task-health.ts';
 import { whyNotRunning } from '../../api/kinds/tasks/task-phase.ts';
 import { conditionOf, isConditionTrue } from '../../api/meta/conditions.ts';
+import { isProblem } from '../../api/meta/health.ts';
+import { NextDeadline } from '../../lib/next-deadline.ts';
 import { newSettings } from '../jobs/job-settings.ts';
 import { replicaFailureOf } from '../jobs/replica-failure.ts';
 
@@ -92,15 +95,15 @@ function batchText(job: Job): string {
 }
 
 /**
- * Lists the distinct reasons why tasks are not running or have failed, most frequent first, each with one
+ * Lists the distinct reasons why tasks are not ready or have failed, most frequent first, each with one
  * example task.
  */
-export function notRunningReasons(tasks: readonly Task[]): string[] {
+export function notRunningReasons(tasks: readonly Task[], nowMs: number): string[] {
   const byReason = new Map<string, string[]>();
-  for (const { metadata, status } of tasks) {
-    const reason = status.phase === 'Succeeded' ? undefined : whyNotRunning(status);
+  for (const task of tasks) {
+    const reason = obstacleOf(task, nowMs);
     if (reason === undefined) continue;
-    byReason.set(reason, [...(byReason.get(reason) ?? []), metadata.name]);
+    byReason.set(reason, [...(byReason.get(reason) ?? []), task.metadata.name]);
   }
   return [...byReason]
     .sort(([, left], [, right]) => right.length - left.length)
@@ -108,4 +111,13 @@ export function notRunningReasons(tasks: readonly Task[]): string[] {
       const others = more.length === 0 ? '' : ` and ${more.length} more`;
       return `task/${first}${others}: ${reason}`;
     });
+}
+
+/** Prefers the cause of a crash or a failing probe to the agent's message, which only reports the back-off. */
+function obstacleOf(task: Task, nowMs: number): string | undefined {
+  const health = taskHealth(task, new NextDeadline(nowMs));
+  if (health.state === 'Complete') return undefined;
+  return isProblem(health) && health.state !== 'Failed' && health.message
+    ? health.message
+    : whyNotRunning(task.status);
 }

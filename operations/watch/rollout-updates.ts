@@ -24,7 +24,7 @@ import {
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { Job, Task } from '../../api/kinds/resources.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
-import type { Client, ObjectKey } from '../../client/client.ts';
+import type { ObjectKey } from '../../client/client.ts';
 import { explainStuck, type FollowedJobs } from './job-failure.ts';
 import { notRunningReasons, type Progress, progressOf } from './job-progress.ts';
 import { aborted, after, type WatchContext } from './streams.ts';
@@ -88,7 +88,7 @@ export function jobRollout(
  *   has canceled the wait through the context's AbortSignal.
  */
 export function rolloutUpdates(context: WatchContext, rollout: Rollout): Observable<RolloutUpdate> {
-  const readReasons = (): Promise<string[]> => blockingReasons(context.client, rollout.tasks);
+  const readReasons = (): Promise<string[]> => blockingReasons(context, rollout.tasks);
   return polls(context, rollout).pipe(
     connect((all) => {
       const final = all.pipe(last());
@@ -164,9 +164,12 @@ function polls({ clock, signal }: WatchContext, { name, progress, timeoutMs }: R
   });
 }
 
-async function blockingReasons(client: Client, selection: Rollout['tasks']): Promise<string[]> {
+async function blockingReasons(
+  { client, clock }: WatchContext,
+  selection: Rollout['tasks'],
+): Promise<string[]> {
   const listed = client.list(Task, selection).then(({ items }) => items);
-  return notRunningReasons(await orIfUnreachable(listed, [])).slice(0, maximumReasons);
+  return notRunningReasons(await orIfUnreachable(listed, []), clock.now()).slice(0, maximumReasons);
 }
 
 /**

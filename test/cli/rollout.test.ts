@@ -5,6 +5,7 @@ import { ApiError } from '../../api/meta/api-error.ts';
 import { followJob } from '../../cli/jobs/follow-job.ts';
 import type { Client } from '../../client/client.ts';
 import { onClock } from '../../cluster/testing/test-cluster.ts';
+import { notRunningReasons } from '../../operations/watch/job-progress.ts';
 import { type CommandLine, commandLine } from './command-line.ts';
 
 let line: CommandLine;
@@ -95,6 +96,23 @@ test('rollout status lists each distinct reason that blocks the tasks of a job',
     out: `${step}\n${step}${reason}\n`,
     err: `error: ${step} after 12 s${reason}\n`,
   });
+});
+
+test('rollout status names the exit code of a crashing task instead of its back-off', async () => {
+  const metadata = { namespace: 'default', name: 'crashing' };
+  const spec = { containers: [{ name: 'main', command: ['false'] }] };
+  const task = await line.cluster.client.create(Task, { metadata, spec });
+  const crashed = {
+    name: 'main',
+    ready: false,
+    restartCount: 2,
+    state: { waiting: { reason: 'CrashLoopBackOff', message: 'back-off 20 s' } },
+    lastState: { terminated: { exitCode: 3, reason: 'Error' } },
+  };
+  const status = { phase: 'Running', containerStatuses: [crashed] } as Task['status'];
+  expect(notRunningReasons([{ ...task, status }], line.cluster.clock.now())).toEqual([
+    expect.stringContaining('task/crashing: container main exited with code 3'),
+  ]);
 });
 
 test('following a job resumes when the API server is available again', async () => {

@@ -183,6 +183,7 @@ describe('manifests', () => {
       '// mine\nkind: Job\n',
       'a.yaml:1:1: expected KEY: VALUE (comments begin with #)',
     ],
+    ['a colon in a command', 'test: echo "a: b"\n', 'a.yaml:1:7: a value cannot contain ": " unless'],
     ['the fence of a web page', '```yaml\nkind: Job\n```\n', 'this line is Markdown, not YAML'],
     [
       'a no-break space',
