@@ -10,7 +10,7 @@
 #   etcd  the etcd server, for `gantry up --etcd`
 #   storage  Ceph, for `gantry storage enable`
 #   test  test dependencies: kubectl (any installed version is accepted), user-mode Linux (for cgroup v2
-#         and systemd), an image registry, curl, a browser, a Java runtime, an ACME server, Redis
+#         and systemd), an image registry, curl, a browser, a Java runtime, an ACME server
 #
 #   --list  install nothing; print "PROGRAM PACKAGE" for each program of the sets
 #
@@ -102,7 +102,6 @@ for set in "$@"; do
       need chromium chromium
       need java default-jre-headless
       need pebble pebble
-      need redis-server redis-server redis-server
       need modprobe kmod
       need systemctl systemd
       ;;

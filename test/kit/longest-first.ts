@@ -12,6 +12,7 @@ const longest = [
   'test/e2e/manifests.test.ts',
   'test/e2e/package.test.ts',
   'test/e2e/nodeagent/drivers.test.ts',
+  'test/docs/tutorial.test.ts',
   'test/e2e/survival.test.ts',
   'test/e2e/exec.test.ts',
   'test/e2e/network.test.ts',
@@ -21,7 +22,6 @@ const longest = [
   'test/e2e/upgrade.test.ts',
   'test/e2e/nodeagent/crash-points.test.ts',
   'test/e2e/reservations.test.ts',
-  'test/docs/tutorial.test.ts',
   'test/e2e/scaling.test.ts',
   'test/e2e/overcommit.test.ts',
 ];
