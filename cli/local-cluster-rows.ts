@@ -61,8 +61,8 @@ export const localClusterRows: readonly CommandRow[] = [
       store,
       {
         flags: '--wait <duration>',
-        description: 'how long to wait for nodes and jobs to be ready',
-        default: '60s',
+        description:
+          'how long to wait for nodes and jobs to be ready (default 60s, and 5m for the services of a Compose file)',
       },
       { ...driver, default: 'auto' },
       {

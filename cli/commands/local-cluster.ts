@@ -24,7 +24,7 @@ export const up: CommandFunction<Omit<UpOptions, 'name'> & FileOptions> = async 
   const code = await untilInterrupted(upCluster({ ...options, filename: [] }, context), context, hint);
   if (code !== 0 || context.signal.aborted) return code;
   const { applyManifests } = await import('./apply.ts');
-  const settings = { namespace: options.namespace, wait: true, timeout: options.wait, sources };
+  const settings = { namespace: options.namespace, wait: true, timeout: options.wait ?? '5m', sources };
   return writeManifests(context, settings, (manifests) => applyManifests(context, manifests, settings));
 };
 

@@ -2,6 +2,7 @@
 import type { NextDeadline } from '../../../lib/next-deadline.ts';
 import { conditionOf } from '../../meta/conditions.ts';
 import { type Health, health } from '../../meta/health.ts';
+import { unhealthyAfterAnnotation } from './compose-annotations.ts';
 import type { ContainerState, ContainerStatus, Task } from './task-schema.ts';
 import type { Container } from './task-spec.ts';
 
@@ -120,10 +121,18 @@ export function exitHealth(task: Task, { name, failedProbe }: ContainerStatus, e
 function probeHealth(task: Task, container: ContainerStatus, time: NextDeadline): Health | undefined {
   const { name, started, state, readinessFailure } = container;
   const { readinessProbe: probe, startupProbe } = specOf(task, name) ?? {};
-  if (startupProbe && !started)
-    return health('Progressing', 'Starting', `container ${name} has not passed its startup probe yet`);
-  if (!probe) return undefined;
   const startedMs = Date.parse(state.running?.startedAt ?? '');
+  if (startupProbe && !started) {
+    const seconds = task.metadata.annotations?.[unhealthyAfterAnnotation] ?? '';
+    return /^\d{1,6}$/.test(seconds) && time.hasPassed(startedMs + Number(seconds) * 1000)
+      ? health(
+          'Unavailable',
+          'StartupProbeFailed',
+          `container ${name} has not passed its health check within ${seconds} s`,
+        )
+      : health('Progressing', 'Starting', `container ${name} has not passed its startup probe yet`);
+  }
+  if (!probe) return undefined;
   const unreadyMs = Date.parse(conditionOf(task.status.conditions, 'Ready')?.lastTransitionTime ?? '');
   const { initialDelaySeconds = 0, periodSeconds, failureThreshold } = probe;
   const thresholdMs = periodSeconds * failureThreshold * 1000;

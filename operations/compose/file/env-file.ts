@@ -45,17 +45,8 @@ export function parseEnvFile(
         if (inherited !== undefined) found.set(name, inherited);
       } else if (isRaw || !/^[ \t]*["']/.test(rest)) {
         const [text = ''] = take(/^[^\n]*/);
-        found.set(
-          name,
-          isRaw
-            ? text
-            : expand(
-                text
-                  .trim()
-                  .replace(/[ \u00a0]#.*/, '')
-                  .trimEnd(),
-              ),
-        );
+        const uncommented = text.trim().replace(/[ \u00a0]#.*/, '');
+        found.set(name, isRaw ? text : expand(uncommented.trimEnd()));
       } else {
         const [, quote, text] = take(/^[ \t]*(["'])((?:\\.|(?!\1)[^\\])*)\1/s);
         if (text === undefined) throw new Error(`the value of ${name} has no closing quote`);

@@ -79,6 +79,7 @@ export interface HealthCheck {
   intervalMs: number;
   timeoutMs: number;
   retries: number;
+  startPeriodMs: number;
   startIntervalMs: number | undefined;
 }
 
@@ -229,13 +230,12 @@ function readHealthCheck(at: Value, warn: Warn): HealthCheck | undefined {
   }
   const [form = '', ...words] = test.isText ? ['CMD-SHELL', test.text()] : test.texts();
   if (test.with(form).oneOf(['CMD', 'CMD-SHELL', 'NONE']) === 'NONE') return undefined;
-  // Only validated: failures never count before the first success, however long that takes.
-  fields.start_period?.durationMs();
   return {
     command: form === 'CMD' ? words : ['/bin/sh', '-c', ...words],
     intervalMs: fields.interval?.durationMs() || 30_000,
     timeoutMs: fields.timeout?.durationMs() || 30_000,
     retries: fields.retries?.count() || 3,
+    startPeriodMs: fields.start_period?.durationMs() ?? 0,
     startIntervalMs: fields.start_interval?.durationMs(),
   };
 }

@@ -1,7 +1,11 @@
 /** Turns a service into a Gantry Job, with the ConfigMap and Secrets that it uses. */
 import { scryptSync } from 'node:crypto';
 import { rerunAnnotation } from '../../../api/kinds/jobs/job-labels.ts';
-import { populateAnnotation, userAnnotation } from '../../../api/kinds/tasks/compose-annotations.ts';
+import {
+  populateAnnotation,
+  unhealthyAfterAnnotation,
+  userAnnotation,
+} from '../../../api/kinds/tasks/compose-annotations.ts';
 import { configKeyError, qualifiedNameError } from '../../../api/meta/names.ts';
 import type { ComposeService } from '../file/service.ts';
 import type { Warn } from '../file/value.ts';
@@ -17,6 +21,7 @@ import { containerOf } from './container.ts';
 import { FileSet } from './file-set.ts';
 import { dependentsOf, jobPolicyOf, runsOnce } from './job-policy.ts';
 import { taskNetwork } from './network.ts';
+import { unhealthyAfterSeconds } from './probes.ts';
 import { namedUser, taskSecurity } from './security.ts';
 import { type ProjectStorage, TaskVolumes } from './task-volumes.ts';
 
@@ -52,6 +57,7 @@ export function convertJob(service: ComposeService, inputs: JobInputs): Converte
         ...annotationsOf(service, warn),
         [userAnnotation]: namedUser(service),
         [populateAnnotation]: [...storage.populated].join() || undefined,
+        [unhealthyAfterAnnotation]: service.healthCheck && `${unhealthyAfterSeconds(service.healthCheck)}`,
         [checksumAnnotation]: checksumOf(service, configuration, inputs),
       }),
     }),

@@ -2,7 +2,7 @@
  * Turns a health check into probes. Docker never restarts an unhealthy container, so there is no liveness probe.
  * A startup probe finds the first success at once, instead of after the check's interval.
  */
-import type { ComposeService } from '../file/service.ts';
+import type { ComposeService, HealthCheck } from '../file/service.ts';
 import type { Json } from './compose-object.ts';
 
 /** So many that a long first import of data is not interrupted. */
@@ -14,10 +14,16 @@ const startupAttempts = 86_400;
  */
 const findsTemporaryServer = /\b(mysql(admin)?|mariadb|mongo(sh)?|psql)\b/;
 
-/** PostgreSQL's temporary server does not listen on TCP. A later -h of the user's takes precedence. */
+/** PostgreSQL's temporary server does not listen on TCP. */
 function overTcp(command: readonly string[]): string[] {
+  if (/\s(-h|--host)/.test(command.join(' '))) return [...command];
   if (command[0]?.endsWith('pg_isready')) return command.toSpliced(1, 0, '-h', '127.0.0.1');
   return command.map((word) => word.replace(/\bpg_isready(?= |$)/, '$& -h 127.0.0.1'));
+}
+
+/** Returns when Docker would call a container unhealthy that has never passed its check. */
+export function unhealthyAfterSeconds({ startPeriodMs, intervalMs, retries }: HealthCheck): number {
+  return Math.ceil((startPeriodMs + intervalMs * retries) / 1000);
 }
 
 export function probesOf({ healthCheck, environment }: ComposeService): Json {
@@ -35,9 +41,10 @@ export function probesOf({ healthCheck, environment }: ComposeService): Json {
     timeoutSeconds: Math.ceil(timeoutMs / 1000),
     failureThreshold,
   });
-  const startPeriodMs = startIntervalMs || (findsTemporaryServer.test(command.join(' ')) ? intervalMs : 1000);
+  const firstIntervalMs =
+    startIntervalMs || (findsTemporaryServer.test(command.join(' ')) ? intervalMs : 1000);
   return {
-    startupProbe: probe(overTcp(command), startPeriodMs, startupAttempts),
+    startupProbe: probe(overTcp(command), firstIntervalMs, startupAttempts),
     readinessProbe: probe(command, intervalMs, retries),
   };
 }

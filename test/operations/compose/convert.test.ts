@@ -203,3 +203,8 @@ test('a pasted no-break space before a comment does not make the comment part of
   const { container } = await converted({ ...app('environment: [A]'), '.env': 'A=1\u00a0# one' });
   expect(container('app').env).toEqual([{ name: 'A', value: '1' }]);
 });
+
+test('a check with pg_isready that names a host stays as it is', async () => {
+  const { container } = await converted(app('healthcheck: {test: [CMD, pg_isready, -h, db]}'));
+  expect(container('app').startupProbe?.exec?.command).toEqual(['pg_isready', '-h', 'db']);
+});

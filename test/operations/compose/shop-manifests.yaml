@@ -27,7 +27,9 @@ spec:
   type: Service
   template:
     metadata:
-      annotations: {compose.gantry.dev/populate-volumes: db-data}
+      annotations:
+        compose.gantry.dev/populate-volumes: db-data
+        compose.gantry.dev/unhealthy-after-seconds: "90"
     spec:
       hostNetwork: false
       terminationGracePeriodSeconds: 10

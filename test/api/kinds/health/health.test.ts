@@ -97,6 +97,21 @@ test.each<[string, string, KubeObject]>([
   expect(healthOf(subject, { nowMs })?.message).not.toContain('a log line');
 });
 
+test('a Compose health check that has never passed is a problem once its time is up', () => {
+  const starting = (seconds: number): KubeObject =>
+    task(
+      {
+        containerStatuses: [
+          { name: 'main', ready: false, restartCount: 0, state: { running: { startedAt: ago(seconds) } } },
+        ],
+      },
+      { containers: [{ name: 'main', startupProbe: {} }] },
+      { annotations: { 'compose.gantry.dev/unhealthy-after-seconds': '90' } },
+    );
+  expect(summary(starting(89))).toBe('Progressing Starting');
+  expect(summary(starting(91))).toBe('Unavailable StartupProbeFailed');
+});
+
 const service = object('v1 Service', {
   spec: { selector: { app: 'web' }, ports: [{ port: 80, targetPort: 8080 }] },
 });
