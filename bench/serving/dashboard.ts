@@ -126,7 +126,7 @@ async function measure(
   try {
     const [, origin, key] = /(http\S+)\/#key=(\S+)/.exec(String(await once(server.stdout, 'data')))!;
     await page.goto(`${origin}/main.css`);
-    await page.evaluate(`localStorage.key = ${JSON.stringify(key)}`);
+    await page.evaluate(`localStorage.setItem('key', ${JSON.stringify(key)})`);
     const loadSeconds: number[] = [];
     for (let at = 0; at <= loads; at++) loadSeconds.push(await load(page, `${origin}/#/${path}`));
     const loading = [loadSeconds[0]!, percentile(loadSeconds.slice(1), 0.5)];
@@ -154,7 +154,11 @@ async function load(page: Page, address: string): Promise<number> {
   await page.goto(new URL('/main.css', address).href);
   const startMs = performance.now();
   await page.goto(address, { waitUntil: 'commit' });
-  await page.waitForFunction(`document.querySelector('main:has(table):not(:has([aria-busy]))') !== null`);
+  await page
+    .waitForFunction(`document.querySelector('main:has(table):not(:has([aria-busy]))') !== null`)
+    .catch(async () => {
+      throw new Error(`${address} did not load; it shows: ${await page.innerText('body')}`);
+    });
   return secondsSince(startMs);
 }
 

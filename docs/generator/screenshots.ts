@@ -39,7 +39,7 @@ async function photograph(cluster: LocalCluster, page: Page): Promise<void> {
   await page.getByRole('button', { name: 'Review changes' }).click();
   await saveForManual(page, 'editor', 'would be created');
   await breakSampleApp(cluster);
-  await saveForManual(page, 'overview', '2 root causes');
+  await saveForManual(page, 'overview', 'job/search');
   await page.setViewportSize({ width: 1360, height: 980 });
   await saveForManual(page, 'ingress', 'unknown host postgres');
   await page.setViewportSize({ width: 1360, height: 760 });

@@ -135,7 +135,7 @@ it('a page says that the server was killed, keeps an unfinished edit, and catche
 it('an expired token is renewed without a prompt', async () => {
   await page.evaluate(`
     sessionStorage.renewal = JSON.stringify({ ...JSON.parse(sessionStorage.renewal), key: 'ended' });
-    localStorage.key = 'ended';
+    localStorage.setItem('key', 'ended');
     dispatchEvent(new StorageEvent('storage'));
   `);
   await expect.poll(key, patience).toMatch(/^ey/);

@@ -15,7 +15,8 @@ import { ListPermissions } from './list-permissions.ts';
 const sharedTypes = ['tasks', 'nodes', 'jobs'];
 /** How long an unused watch stays open for the next page. With a selector, it only has to outlast a re-sort. */
 const idleMs = { whole: 5 * 60_000, selected: 2000 };
-const maxIdle = 200;
+/** Each watch holds a connection, and a viewer's client has at most 256. */
+const maxIdle = 128;
 
 interface Watch {
   key: string;

@@ -20,6 +20,7 @@ import { type AnyObject, controllerOf } from '../../../api/meta/object-meta.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import { groupBy } from '../../../lib/group-by.ts';
 import { after } from '../../../operations/watch/streams.ts';
+import { withoutProgramText } from '../../../operations/why/redaction.ts';
 import { runTypes, typeOf } from '../../protocol/kinds.ts';
 import type { AuthenticatedViewer } from '../authenticator.ts';
 import type { Collection, CollectionQuery } from './collection.ts';
@@ -102,10 +103,12 @@ export function surroundingsOf({ readable, refused }: Sources, nowMs: number): S
   return {
     healthOf(object) {
       // With an incomplete index, objects that the viewer may not see would count as missing.
-      if (relatedKindsOf(object).some((kind) => refused.has(typeOf(kind))))
-        return healthOf(object, { nowMs });
-      related ??= relatedIn(objectsOf(readable), nowMs);
-      return healthOf(object, related);
+      const isComplete = !relatedKindsOf(object).some((kind) => refused.has(typeOf(kind)));
+      const health = healthOf(
+        object,
+        isComplete ? (related ??= relatedIn(objectsOf(readable), nowMs)) : { nowMs },
+      );
+      return health && { ...health, message: withoutProgramText(health.message) };
     },
     lastRunOf({ metadata }) {
       runs ??= groupBy(objectsOf(readable), (run) => controllerOf(run)?.uid);

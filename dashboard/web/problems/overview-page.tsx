@@ -92,7 +92,7 @@ function ProblemItem({ of: { object, health, cause, affected, affectedCount, rem
           <ObjectLink to={object} />
         </h3>
         <span class="quiet">
-          {object.namespace && `in ${object.namespace} `}
+          {object.namespace && `in namespace ${object.namespace} `}
           {health.since && (
             <>
               for <Duration from={health.since} />
