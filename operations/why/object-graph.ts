@@ -29,15 +29,19 @@ export const maxCandidates = 200;
 export const typeOf = ({ apiVersion, kind }: Pick<KubeObject, 'apiVersion' | 'kind'>): string =>
   `${apiVersion} ${kind}`;
 
+const indexKeys: Record<'name' | 'owner' | 'job', (object: KubeObject) => string | undefined> = {
+  name: ({ metadata }) => metadata.name,
+  owner: (object) => controllerOf(object)?.uid,
+  job: ({ metadata }) => metadata.labels?.[jobNameLabel],
+};
+
 export class ObjectGraph {
   readonly wanted = new Set<Kind>();
   readonly defaultNamespace: string | undefined;
   readonly #read: Set<string>;
   readonly #related: Required<Related>;
   readonly #byScope: Map<string, KubeObject[]>;
-  readonly #byName: Map<string, KubeObject>;
-  readonly #byOwner: Map<string, KubeObject[]>;
-  readonly #byJob: Map<string, KubeObject[]>;
+  readonly #indexes = new Map<string, Map<string | undefined, KubeObject[]>>();
   readonly #health = new Map<KubeObject, Health | undefined>();
 
   constructor(objects: readonly KubeObject[], { nowMs, kinds, defaultNamespace }: GraphOptions) {
@@ -46,12 +50,6 @@ export class ObjectGraph {
     this.#read = new Set(kinds.map(typeOf));
     this.#related = { nowMs, objects: new RelatedObjects(objects) };
     this.#byScope = groupBy(objects, scopeOf);
-    this.#byName = new Map(objects.map((object) => [`${scopeOf(object)} ${object.metadata.name}`, object]));
-    this.#byOwner = groupBy(objects, (object) => `${scopeOf(object)} ${controllerOf(object)?.uid}`);
-    this.#byJob = groupBy(
-      objects,
-      (object) => `${scopeOf(object)} ${object.metadata.labels?.[jobNameLabel]}`,
-    );
   }
 
   hasRead(...kinds: Kind[]): boolean {
@@ -81,9 +79,7 @@ export class ObjectGraph {
   }
 
   get<T extends KubeObject>(kind: Resource<T>, from: KubeObject, name: string | undefined): T | undefined {
-    return name === undefined
-      ? undefined
-      : (this.#byName.get(`${this.#scope(kind, from)} ${name}`) as T | undefined);
+    return name === undefined ? undefined : this.#index(kind, from, 'name').get(name)?.at(-1);
   }
 
   isMissing(kind: Kind, from: KubeObject, name: string): boolean {
@@ -101,18 +97,30 @@ export class ObjectGraph {
   }
 
   ownedBy<T extends KubeObject>(kind: Resource<T>, owner: KubeObject): readonly T[] {
-    return (this.#byOwner.get(`${this.#scope(kind, owner)} ${owner.metadata.uid}`) ?? []) as T[];
+    return this.#index(kind, owner, 'owner').get(owner.metadata.uid) ?? [];
   }
 
   /** Returns the object's controller if it is of one of the given kinds. */
   ownerOf<T extends KubeObject>(object: KubeObject, kinds: readonly Resource<T>[]): T | undefined {
     const owner = controllerOf(object);
-    const kind = owner && kinds.find((each) => typeOf(each) === typeOf(owner));
+    const kind =
+      owner && kinds.find(({ apiVersion, kind }) => kind === owner.kind && apiVersion === owner.apiVersion);
     return kind && this.get(kind, object, owner?.name);
   }
 
   tasksOf(job: Job): readonly Task[] {
-    return (this.#byJob.get(`${this.#scope(Task, job)} ${job.metadata.name}`) ?? []) as Task[];
+    return this.#index(Task, job, 'job').get(job.metadata.name) ?? [];
+  }
+
+  /** Builds each index on its first use, because a healthy cluster needs almost none. */
+  #index<T extends KubeObject>(
+    kind: Resource<T>,
+    from: KubeObject,
+    by: keyof typeof indexKeys,
+  ): Map<string | undefined, T[]> {
+    const name = `${this.#scope(kind, from)} ${by}`;
+    if (!this.#indexes.has(name)) this.#indexes.set(name, groupBy(this.list(kind, from), indexKeys[by]));
+    return this.#indexes.get(name) as Map<string | undefined, T[]>;
   }
 
   #scope(kind: Kind, from: KubeObject): string {

@@ -1,4 +1,5 @@
 /** Looks up the other objects on which an object's health depends, such as the tasks behind a Service. */
+import { groupBy } from '../../../lib/group-by.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
 import { jobNameLabel } from '../jobs/job-labels.ts';
 import { annotatedWorkload } from '../pods/pod-owner.ts';
@@ -25,16 +26,12 @@ export function isKind<T extends KubeObject>(
 
 /** Every lookup stays within the namespace of the object that it starts from. */
 export class RelatedObjects {
-  readonly #index = new Map<string, KubeObject[]>();
+  readonly #byKind: Map<string, KubeObject[]>;
+  /** The index of each kind, built on its first use. */
+  readonly #indexes = new Map<string, Map<string, KubeObject[]>>();
 
   constructor(objects: Iterable<KubeObject>) {
-    for (const object of objects)
-      for (const term of termsOf(object)) {
-        const key = `${object.kind} ${object.metadata.namespace} ${term}`;
-        const known = this.#index.get(key);
-        if (known) known.push(object);
-        else this.#index.set(key, [object]);
-      }
+    this.#byKind = groupBy(objects, ({ kind }) => kind);
   }
 
   named<T extends Task | Service>(resource: Resource<T>, from: KubeObject, name: string): T | undefined {
@@ -59,8 +56,22 @@ export class RelatedObjects {
   }
 
   #find<T extends KubeObject>({ kind }: Resource<T>, { metadata }: KubeObject, term: string): T[] {
-    return (this.#index.get(`${kind} ${metadata.namespace} ${term}`) ?? []) as T[];
+    const index = this.#indexes.get(kind) ?? indexOf(this.#byKind.get(kind) ?? []);
+    this.#indexes.set(kind, index);
+    return (index.get(`${metadata.namespace} ${term}`) ?? []) as T[];
   }
+}
+
+function indexOf(objects: readonly KubeObject[]): Map<string, KubeObject[]> {
+  const index = new Map<string, KubeObject[]>();
+  for (const object of objects)
+    for (const term of termsOf(object)) {
+      const key = `${object.metadata.namespace} ${term}`;
+      const known = index.get(key);
+      if (known) known.push(object);
+      else index.set(key, [object]);
+    }
+  return index;
 }
 
 function termsOf(object: KubeObject): string[] {
