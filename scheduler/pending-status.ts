@@ -9,7 +9,7 @@ import type { Explanation } from './core/explain.ts';
 
 /** Builds `status.pending`. Its `since` timestamp is preserved as long as the reasons are unchanged. */
 export function pendingOf(explanation: Explanation, before: Pending | undefined, nowMs: number): Pending {
-  const { reason, message, total, rejected, closest } = explanation;
+  const { reason, message, total, rejected, closest, tooLarge } = explanation;
   const pending: Pending = { reason, message, since: timestamp(nowMs), nodes: { total, rejected } };
   if (closest) {
     const short = closest.shortages.map(({ resource, missing }) => [
@@ -18,6 +18,7 @@ export function pendingOf(explanation: Explanation, before: Pending | undefined,
     ]);
     pending.closest = { node: closest.node, short: Object.fromEntries(short) };
   }
+  if (tooLarge) pending.tooLarge = true;
   if (before && sameReasons(pending, before)) pending.since = before.since;
   return pending;
 }
@@ -30,9 +31,9 @@ export function sameReasons(left: Pending, right: Pending): boolean {
   return reasonsOf(left) === reasonsOf(right);
 }
 
-function reasonsOf({ reason, nodes }: Pending): string {
+function reasonsOf({ reason, nodes, tooLarge }: Pending): string {
   const rejections = (nodes?.rejected ?? []).map((rejection) => `${rejection.filter}: ${rejection.reason}`);
-  return [reason, ...rejections.sort()].join('\n');
+  return [reason, tooLarge, ...rejections.sort()].join('\n');
 }
 
 /**
@@ -54,7 +55,7 @@ export function pendingPatch(
     metadata: { resourceVersion: metadata.resourceVersion },
     status: {
       // Write null explicitly, because a merge patch preserves omitted fields.
-      pending: { ...pending, closest: pending.closest ?? null },
+      pending: { ...pending, closest: pending.closest ?? null, tooLarge: pending.tooLarge ?? null },
       nominatedNodeName: nominated ?? null,
       conditions: withCondition(status.conditions, condition, nowMs),
     },

@@ -27,6 +27,9 @@ export interface Health {
   since?: string;
 }
 
+/** How long a scheduler, queue or Gateway may ignore an object that names it. After that, it probably does not exist. */
+export const unprocessedGraceMs = 30_000;
+
 /** Returns whether the object needs attention. */
 export function isProblem(health: Pick<Health, 'state'> | undefined): boolean {
   return health?.state === 'Unavailable' || health?.state === 'Failed' || health?.state === 'Degraded';

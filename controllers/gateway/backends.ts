@@ -87,7 +87,8 @@ export function resolveBackendRef(
     isOther ? { ...at, protocol } : at,
   ]);
   backends.set(backend, new Map(servers));
-  return { share: { backend, weight }, service: `${key}:${port}`, isReady: servers.length > 0 };
+  const isReady = servers.length > 0 && !cluster.closedPort?.(namespace, found.servers);
+  return { share: { backend, weight }, service: `${key}:${port}`, isReady };
 }
 
 /** Resolves a RequestMirror filter to the endpoints that receive the mirrored requests. */

@@ -16,6 +16,7 @@ import type {
   TLSRoute,
 } from '../../api/kinds/resources.ts';
 import type { Labels } from '../../api/meta/label-selector.ts';
+import type { Problem, Server } from '../ingress/routes.ts';
 
 export interface GatewayClusterState {
   classes: readonly GatewayClass[];
@@ -32,6 +33,8 @@ export interface GatewayClusterState {
   secret(key: string): Secret | undefined;
   /** Returns the EndpointSlices of the Service with this key. */
   slices(key: string): readonly EndpointSlice[];
+  /** Returns why none of these servers accepts connections. Only the controller provides it. */
+  closedPort?(namespace: string, servers: ReadonlyMap<string, Server>): Problem | undefined;
 }
 
 /** An HTTPRoute, GRPCRoute, TLSRoute or TCPRoute, tagged with its kind. */

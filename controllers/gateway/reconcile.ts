@@ -35,6 +35,7 @@ import { controller, type ReconcileContext, type Result } from '../../client/con
 import { byLabel } from '../../client/object-cache.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { ignoringChanges, isApiRejection } from '../ignoring-changes.ts';
+import { changesListeningPorts, closedPortProblem } from '../ingress/closed-ports.ts';
 import { ensureMetricsToken, metricsSecretKey } from '../ingress/metrics-token.ts';
 import type { Problem } from '../ingress/routes.ts';
 import { changedAnnotations } from '../ingress/summary.ts';
@@ -78,8 +79,8 @@ export const gatewayController = () =>
     )
     .watches(
       Task,
-      () => allGatewaysKey,
-      ({ object }) => isProxy(object),
+      (_task, { cache }) => (cache(Gateway).list().length > 0 ? allGatewaysKey : []),
+      (change) => isProxy(change.object) || changesListeningPorts(change),
     )
     .watches(ResourceQuota, (_quota, { cache }) =>
       cache(Gateway).list().some(lacksResources) ? allGatewaysKey : [],
@@ -144,6 +145,8 @@ function clusterStateOf({ cache }: Context): GatewayClusterState {
     labels: (namespace) => cache(Namespace).get(namespace)?.metadata.labels ?? {},
     service: (key) => cache(Service).get(key),
     secret: (key) => cache(Secret).get(key),
+    closedPort: (namespace, servers) =>
+      closedPortProblem(servers, (name) => cache(Task).get({ namespace, name })),
     slices: (key) => {
       const [namespace, name = ''] = key.split('/');
       return cache(EndpointSlice)

@@ -4,13 +4,14 @@
  *
  * Invariant: a job that starts, scales or rolls out normally gets neither field, and so no extra writes.
  */
-import { minRepeatedOutages } from '../../api/kinds/jobs/job-health.ts';
+import { minRepeatedOutages, notQueuedReason } from '../../api/kinds/jobs/job-health.ts';
 import { admittedTasks, desiredTaskCount, isFinished } from '../../api/kinds/jobs/job-state.ts';
 import type { Job } from '../../api/kinds/resources.ts';
+import { containerStatusesOf, repeatedCrashOf } from '../../api/kinds/tasks/container-health.ts';
 import { taskHealth, unschedulableReasons } from '../../api/kinds/tasks/task-health.ts';
 import { disruptionCondition } from '../../api/kinds/tasks/task-phase.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
-import { isProblem } from '../../api/meta/health.ts';
+import { isProblem, unprocessedGraceMs } from '../../api/meta/health.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
 import type { NextDeadline } from '../../lib/next-deadline.ts';
 import type { TaskFacts } from './task-facts.ts';
@@ -39,14 +40,35 @@ export function withProblem(observed: Observed): Status {
   const { job, status, time } = observed;
   if (job.spec.suspend || isFinished({ status })) return status;
   const isBatch = job.spec.type === 'Batch';
-  const { cause, outages } = isBatch
+  const { cause = queueProblem(observed), outages } = isBatch
     ? { cause: taskProblem(observed), outages: undefined }
     : serviceProblem(observed);
   if (!cause) return outages ? { ...status, outages } : status;
   const state = (isBatch ? status.running : status.readyReplicas) ? 'Degraded' : 'Unavailable';
-  const since = job.status.problem?.state === state ? job.status.problem.since : timestamp(time.nowMs);
+  const { problem: before } = job.status;
+  // A job that keeps going down alternates between the two states, but has one continuous problem.
+  const continues = before && (before.state === state || repeatedCause(outages) || hasCrashLoop(observed));
+  const since = continues ? before.since : timestamp(time.nowMs);
   const { reason, message } = cause;
   return { ...status, problem: { state, reason, message, since }, ...(outages ? { outages } : {}) };
+}
+
+function hasCrashLoop({ facts, time }: Observed): boolean {
+  return facts.some(
+    ({ live, task }) =>
+      live && containerStatusesOf(task).some(repeatedCrashOf) && isProblem(taskHealth(task, time)),
+  );
+}
+
+/** The queue controller writes `status.admission` to every job of an existing queue, even if the job must wait. */
+function queueProblem({ job, status, time }: Observed): Cause | undefined {
+  const admitted = conditionOf(status.conditions, 'Admitted');
+  if (admitted?.status !== 'False' || job.status.admission) return undefined;
+  if (!time.hasPassed(Date.parse(admitted.lastTransitionTime ?? '') + unprocessedGraceMs)) return undefined;
+  return {
+    reason: notQueuedReason,
+    message: `queue ${job.spec.queue} has not processed the job; check that the Queue exists`,
+  };
 }
 
 function serviceProblem(observed: Observed): { cause?: Cause | undefined; outages?: Outages } {
@@ -69,6 +91,7 @@ function serviceProblem(observed: Observed): { cause?: Cause | undefined; outage
 /** A problem lasts until the tasks are ready, except that a task which has found a node is simply starting. */
 function lastingCause(job: Job, ready: number): Cause | undefined {
   const { problem, outages } = job.status;
+  if (problem?.reason === notQueuedReason) return undefined;
   // The missing tasks only wait in their queue.
   if (ready > 0 && ready >= admittedTasks(job) && problem?.reason !== 'Preempted') return undefined;
   if (!unschedulableReasons.includes(problem?.reason ?? '')) return problem;

@@ -117,7 +117,8 @@ export function detailSubjects({ chain, cause }: Trace, graph: ObjectGraph): Sub
   const isWaiting = task?.status.phase === 'Pending' && task.spec.nodeName === undefined;
   const isBlockedByClaim =
     chain.at(-1)?.kind === 'PersistentVolumeClaim' || cause?.reason === 'PersistentVolumeClaimNotFound';
-  return { object, task, isAboutPlacement: isWaiting ? !isBlockedByClaim : task === object && !cause };
+  const works = !cause || graph.health(object)?.state === 'Healthy';
+  return { object, task, isAboutPlacement: isWaiting ? !isBlockedByClaim : task === object && works };
 }
 
 /** Returns the details, with the main one last. */

@@ -66,9 +66,8 @@ export async function readEvents(
         type === 'Warning' && reason !== 'FailedScheduling' && !cause.includes(message),
     )
     .sort((left, right) => timeOf(left).localeCompare(timeOf(right)));
-  const latest = warnings.filter(
-    (event) => event === warnings.findLast(({ reason }) => reason === event.reason),
-  );
+  const lastByReason = new Map(warnings.map((event) => [event.reason, event]));
+  const latest = warnings.filter((event) => event === lastByReason.get(event.reason));
   return {
     type: 'Events',
     title: `Warnings of ${referenceTo(idOf(object))}`,

@@ -163,7 +163,8 @@ export async function listProblems({
       (kind) => namespace === undefined || kind.namespaced || kind === Node || kind === StorageClass,
     ),
   );
-  const problems = findProblems(reader.objects, clock.now(), reader.forbidden).filter(
+  const unread = problemKinds.filter((kind) => !reader.kinds.includes(kind));
+  const problems = findProblems(reader.objects, clock.now(), unread).filter(
     ({ object, affected }) =>
       namespace === undefined || object.namespace === namespace || affected.length > 0,
   );

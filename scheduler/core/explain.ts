@@ -38,6 +38,8 @@ export interface Explanation {
    * reason than insufficient resources.
    */
   closest?: { node: string; shortages: Shortage[] };
+  /** Set with `closest` if none of those nodes could fit the task even if it were empty. */
+  tooLarge?: true;
   /** The node on which capacity is being freed for the task. */
   nominated?: string;
 }
@@ -62,19 +64,24 @@ interface Candidate {
 export function explainRejections(profile: Profile, snapshot: Snapshot, states: FilterStates): Explanation {
   const groups = new Map<string, Map<string, RejectedNodes>>();
   let closest: Candidate | undefined;
+  let fitsEmptyNode = false;
   for (let slot = 0; slot < snapshot.size; slot++) {
     const verdict = profile.verdicts[slot]!;
     const filter = profile.filters[verdict - 1];
     if (verdict === absent || verdict === feasible || !filter) continue;
     const rejections = filter.explain(states[verdict - 1], snapshot, slot);
     for (const { reason } of rejections) countIn(groups, filter.name, reason);
-    if (rejections[0]?.shortage) closest = closer(closest, candidate(slot, rejections), snapshot.rank);
+    const next = rejections[0]?.shortage && candidate(slot, rejections);
+    if (!next) continue;
+    closest = closer(closest, next, snapshot.rank);
+    fitsEmptyNode ||= next.shortages.every(({ requested, allocatable }) => requested <= allocatable);
   }
-  return explanation(
+  const result = explanation(
     snapshot,
     [...groups.values()].flatMap((reasons) => [...reasons.values()]).sort(byCount),
     closest,
   );
+  return closest && !fitsEmptyNode ? { ...result, tooLarge: true } : result;
 }
 
 function countIn(groups: Map<string, Map<string, RejectedNodes>>, filter: string, reason: string): void {
@@ -98,12 +105,8 @@ function candidate(slot: number, rejections: readonly Rejection[]): Candidate | 
   return { slot, shortages, distance };
 }
 
-function closer(
-  best: Candidate | undefined,
-  next: Candidate | undefined,
-  rank: Int32Array,
-): Candidate | undefined {
-  if (!best || !next) return best ?? next;
+function closer(best: Candidate | undefined, next: Candidate, rank: Int32Array): Candidate {
+  if (!best) return next;
   if (next.distance !== best.distance) return next.distance < best.distance ? next : best;
   return rank[next.slot]! < rank[best.slot]! ? next : best;
 }

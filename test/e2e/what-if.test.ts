@@ -91,7 +91,10 @@ describe('what-if on a cluster of three nodes', () => {
     expect((await cluster.gantry(['plan', 'lose', 'zone=nowhere'])).stderr).toContain(
       'no node has the label zone=nowhere',
     );
-    expect((await cluster.succeed('why', 'web-0-0')).stdout).toMatch(/NODE +SCORE +JobSpreading×2/);
+    // While the task starts, why explains that instead of the placement.
+    await eventually('why shows the scores', async () =>
+      /NODE +SCORE +JobSpreading×2/.test((await cluster.succeed('why', 'web-0-0')).stdout),
+    );
   });
 
   it('sim takes a checkpoint of the cluster', async () => {

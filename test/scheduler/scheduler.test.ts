@@ -445,6 +445,7 @@ describe('pending tasks', () => {
         ],
       },
       closest: { node: 'n2', short: { cpu: '2' } },
+      tooLarge: true,
     });
     expect(conditionOf((await getTask('huge')).status.conditions, 'Scheduled')).toMatchObject({
       status: 'False',

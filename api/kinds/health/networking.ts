@@ -1,7 +1,8 @@
 /** The health of Services, Ingresses, Gateways, routes and their certificates. Pure functions. */
 
 import { NextDeadline } from '../../../lib/next-deadline.ts';
-import { type Health, health, isProblem, worstFirst } from '../../meta/health.ts';
+import { conditionOf } from '../../meta/conditions.ts';
+import { type Health, health, isProblem, unprocessedGraceMs, worstFirst } from '../../meta/health.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
 import { certificateStatusAnnotation } from '../certificates/certificate-names.ts';
 import { jobHealth } from '../jobs/job-health.ts';
@@ -93,6 +94,13 @@ export function ingressHealth(ingress: Ingress, related: Related): Health {
 }
 
 export function gatewayHealth(gateway: Gateway, { nowMs }: Related): Health {
+  const { status = 'Unknown' } = conditionOf(gateway.status?.conditions, 'Accepted') ?? {};
+  if (status === 'Unknown')
+    return notAccepted(
+      gateway,
+      `no controller of class ${gateway.spec.gatewayClassName} has accepted the Gateway`,
+      nowMs,
+    );
   const listeners = (gateway.status?.listeners ?? []).map((listener): Health | undefined => {
     const found = byStandardConditions(listener);
     return found && isProblem(found)
@@ -109,7 +117,7 @@ export function gatewayHealth(gateway: Gateway, { nowMs }: Related): Health {
 export function routeHealth(route: HTTPRoute, related: Related): Health {
   const { namespace: own } = route.metadata;
   const accepted = worstOf((route.status?.parents ?? []).map(byStandardConditions));
-  if (!accepted) return health('Progressing', 'Pending', 'no Gateway has accepted the route yet');
+  if (!accepted) return notAccepted(route, 'no Gateway has accepted the route', related.nowMs);
   const names = (route.spec.rules ?? [])
     .flatMap(({ backendRefs = [] }) => backendRefs)
     .filter(
@@ -118,6 +126,13 @@ export function routeHealth(route: HTTPRoute, related: Related): Health {
     )
     .map(({ name }) => name);
   return worstOf([accepted, backendsHealth(route, names, related)]) ?? accepted;
+}
+
+/** No controller writes a status if the Gateway or class that an object refers to does not exist. */
+function notAccepted({ metadata }: KubeObject, message: string, nowMs: number): Health {
+  return Date.parse(metadata.creationTimestamp ?? '') + unprocessedGraceMs <= nowMs
+    ? health('Unavailable', 'NotAccepted', message)
+    : health('Progressing', 'Pending', `${message} yet`);
 }
 
 /** Returns the health of the worst of the named Services, or undefined if all that are known can serve. */
@@ -129,6 +144,8 @@ function backendsHealth(from: KubeObject, names: readonly string[], related: Rel
   });
   const worst = worstOf(all);
   if (!worst || worst.state === 'Healthy') return undefined;
+  if (worst.state === 'Suspended' && all.some(({ state }) => state === 'Healthy'))
+    return health('Healthy', 'Ready', worst.message);
   return isProblem(worst) && all.some(({ state }) => state !== 'Unavailable')
     ? { ...worst, state: 'Degraded' }
     : worst;

@@ -22,6 +22,9 @@ type JobState = Parameters<typeof desiredTaskCount>[0] & {
 /** The number of recent outages from which a job is Degraded even while its tasks are ready. */
 export const minRepeatedOutages = 3;
 
+/** The reason of a job that its queue has not processed, usually because the Queue does not exist. */
+export const notQueuedReason = 'NotQueued';
+
 export function jobHealth(job: JobState): Health {
   const { metadata, status } = job;
   if (metadata.deletionTimestamp !== undefined) return health('Progressing', 'Terminating');

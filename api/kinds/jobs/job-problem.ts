@@ -8,7 +8,9 @@ export const problemFields = {
         state: oneOf(['Degraded', 'Unavailable'], 'Unavailable if no task works, and Degraded otherwise.'),
         reason: text('The cause as one CamelCase word, such as CrashLoopBackOff, OOMKilled or NodeLost.'),
         message: text('A human-readable explanation that names an affected task.'),
-        since: time('The time at which the job entered this state.'),
+        since: time(
+          'The time at which the job entered this state. Repeated crashes and outages do not reset it.',
+        ),
       },
       { description: "What is wrong with the job's tasks. Unset if nothing is." },
     ),

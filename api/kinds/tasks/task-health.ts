@@ -1,14 +1,22 @@
 /** Derives the health of a task, or of its Pod view, from its status. Pure functions. */
 import type { NextDeadline } from '../../../lib/next-deadline.ts';
 import { conditionOf } from '../../meta/conditions.ts';
-import { type Health, health, isProblem, withSince, worstFirst } from '../../meta/health.ts';
+import {
+  type Health,
+  health,
+  isProblem,
+  unprocessedGraceMs,
+  withSince,
+  worstFirst,
+} from '../../meta/health.ts';
+import { defaultScheduler, frameworkScheduler } from '../names.ts';
 import { containerHealth, containerStatusesOf, exitHealth, startGraceEndMs } from './container-health.ts';
 import type { Task } from './task-schema.ts';
 
 /** How long batch work may wait for free capacity before that counts as a problem. */
 const capacityGraceMs = 600_000;
-/** The scheduler's reasons that mean that no node can run the task. The others are steps of a placement. */
-export const unschedulableReasons = ['Unschedulable', 'NoNodes', 'BindFailed'];
+/** The reasons of a task that gets no node. The scheduler's other reasons are steps of a placement. */
+export const unschedulableReasons = ['Unschedulable', 'NoNodes', 'BindFailed', 'NotScheduled'];
 
 export function taskHealth(task: Task, time: NextDeadline): Health {
   const { metadata, spec, status } = task;
@@ -48,10 +56,23 @@ function failure(task: Task): Health {
 
 function unscheduled(task: Task, time: NextDeadline): Health {
   const { spec, status } = task;
-  const { reason = 'Pending', message = status.message } =
-    status.pending ?? conditionOf(status.conditions, 'PodScheduled') ?? {};
+  const report =
+    status.pending ??
+    conditionOf(status.conditions, 'Scheduled') ??
+    conditionOf(status.conditions, 'PodScheduled');
+  const { reason = 'Pending', message = status.message } = report ?? {};
   if (spec.schedulingGates?.length) return health('Progressing', 'SchedulingGated', message);
-  const waitsForCapacity = spec.restartPolicy !== 'Always' && status.pending?.closest !== undefined;
+  const { schedulerName = defaultScheduler } = spec;
+  const isBuiltIn = schedulerName === defaultScheduler || schedulerName === frameworkScheduler;
+  if (!report && !isBuiltIn && time.hasPassed(startGraceEndMs(task, unprocessedGraceMs)))
+    return health(
+      'Unavailable',
+      'NotScheduled',
+      `scheduler ${schedulerName} has not processed the task; check that it is running`,
+    );
+  // Other schedulers do not say whether free capacity is all that the task lacks.
+  const mayFitLater = !status.pending || (status.pending.closest !== undefined && !status.pending.tooLarge);
+  const waitsForCapacity = spec.restartPolicy !== 'Always' && mayFitLater;
   const isStuck =
     unschedulableReasons.includes(reason) &&
     time.hasPassed(startGraceEndMs(task, waitsForCapacity ? capacityGraceMs : undefined));

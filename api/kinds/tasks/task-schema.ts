@@ -289,6 +289,12 @@ const pendingShape = closedObject(
         { description: 'How many nodes the scheduler evaluated, and why it rejected them.' },
       ),
     ),
+    tooLarge: optional(
+      Type.Boolean({
+        description:
+          "True if the task's requests exceed the allocatable resources of every node that could otherwise run it.",
+      }),
+    ),
     closest: optional(
       closedObject(
         {

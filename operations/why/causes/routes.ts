@@ -76,6 +76,8 @@ export function examineRoute(route: HTTPRoute, graph: ObjectGraph): Finding {
     if (gateway && (graph.health(gateway)?.state === 'Unavailable' || examineGateway(gateway, graph).cause))
       return { next: gateway };
   }
+  // No request reaches the backends, so their state explains nothing.
+  if (graph.health(route)?.reason === 'NotAccepted') return {};
   const backends = (route.spec.rules ?? []).flatMap(({ backendRefs = [] }, rule) =>
     backendRefs.flatMap(({ kind = Service.kind, namespace = own, name, port, weight }, at) =>
       kind === Service.kind && namespace === own && weight !== 0

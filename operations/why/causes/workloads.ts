@@ -1,6 +1,8 @@
 /** Finds why a job, a Kubernetes workload, a schedule or a workflow does not work. Pure functions. */
 import { isKind } from '../../../api/kinds/health/related.ts';
+import { missReason } from '../../../api/kinds/health/workloads.ts';
 import { unmetDependencies } from '../../../api/kinds/jobs/dependencies.ts';
+import { notQueuedReason } from '../../../api/kinds/jobs/job-health.ts';
 import { frameworkLabel, templateHashLabel } from '../../../api/kinds/jobs/job-labels.ts';
 import { dependencyWait } from '../../../api/kinds/jobs/job-state.ts';
 import {
@@ -125,7 +127,7 @@ function jobCause(job: Job, graph: ObjectGraph): Cause | undefined {
       message: `${name} is scaled to 0 replicas`,
       fix: templateRemedies(job, graph)?.run('Start a task', 'scale', '--replicas', '1'),
     };
-  if (status.problem) return undefined;
+  if (status.problem && reason !== notQueuedReason) return undefined;
   const admitted = conditionOf(status.conditions, 'Admitted');
   if (admitted?.status === 'False')
     return (
@@ -176,7 +178,7 @@ export function examineSchedule(cron: CronJob | BatchCronJob | CronWorkflow, gra
   const kind: Kind = isKind(cron, CronWorkflow) ? Workflow : isKind(cron, BatchCronJob) ? BatchJob : Job;
   const runs = graph.ownedBy(kind, cron).toSorted(newestFirst);
   const health = graph.health(cron);
-  const hasFailed = isProblem(health) && health?.reason !== 'MissSchedule';
+  const hasFailed = isProblem(health) && health?.reason !== missReason;
   return { next: (hasFailed ? runs : runs.slice(0, 1)).find((run) => isProblem(graph.health(run))) };
 }
 

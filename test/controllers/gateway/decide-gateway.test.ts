@@ -400,3 +400,15 @@ describe('the proxy configuration', () => {
     expect([changed?.path, plain?.path]).toEqual([{ path: '/a%20b%0D%0AX:%20y' }, undefined]);
   });
 });
+
+it('a backend whose tasks do not listen on its port does not count as ready', () => {
+  const world = worldOf({
+    httpRoutes: [httpRoute('shop', [{ backendRefs: [ref('web'), ref('api')] }])],
+    closedPort: (_namespace, servers) =>
+      servers.has('api-0') ? { reason: 'PortNotListening', message: '' } : undefined,
+  });
+  expect(Object.fromEntries(decideGateway(gateway(), world).summary.backends)).toEqual({
+    'default/web:80': true,
+    'default/api:80': false,
+  });
+});

@@ -1,4 +1,7 @@
 import { expect, test } from 'vitest';
+import type { Task } from '../../../api/kinds/resources.ts';
+import { timestamp } from '../../../api/meta/object-meta.ts';
+import { findProblems } from '../../../operations/why/problems.ts';
 import { newJob, templateOf, World } from './world.ts';
 
 /** Lets all tasks start and stop, and returns the problems that the status showed meanwhile. */
@@ -68,4 +71,38 @@ test('a partly admitted service recovers, and one that its queue preempts is una
   expect(world.job.status.problem).toBeUndefined();
   world.admit(0);
   expect(settle(world)).toEqual(['Unavailable Preempted']);
+});
+
+test('a crash loop keeps its start time while the task goes up and down', () => {
+  const world = new World(newJob({ type: 'Service' }));
+  settle(world);
+  const since = timestamp(world.nowMs);
+  for (const ready of [false, true, false, true]) {
+    world.report('web-0-0', 'Running', { ready });
+    const task = world.live[0]!;
+    const state = ready
+      ? { running: { startedAt: timestamp(world.nowMs) } }
+      : { waiting: { reason: 'CrashLoopBackOff' } };
+    const container = {
+      name: 'main',
+      ready,
+      restartCount: 2,
+      state,
+      lastState: { terminated: { exitCode: 1 } },
+    };
+    world.put({ ...task, status: { ...task.status, containerStatuses: [container] } } as Task);
+    world.reconcile();
+    expect(world.job.status.problem).toMatchObject({ state: ready ? 'Degraded' : 'Unavailable', since });
+    world.nowMs += 10_000;
+  }
+});
+
+test.each(['Service', 'Batch'] as const)('a %s job has a problem until its queue exists', (type) => {
+  const world = new World(newJob({ type, queue: 'team' }));
+  expect(settle(world)).toEqual([]);
+  world.nowMs += world.decide().requeueAfterMs!;
+  expect(settle(world)).toEqual(['Unavailable NotQueued']);
+  expect(findProblems([world.job], world.nowMs)).toMatchObject([{ causeReason: 'QueueNotFound' }]);
+  world.admit(0);
+  expect(settle(world)).toEqual([]);
 });

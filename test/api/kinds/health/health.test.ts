@@ -66,9 +66,9 @@ function crashed(reason: string, ranSeconds = 5): object {
 }
 
 const unready = { ready: false, readinessFailure: 'HTTP 500' };
-const unschedulable = (spec: object, seconds: number): KubeObject =>
+const unschedulable = (spec: object, seconds: number, tooLarge = false): KubeObject =>
   task(
-    { phase: 'Pending', pending: { reason: 'Unschedulable', closest: {} } },
+    { phase: 'Pending', pending: { reason: 'Unschedulable', closest: {}, tooLarge } },
     { nodeName: undefined, ...spec },
     { creationTimestamp: ago(seconds) },
   );
@@ -91,6 +91,17 @@ test.each<[string, string, KubeObject]>([
     'Progressing Unschedulable',
     unschedulable({ restartPolicy: 'Never' }, 60),
   ],
+  [
+    'is batch work larger than any node',
+    'Unavailable Unschedulable',
+    unschedulable({ restartPolicy: 'Never' }, 60, true),
+  ],
+  [
+    'names an unknown scheduler',
+    'Unavailable NotScheduled',
+    task({ phase: 'Pending' }, { nodeName: undefined, schedulerName: 'volcano' }),
+  ],
+  ['waits for a busy scheduler', 'Progressing Pending', task({ phase: 'Pending' }, { nodeName: undefined })],
   ['was evicted', 'Failed Evicted', task({ phase: 'Failed', reason: 'Evicted' })],
 ])('a task that %s is %s', (_fact, expected, subject) => {
   expect(summary(subject)).toBe(expected);
@@ -189,6 +200,23 @@ test.each<[string, string | undefined, unknown]>([
   ['v1 ConfigMap', undefined, undefined],
 ])('%s can be %s', (type, expected, status) => {
   expect(summary(object(type, { status }))).toBe(expected);
+});
+
+test.each(['HTTPRoute', 'Gateway'])('a %s that no controller accepts becomes a problem', (kind) => {
+  const aged = (seconds: number): KubeObject =>
+    object(`gateway.networking.k8s.io/v1 ${kind}`, {}, { creationTimestamp: ago(seconds) });
+  expect(summary(aged(29))).toBe('Progressing Pending');
+  expect(summary(aged(30))).toBe('Unavailable NotAccepted');
+});
+
+test('a route is healthy if only some of its backends are scaled to zero', () => {
+  const route = object('gateway.networking.k8s.io/v1 HTTPRoute', {
+    spec: { rules: [{ backendRefs: [{ name: 'web' }, { name: 'api' }] }] },
+    status: { parents: [conditions('Accepted=True')] },
+  });
+  expect(summary(route, service, job(0, {}), object('v1 Service', {}, { name: 'api' }))).toBe(
+    'Healthy Accepted',
+  );
 });
 
 test('the model bundles for a browser without any package', async () => {
