@@ -95,8 +95,10 @@ export class ImagePuller {
     if (running?.state === 'pulling') return this.#pulling(normal, running.progress);
 
     const here = await findImage(directory, normal);
-    const isAllowed = here && (await this.#mayUse(here.digest, name, request));
     const known = await lookUpImageName(directory, normal);
+    // A task of another namespace may have pulled a public image under the name that this namespace stores.
+    const isNamesake = stored && name.digest === undefined && known?.origin === 'pulled';
+    const isAllowed = here && !isNamesake && (await this.#mayUse(here.digest, name, request));
     const policy = stored ? storedPullPolicy(stored) : (request.policy ?? defaultPullPolicy(name, known));
     if (policy === 'Never' && !isAllowed) {
       const message = stored ? notStoredMessage(normal, stored) : neverMessage(normal, here);

@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { execa } from 'execa';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { imagePinsAnnotation, imagePinsOf } from '../../api/kinds/images/image-pins.ts';
 import { imageRegistry } from '../../api/kinds/images/registry-names.ts';
 import {
   Job,
@@ -229,6 +230,34 @@ describe('built images', () => {
     expect(await text(response)).toContain("registry's volume is full");
   });
 
+  it('are refused if one of their platforms was deleted during the push', async () => {
+    const { headers } = await send('HEAD', 'team/tools/manifests/1');
+    const digest = headers['docker-content-digest'];
+    const manifests = [
+      { digest, mediaType: headers['content-type'], size: Number(headers['content-length']) },
+    ];
+    const mediaType = 'application/vnd.oci.image.index.v1+json';
+    const pushIndex = async (): Promise<number> => {
+      const options = {
+        method: 'PUT',
+        ca: config.ca,
+        auth: `ci:${token}`,
+        headers: { 'content-type': mediaType },
+      };
+      const put = request(`${config.server}/v2/team/tools/manifests/all`, options);
+      const [response] = await once(
+        put.end(JSON.stringify({ schemaVersion: 2, mediaType, manifests })),
+        'response',
+      );
+      return response.resume().statusCode;
+    };
+    await send('DELETE', `team/tools/manifests/${digest}`);
+    expect(await pushIndex()).toBe(409);
+    await push('team/tools:1');
+    expect(await pushIndex()).toBe(201);
+    await send('DELETE', 'team/tools/manifests/all');
+  });
+
   it('are not in a new namespace of the same name', async () => {
     const blob = `team/tools/blobs/${await configDigestOf('team', 'tools')}`;
     expect((await send('GET', blob)).statusCode).toBe(200);
@@ -258,6 +287,52 @@ describe('built images', () => {
     expect(await succeed('image', 'list', '--node=n1')).not.toContain('shop');
     await cluster.up('--nodes', '2');
     expect(await outputOf(await start('shop:1', { node: 'n2' }))).toBe('again 5 main.js');
+  });
+
+  it('run every instruction again with --no-cache, and leave a started container its version', async () => {
+    const containers = ['9', '1'].map((tag) => ({
+      name: `v${tag}`,
+      image: `shop:${tag}`,
+      command: ['sleep', '1000'],
+    }));
+    const { metadata } = await client.create(Task, {
+      metadata: { namespace: 'default', name: 'partly-started' },
+      spec: { terminationGracePeriodSeconds: 0, containers },
+    });
+    await eventually('one container runs, and the other lacks its image', async () => {
+      const [missing, started] = (await client.get(Task, metadata)).status.containerStatuses ?? [];
+      return missing?.state?.waiting?.reason === 'ErrImageNeverPull' && started?.state?.running;
+    });
+    const { exitCode, stderr } = await gantry(...buildArgs('hello'), '--target=app', '--no-cache');
+    expect(exitCode, stderr).toBe(0);
+    expect(stderr).toContain('RUN --mount');
+    expect(stderr).not.toContain('Using cache');
+    expect(imagePinsOf((await client.get(Task, metadata)).metadata)).toEqual(imagePinsOf(metadata));
+  });
+
+  it('do not reach a waiting task if an admission policy refuses them', async () => {
+    const [refused, allowed] = await Promise.all([start('late:1'), start('late:1')]);
+    const create = (kind: string, plural: string, spec: object) =>
+      client.raw(`/apis/admissionregistration.k8s.io/v1/${plural}`, {
+        method: 'POST',
+        body: { apiVersion: 'admissionregistration.k8s.io/v1', kind, metadata: { name: 'no-stored' }, spec },
+      });
+    const pods = { apiGroups: [''], apiVersions: ['v1'], resources: ['pods'], operations: ['UPDATE'] };
+    await create('ValidatingAdmissionPolicy', 'validatingadmissionpolicies', {
+      matchConstraints: { resourceRules: [{ ...pods, resourceNames: [refused.metadata.name] }] },
+      validations: [
+        {
+          expression: `!has(object.metadata.annotations) || !('${imagePinsAnnotation}' in object.metadata.annotations)`,
+        },
+      ],
+    });
+    await create('ValidatingAdmissionPolicyBinding', 'validatingadmissionpolicybindings', {
+      policyName: 'no-stored',
+      validationActions: ['Deny'],
+    });
+    await build('hello', '-t', 'late:1');
+    expect(imagePinsOf((await client.get(Task, allowed.metadata)).metadata).size).toBe(1);
+    expect(imagePinsOf((await client.get(Task, refused.metadata)).metadata).size).toBe(0);
   });
 
   it('are copied from Docker Hub, or built on its images, by their short names', async () => {

@@ -4,6 +4,7 @@
  * two test files may use the same node name (test/structure/node-names.test.ts).
  */
 import {
+  chmodSync,
   existsSync,
   mkdirSync,
   mkdtempSync,
@@ -187,6 +188,8 @@ export async function separateMachines<Names extends string>(
   ...names: readonly Names[]
 ): Promise<{ machines: Record<Names, SeparateMachine>; remove: () => Promise<void> }> {
   const scratch = mkdtempSync(join(tmpdir(), 'gantry-m-'));
+  // A container with a user namespace must be able to reach its root under the run directory.
+  chmodSync(scratch, 0o711);
   const prefix = `gantry-test-${process.pid}`;
   const link = `${prefix}-link`;
   const namespaceOf = (name: string): string => `${prefix}-${name}`;

@@ -1,5 +1,5 @@
 /** Tests the lifecycle of a multi-machine cluster: server, join, remove and leave. */
-import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
+import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { apiAccessPath } from '../../api/kinds/names.ts';
 import { loadConfigFile } from '../../client/access/kubeconfig.ts';
@@ -229,6 +229,27 @@ it('a revoked admin.kubeconfig is rejected by the API server and by agents, and 
   await eventuallyPasses(async () => expect(await askAgent()).toContain('was revoked'));
   await first.gantry('certificate', 'renew-admin', '--config-dir', `${first.directory}/config`);
   await first.gantry('get', 'nodes');
+});
+
+it('an image that is built on the server runs on the other machine', async () => {
+  const context = `${first.directory}/app`;
+  mkdirSync(context);
+  copyFileSync('/bin/busybox', `${context}/busybox`);
+  writeFileSync(`${context}/Dockerfile`, 'FROM scratch\nCOPY busybox /\nCMD ["/busybox", "echo", "built"]\n');
+  // Keep the registry's volume off the machine that leaves later.
+  await first.kubectl('cordon', 'n2');
+  first.variables = { https_proxy: proxy, XDG_CACHE_HOME: `${first.directory}/cache` };
+  await first.gantry('build', '-t', 'shop:1', context);
+  first.variables = {};
+  await first.kubectl('uncordon', 'n2');
+  const spec = {
+    nodeSelector: { 'kubernetes.io/hostname': 'n2' },
+    containers: [{ name: 'main', image: 'shop:1', imagePullPolicy: 'Never' }],
+  };
+  await first.apply({ ...job, metadata: { name: 'shop' }, spec: { type: 'Batch', template: { spec } } });
+  await eventuallyPasses(async () =>
+    expect((await first.gantry('logs', 'task/shop-0-0')).stdout).toBe('built'),
+  );
 });
 
 it('running join again applies a new address and new agent flags', async () => {

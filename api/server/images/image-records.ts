@@ -4,15 +4,18 @@ import { imagePinsOf } from '../../kinds/images/image-pins.ts';
 import { storedImageName } from '../../kinds/images/image-versions.ts';
 import { type ImageVersion, maxVersions, type StoredImage } from '../../kinds/images/stored-image.ts';
 import { apiVersionOf, names } from '../../kinds/names.ts';
+import type { Task } from '../../kinds/tasks/task.ts';
 import { ApiError, hasReason } from '../../meta/api-error.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
+import { reviewOf } from '../admission/reviews/review.ts';
 import { currentPin, setImagePins } from '../admission/stored-images.ts';
-import type { Backend } from '../call.ts';
+import type { Backend, Call } from '../call.ts';
 import type { CachedObject } from '../objects/cached-object.ts';
 import type { ServedKind } from '../objects/kind-table.ts';
 import { stampObject } from '../objects/object-lifecycle.ts';
 import { validateObject } from '../objects/object-validation.ts';
 import type { User } from '../user.ts';
+import type { Change } from '../writes/proposal.ts';
 import type { Repository } from './registry-protocol.ts';
 
 export function versionsOf(
@@ -70,9 +73,15 @@ export async function changeVersions(
   );
 }
 
-/** Pins the version in tasks that were created before it was pushed, and have not got an image of its name. */
-export async function pinWaitingTasks(backend: Backend, namespace: string, digest: string): Promise<void> {
-  const { cache, objects } = backend;
+/**
+ * Pins the version in tasks that were created before it was pushed, and have not got an image of its name.
+ * Admission policies and validating webhooks see each change as an update by the user who pushed.
+ */
+export async function pinWaitingTasks(
+  { backend, user, request, namespace }: Pick<Call, 'backend' | 'user' | 'request'> & { namespace: string },
+  digest: string,
+): Promise<void> {
+  const { cache, objects, logger } = backend;
   await cache.waitUntilCurrent();
   const pinned = (cached: CachedObject): AnyObject | undefined => {
     const hasFailedPull = ['"ErrImage', '"ImagePullBackOff"'].some((reason) => cached.bytes.includes(reason));
@@ -82,21 +91,52 @@ export async function pinWaitingTasks(backend: Backend, namespace: string, diges
     let isChanged = false;
     setImagePins(task, (image) => {
       const [old, current] = [pins.get(image), currentPin(cache, namespace, image)];
-      if (current?.digest !== digest || (old?.digest !== undefined && !hasFailedPull)) return old;
+      const isWaiting = (old?.digest === undefined || hasFailedPull) && !hasStarted(task as Task, image);
+      if (current?.digest !== digest || !isWaiting) return old;
       isChanged = true;
       return current;
     });
     return isChanged ? task : undefined;
   };
-  const { kind } = servedKind(backend, names.Task);
-  for (const { key } of [...cache.kind(kind).list({ namespace })].filter(pinned))
+  const served = servedKind(backend, names.Task);
+  const { group, version, plural: resource } = served.kind;
+  const decide = async (cached: CachedObject): Promise<Change> => {
+    const [old, next] = [cached.parse<AnyObject>(), pinned(cached)];
+    const call: Call = {
+      backend,
+      served,
+      user,
+      request,
+      verb: 'update',
+      path: { type: 'resource', group, version, resource, namespace, name: old.metadata.name },
+      query: new URLSearchParams(),
+      warnings: [],
+      audit: { dryRun: false, annotations: {} },
+    };
     try {
-      await objects.change(kind, key, (task) => ({ type: 'put', object: pinned(task) ?? task.parse() }), {
-        dryRun: false,
-      });
+      if (next) await reviewOf(call, 'UPDATE')?.check(next, old);
+      return { type: 'put', object: next ?? old };
+    } catch (error) {
+      logger.warn({ task: cached.key, err: error }, 'admission refused a pushed image for a waiting task');
+      return { type: 'put', object: old };
+    }
+  };
+  for (const { key } of [...cache.kind(served.kind).list({ namespace })].filter(pinned))
+    try {
+      await objects.changeAfter(served.kind, key, decide, { dryRun: false });
     } catch (error) {
       if (!hasReason(error, 'NotFound')) throw error;
     }
+}
+
+/** Returns whether one of the task's containers already runs or ran the image. */
+function hasStarted({ spec, status }: Task, image: string): boolean {
+  const users = [...(spec.initContainers ?? []), ...spec.containers].filter((each) => each.image === image);
+  return [...(status.initContainerStatuses ?? []), ...(status.containerStatuses ?? [])].some(
+    ({ name, state }) =>
+      users.some((each) => each.name === name) &&
+      (state?.running || state?.terminated || state?.waiting?.reason === 'CrashLoopBackOff'),
+  );
 }
 
 function servedKind(

@@ -162,7 +162,7 @@ async function putManifest(call: RegistryCall): Promise<ApiResponse> {
   const check = await forward(call, `manifests/${digest}`, { method: 'HEAD', headers: acceptManifests });
   if (check.status !== 200)
     throw new ApiError('Conflict', 'garbage collection removed the image during the push; push it again');
-  await pinWaitingTasks(backend, namespace, digest);
+  await pinWaitingTasks(call, digest);
   return response;
 }
 
@@ -172,7 +172,7 @@ interface Manifest {
   manifests?: { digest: string }[];
 }
 
-/** Summarizes a manifest that docker-registry has accepted. */
+/** Summarizes a manifest that docker-registry has accepted. Throws ApiError Conflict. */
 function contentOf(
   body: Buffer,
   versions: readonly ImageVersion[],
@@ -185,6 +185,9 @@ function contentOf(
     };
   const digests = new Set(manifests.map(({ digest }) => digest));
   const parts = versions.filter(({ digest }) => digests.has(digest));
+  // Until the index arrives, its platforms have no tag, so a prune deletes them.
+  if (parts.length < digests.size)
+    throw new ApiError('Conflict', 'a platform of the image was deleted during the push; push it again');
   return { manifests: [...digests], sizeBytes: parts.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0) };
 }
 

@@ -1,9 +1,11 @@
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { VirtualClock } from '../../../lib/clock.ts';
+import { writeName } from '../../../nodeagent/images/image-names.ts';
 import { ImagePuller } from '../../../nodeagent/images/image-puller.ts';
+import { imageDirectory } from '../../../nodeagent/images/image-store.ts';
 
 test('a failed pull is retried on time even if the clock was set back', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'gantry-puller-'));
@@ -26,4 +28,25 @@ test('a failed pull is retried on time even if the clock was set back', async ()
     await puller.stop();
     rmSync(directory, { recursive: true });
   }
+});
+
+test.each([
+  ['loaded', 'ready'],
+  ['pulled', 'waiting'],
+] as const)('a missing tag of a stored image that the node has %s is %s', async (origin, state) => {
+  const directory = mkdtempSync(join(tmpdir(), 'gantry-puller-'));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const digest = `sha256:${'1'.repeat(64)}`;
+  mkdirSync(imageDirectory(directory, digest), { recursive: true });
+  writeFileSync(join(imageDirectory(directory, digest), 'meta.json'), '{"config": {}}');
+  await writeName(directory, 'shop:9', { digest, origin });
+  const result = await new ImagePuller({ directory, clock: new VirtualClock() }).ensure({
+    owner: 'web',
+    image: 'shop:9',
+    stored: { namespace: 'team', namespaceUid: 'uid' },
+    logins: async () => [],
+    wake: () => {},
+    onEvent: () => {},
+  });
+  expect(result.state).toBe(state);
 });
