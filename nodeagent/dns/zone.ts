@@ -147,6 +147,8 @@ function answerLabels(options: ZoneOptions, asked: ZoneQuery): ZoneAnswer {
     root === 'svc'
       ? service && serviceTargets(options, service)
       : readyTargets(ofOneFamily(options.names.slicesOfJob(namespace, name)), options.random);
+  // After NXDOMAIN, every resolver would try `db.internal` as the Service db of the namespace `internal`.
+  if (composeName && all?.length === 0) return nothing;
   if (!all || (all.length === 0 && (!service || isHeadless(service)))) return unknown;
   const places =
     host === undefined ? all : targetsWithHost(all, host, options.names.slicesOf(namespace, name), root);

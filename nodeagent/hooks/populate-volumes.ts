@@ -8,13 +8,19 @@ import type { StartHook } from './hook.ts';
 export const populateVolumesHook: StartHook = async ({ record, container, root, spec }) => {
   const names = record.task.metadata.annotations?.[populateAnnotation]?.split(',');
   if (!names || root.from !== 'image') return undefined;
+  const options = {
+    fsGroup: record.task.spec.securityContext?.fsGroup,
+    isCancelled: () => record.task.metadata.deletionTimestamp !== undefined,
+  };
   for (const { name, mountPath } of container.volumeMounts ?? []) {
+    const volume = record.task.spec.volumes?.find((each) => each.name === name);
+    if (!volume?.emptyDir && !volume?.persistentVolumeClaim) continue;
     const mount = spec.mounts?.find(({ destination }) => destination === mountPath);
     // The agent writes as root, so it leaves alone the node's own directories and all that is read-only.
     if (!names.includes(name) || mount?.volume !== 'directory' || mount.readOnly) continue;
     const from = await followLinks(root.rootfs, mountPath);
     try {
-      if (from !== undefined) await populateVolume(mount.source, from);
+      if (from !== undefined) await populateVolume(mount.source, from, options);
     } catch (error) {
       const message = `cannot copy the image's ${mountPath} to volume ${name}: ${messageOf(error)}`;
       return { reason: 'FailedMount', message };

@@ -14,20 +14,34 @@ import {
   readdir,
   readlink,
   rename,
-  rm,
   rmdir,
   symlink,
+  unlink,
   writeFile,
 } from 'node:fs/promises';
 import { join } from 'node:path';
 import { KeyedQueue } from '../../lib/keyed-queue.ts';
+import { hasCode } from './system-errors.ts';
+import { applyFsGroup } from './volume-group.ts';
 
 /** A directory that exists until the copy is complete, so that an interrupted copy continues. */
 export const unfinishedMarker = '.gantry-populating';
 
+/** Hard links and sparse files are expanded, so the size of the image does not limit that of the copy. */
+const maxGiB = 2;
+
+interface PopulateOptions {
+  fsGroup?: number | undefined;
+  isCancelled?: () => boolean;
+}
+
 const copies = new KeyedQueue();
 
-export async function populateVolume(volume: string, from: string): Promise<void> {
+export async function populateVolume(
+  volume: string,
+  from: string,
+  options: PopulateOptions = {},
+): Promise<void> {
   const stats = await lstat(from).catch(() => undefined);
   if (!stats?.isDirectory()) return;
   await inDirectory(volume, async (root) => {
@@ -35,13 +49,25 @@ export async function populateVolume(volume: string, from: string): Promise<void
     await copies.run(`${dev}:${ino}`, async () => {
       const names = (await readdir(below(root, '.'))).filter((name) => name !== 'lost+found');
       const marker = below(root, unfinishedMarker);
+      if (names.length > 0 && !names.includes(unfinishedMarker)) return;
+      if ((await treeBytes(from)) > maxGiB * 2 ** 30)
+        throw new Error(
+          `the files are larger than ${maxGiB} GiB; set the mount's nocopy option to start with an empty volume`,
+        );
       if (names.length === 0) await mkdir(marker, 0o700);
-      else if (!names.includes(unfinishedMarker)) return;
-      await inDirectory(marker, (staging) => copyChildren(from, root, below(staging, 'file')));
+      await inDirectory(marker, (staging) => copyChildren(from, root, below(staging, 'file'), options));
       await copyPermissions(root, stats);
+      if (options.fsGroup !== undefined) await applyFsGroup(volume, options.fsGroup);
       await rmdir(marker);
     });
   });
+}
+
+async function treeBytes(path: string): Promise<number> {
+  const stats = await lstat(path);
+  let bytes = Math.max(stats.size, stats.blocks * 512);
+  if (stats.isDirectory()) for (const name of await readdir(path)) bytes += await treeBytes(join(path, name));
+  return bytes;
 }
 
 const below = ({ fd }: FileHandle, name: string): string => `/proc/self/fd/${fd}/${name}`;
@@ -52,17 +78,26 @@ async function inDirectory(path: string, use: (directory: FileHandle) => Promise
 }
 
 /** Each file is written at `staged` and then renamed, so a file that exists is complete. */
-async function copyChildren(from: string, to: FileHandle, staged: string): Promise<void> {
-  await rm(staged, { force: true });
+async function copyChildren(
+  from: string,
+  to: FileHandle,
+  staged: string,
+  options: PopulateOptions,
+): Promise<void> {
+  // Unlike rm, unlink never descends into a directory that a container has put there.
+  await unlink(staged).catch((error: unknown) => {
+    if (!hasCode(error, 'ENOENT')) throw error;
+  });
   const existing = new Set(await readdir(below(to, '.')));
   for (const name of await readdir(from)) {
+    if (options.isCancelled?.()) throw new Error('the copy was cancelled');
     const [source, target] = [join(from, name), below(to, name)];
     const stats = await lstat(source);
     if (name === unfinishedMarker || (existing.has(name) && !stats.isDirectory())) continue;
     if (stats.isDirectory()) {
       if (!existing.has(name)) await mkdir(target, 0o700);
       await inDirectory(target, async (directory) => {
-        await copyChildren(source, directory, staged);
+        await copyChildren(source, directory, staged, options);
         await copyPermissions(directory, stats);
       });
     } else if (stats.isSymbolicLink()) {

@@ -227,6 +227,15 @@ describe('a host of a Compose file', () => {
     expect(addresses('my-db', `${host}.default`, endpoints)).toEqual([]);
   });
 
+  test('exists while it has no tasks', () => {
+    const db = service('my-db', { clusterIP: 'None' });
+    db.metadata.annotations = { 'compose.gantry.dev/host': 'my.db' };
+    expect(ask('A', 'my.db.default.svc.cluster.local', true, namesOf([db], { 'my-db': [] }))).toMatchObject({
+      code: 'NOERROR',
+      answers: [],
+    });
+  });
+
   test('resolves to the starting tasks while none is ready', () => {
     const terminating = { addresses: ['10.0.0.4'], conditions: { ready: false, terminating: true } };
     expect(addresses('my-db', 'my-db.default', [...endpoints.slice(2), terminating])).toEqual(['10.0.0.3']);

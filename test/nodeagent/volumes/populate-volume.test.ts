@@ -6,6 +6,7 @@ import {
   readlinkSync,
   statSync,
   symlinkSync,
+  truncateSync,
 } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
@@ -30,6 +31,27 @@ describe('populating a volume', needs(linux), () => {
     expect(readdirSync(at('volume'))).toEqual(['a', 'link', 'sub']);
     expect(readlinkSync(at('volume/link'))).toBe('a');
     expect(['volume', 'volume/a'].map((path) => statSync(at(path)).mode & 0o7777)).toEqual([0o750, 0o755]);
+  });
+
+  test('refuses a large sparse file before it writes anything', async () => {
+    const { at, populate } = prepared();
+    truncateSync(at('image/sub/b'), 3 * 2 ** 30);
+    await expect(populate()).rejects.toThrow('larger than 2 GiB');
+    expect(readdirSync(at('volume'))).toEqual([]);
+  });
+
+  test('stops when it is cancelled', async () => {
+    const { at } = prepared();
+    await expect(populateVolume(at('volume'), at('image'), { isCancelled: () => true })).rejects.toThrow(
+      'cancelled',
+    );
+    expect(readdirSync(at('volume'))).toEqual([unfinishedMarker]);
+  });
+
+  test('lets the fsGroup write', async () => {
+    const { at } = prepared();
+    await populateVolume(at('volume'), at('image'), { fsGroup: statSync(at('volume')).gid });
+    expect(['volume', 'volume/a'].map((path) => statSync(at(path)).mode & 0o2060)).toEqual([0o2060, 0o60]);
   });
 
   test('leaves a volume with data alone', async () => {
