@@ -99,3 +99,18 @@ test("an error of the API server points at the Compose file's line", async () =>
   const stdin = 'services:\n  app:\n    image: a\n    cap_add: [FLY]\n';
   expect((await line.gantry('apply -f -', { stdin })).err).toMatch(/stdin:4:5: .*FLY/);
 });
+
+test('a new file in a bind-mounted directory does not detach its claim', async () => {
+  const { run, edit, directory } = await deployed('bound');
+  edit(shop.replace('data:/data', './state:/data'));
+  expect((await run('apply')).code).toBe(0);
+  expect((await run('apply')).code).toBe(0);
+  writeFiles(directory, { 'state/notes.txt': 'new' });
+  expect(await run('apply')).toMatchObject({
+    code: 1,
+    out: '',
+    err: expect.stringContaining('would replace the volume pvc/state'),
+  });
+  edit(shop.replaceAll('data:', 'state:'));
+  expect((await run('apply')).code).toBe(0);
+});

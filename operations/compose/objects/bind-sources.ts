@@ -78,9 +78,13 @@ async function sourceOf(mount: Mount, service: ComposeService, project: Project)
   else if (!stats.isDirectory()) return fileSource(mount, project);
   else if (readdirSync(source).some((name) => !/^\.(gitkeep|keep|gitignore|DS_Store)$/.test(name)))
     return directorySource(mount, service, project);
-  const name = objectName(relative(project.directory, source));
+  const name = bindClaimName(mount, project);
   project.warn(at, `${shownPath(source)} is empty or missing, so the volume pvc/${name} takes its place`);
   return { type: 'claim', name };
+}
+
+export function bindClaimName({ source }: Mount, { directory }: Project): string {
+  return objectName(relative(directory, source));
 }
 
 /** Docker would create a directory named nginx.conf, which is never what the author wanted. */
