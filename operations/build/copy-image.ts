@@ -13,7 +13,7 @@ import { hasContent, preparePush, qualifiedName, withRegistryLogin } from './reg
 
 export interface CopyRequest extends ToolRequest {
   image: string;
-  /** Whether to copy the image even if the cluster has it. An image that was built or pushed is never replaced. */
+  /** Whether to copy the image even if the cluster has it. A name that a build or a push created is never copied. */
   always?: boolean;
 }
 

@@ -12,6 +12,7 @@ import { requestServer } from '../../client/transport/server-request.ts';
 import { systemClock } from '../../lib/clock.ts';
 import { readAll } from '../../lib/read-all.ts';
 import { type BuildTools, type ToolRequest, withPrivateDirectory } from './build-tools.ts';
+import { findStored } from './cluster-images.ts';
 
 export interface RegistryLogin {
   /** Returns the image's name at the API server, as `docker://HOST/NAMESPACE/NAME:TAG`. */
@@ -122,4 +123,21 @@ export async function hasContent(
 ): Promise<boolean> {
   const path = `${repositoryPath(namespace, repositoryOf(name))}/manifests/${name.digest ?? name.tag}`;
   return (await requestServer(config, { method: 'HEAD', path, signal })).resume().statusCode === 200;
+}
+
+/** A part of an image's configuration, with the field names of the image format. */
+export interface ImageSettings {
+  Volumes?: Record<string, unknown> | null;
+  Healthcheck?: { Test?: string[] | null } | null;
+}
+
+/** Returns no settings for an image that the namespace does not store, or that has several platforms. */
+export async function storedImageSettings(request: ToolRequest, name: ImageName): Promise<ImageSettings> {
+  const { config, namespace, signal } = request;
+  const { version } = await findStored(request, name);
+  if (!version?.configDigest) return {};
+  const path = `${repositoryPath(namespace, repositoryOf(name))}/blobs/${version.configDigest}`;
+  const response = await requestServer(config, { method: 'GET', path, signal });
+  const body = await readAll(response);
+  return response.statusCode === 200 ? (JSON.parse(body.toString()).config ?? {}) : {};
 }

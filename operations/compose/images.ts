@@ -8,10 +8,12 @@ import { buildImage } from '../build/build-image.ts';
 import type { BuildTools } from '../build/build-tools.ts';
 import { findStored, requireReference } from '../build/cluster-images.ts';
 import { copyImage } from '../build/copy-image.ts';
+import { storedImageSettings } from '../build/registry-access.ts';
 import { buildGroups } from './build-groups.ts';
 import type { Project } from './file/project.ts';
 import type { Build } from './file/service.ts';
 import type { Value } from './file/value.ts';
+import { warnOfImageSettings } from './image-settings.ts';
 import type { ProjectObjects } from './live-objects.ts';
 import { objectName } from './objects/compose-object.ts';
 
@@ -75,6 +77,10 @@ export async function provideImages(project: Project, request: ImageRequest): Pr
     ),
   ]);
   failure.signal.throwIfAborted();
+  for (const service of [...groups.flatMap(({ users }) => users), ...pulled]) {
+    const name = requireReference(images.get(service.name) ?? service.image ?? '');
+    warnOfImageSettings(service, await storedImageSettings(common(service.name), name), project.warn);
+  }
   return images;
 }
 
