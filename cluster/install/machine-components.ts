@@ -126,7 +126,7 @@ function serverPrograms(home: MachineHome, record: MachineRecord): Program[] {
         ...['--ca-file', join(home.pki, 'ca.crt')],
         ...['--socket', dashboardSocket],
       ],
-      memoryMb: 768,
+      memoryMb: 2048,
     },
   ];
 }

@@ -84,7 +84,7 @@ export interface Views {
   list: { query: ListQuery; result: ListPage };
   /** `object` is unset while the object does not exist. */
   object: { query: ObjectAddress; result: { object?: AnyObject; health?: Health | undefined } };
-  /** Whole objects, for small collections. */
+  /** Whole objects, for small collections. `items` ends after 500 objects or 4 MiB. */
   objects: { query: Selection & { type: string }; result: { items: AnyObject[]; total: number } };
   nodes: { query: Selection; result: NodeSummary[] };
   problems: {

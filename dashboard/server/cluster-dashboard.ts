@@ -45,8 +45,8 @@ export async function serveClusterDashboard(options: ClusterDashboardOptions): P
   });
   const authenticator = new TokenAuthenticator(async (token) => {
     const config = { ...(await anonymousConfig()), token };
-    await requestOnce(config, nameOf);
-    return viewerWith(config, options);
+    const userName = await requestOnce(config, nameOf);
+    return { ...viewerWith(config, options), userName };
   }, clock);
   const server = dashboardServer({ authenticator, files, signal, clock, open: loginPaths });
   serveLogin(server, authenticator, async () =>

@@ -8,10 +8,14 @@ import type { Located } from '../../operations/objects/object-source.ts';
 import { checkName } from '../../operations/objects/target.ts';
 import { type Kind, type ObjectAddress, typeOf } from '../protocol/kinds.ts';
 
+/** Lookups of unknown types share one rediscovery for this long. */
+const rediscoveryMs = 1000;
+
 export class KindCatalog {
   readonly #client: Client;
   readonly #clock: Clock;
   #discovery: Discovery;
+  #recent: { discovery: Promise<Discovery>; untilMs: number } | undefined;
 
   constructor(client: Client, clock: Clock) {
     this.#client = client;
@@ -43,7 +47,7 @@ export class KindCatalog {
 
   /** Throws ApiError NotFound if the cluster has no such type. */
   resourceOf(type: string): Promise<ApiResource> {
-    return this.#discovery.one(type).catch(async () => (await this.#rediscover()).one(type));
+    return this.#discovery.one(type).catch(async () => (await this.#recentDiscovery()).one(type));
   }
 
   async locate({ type, namespace, name }: ObjectAddress): Promise<Located> {
@@ -53,6 +57,13 @@ export class KindCatalog {
     if (namespace === undefined) throw new ApiError('BadRequest', `namespace: is required for ${type}`);
     checkName(namespace);
     return { resource, key: { namespace, name } };
+  }
+
+  #recentDiscovery(): Promise<Discovery> {
+    const nowMs = this.#clock.monotonicMs();
+    if (!this.#recent || nowMs >= this.#recent.untilMs)
+      this.#recent = { discovery: this.#rediscover(), untilMs: nowMs + rediscoveryMs };
+    return this.#recent.discovery;
   }
 
   async #rediscover(): Promise<Discovery> {

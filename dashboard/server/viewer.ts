@@ -10,6 +10,8 @@ import { KindCatalog } from './kind-catalog.ts';
 import { timelineEntries } from './timeline.ts';
 
 export interface Viewer {
+  /** The authenticated user. Unset in `gantry dashboard`, which has only one. */
+  userName?: string;
   client: Client;
   withWarningHandler: (onWarning: (text: string) => void) => Client;
   kinds: KindCatalog;

@@ -40,7 +40,7 @@ interface WireTable {
 
 const tableAccept = 'application/json;as=Table;v=v1;g=meta.k8s.io,application/json';
 
-export async function fetchTable({ client }: { client: Client }, query: Query): Promise<Table> {
+export async function fetchTable({ client }: { client: Pick<Client, 'raw'> }, query: Query): Promise<Table> {
   const table: Table = { columns: [], rows: [], resourceVersion: '' };
   let from: string | undefined;
   do {

@@ -1,8 +1,9 @@
 /** Keeps a copy of one API collection up to date, by list and watch. */
-import { catchError, concat, defer, EMPTY, filter, map, type Observable, of, repeat, switchMap } from 'rxjs';
+import { catchError, concat, EMPTY, filter, map, type Observable, of, repeat, switchMap } from 'rxjs';
 import { hasReason } from '../../../api/meta/api-error.ts';
 import { type AnyObject, keyOf } from '../../../api/meta/object-meta.ts';
 import type { Client } from '../../../client/client.ts';
+import { collectionPath, withQuery } from '../../../client/resource-path.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import type { ApiResource } from '../../../operations/objects/discovery.ts';
 import { fetchTable, type TableColumn, watchTable } from '../../../operations/objects/table-source.ts';
@@ -36,15 +37,20 @@ interface Listing {
   changes: Observable<{ type: string; row: Item }>;
 }
 
+type Reader = Pick<Client, 'raw'>;
+
 const relistMs = 500;
 /** How often to list a kind that has no watch, such as metrics, or that the viewer may not watch. */
 const pollMs = 15_000;
 
-/** Emits the collection after the list and after each change. Fails if a request fails. */
+/**
+ * Emits the collection after the list and after each change. Fails if a request fails, or if `onSize` throws.
+ * `onSize` receives the approximate size of the collection as JSON, even while a list is still arriving.
+ */
 export function watchCollection(
   client: Client,
   query: CollectionQuery,
-  clock: Clock,
+  { clock, onSize }: { clock: Clock; onSize: (bytes: number) => void },
 ): Observable<Collection> {
   const { resource } = query;
   const { apiVersion, kind } = resource;
@@ -53,17 +59,30 @@ export function watchCollection(
     object: shownObject({ ...object, apiVersion, kind }),
     cells,
   });
-  const listing = query.asTable
-    ? defer(() => listTable(client, query))
-    : request((signal) => listObjects(client, query, signal));
+  let bytes = 0;
+  const listing = request(async (signal) => {
+    let received = 0;
+    const reader = meteredReader(client, signal, (length) => {
+      received += length;
+      onSize(Math.max(bytes, received));
+    });
+    const listed = await (query.asTable ? listTable : listObjects)(client, query, reader);
+    bytes = received;
+    return listed;
+  });
   return listing.pipe(
     switchMap(({ columns, rows, changes }) => {
+      onSize(bytes);
       const items = new Map(rows.map((row) => [keyOf(row.object), itemOf(row)]));
       const collection = { resource, columns, items };
       const updates = changes.pipe(
         map(({ type, row }) => {
-          if (type === 'DELETED') items.delete(keyOf(row.object));
-          else items.set(keyOf(row.object), itemOf(row));
+          const key = keyOf(row.object);
+          const item = type === 'DELETED' ? undefined : itemOf(row);
+          bytes = Math.max(0, bytes + sizeOf(item) - sizeOf(items.get(key)));
+          onSize(bytes);
+          if (item) items.set(key, item);
+          else items.delete(key);
           return collection;
         }),
       );
@@ -77,10 +96,33 @@ export function watchCollection(
   );
 }
 
-async function listObjects(client: Client, query: CollectionQuery, signal?: AbortSignal): Promise<Listing> {
+function sizeOf(item: Item | undefined): number {
+  return item ? JSON.stringify(item).length : 0;
+}
+
+/** Reports each chunk of a response, so that the caller can refuse a large list before it is all in memory. */
+function meteredReader(client: Client, signal: AbortSignal, onChunk: (length: number) => void): Reader {
+  return {
+    async raw(path, options) {
+      const chunks: Uint8Array[] = [];
+      for await (const chunk of client.stream(path, signal, options?.accept ?? 'application/json')) {
+        signal.throwIfAborted();
+        onChunk(chunk.length);
+        chunks.push(chunk);
+      }
+      return JSON.parse(Buffer.concat(chunks).toString());
+    },
+  };
+}
+
+async function listObjects(client: Client, query: CollectionQuery, reader: Reader): Promise<Listing> {
   const { resource, namespace, labelSelector, fieldSelector } = query;
   const scope = { namespace, labelSelector, fieldSelector };
-  const { items, metadata } = await client.list(resource, { ...scope, signal });
+  const path = withQuery(collectionPath(resource, namespace), { labelSelector, fieldSelector });
+  const { items, metadata } = (await reader.raw(path)) as {
+    items: AnyObject[];
+    metadata: { resourceVersion: string };
+  };
   const changes = request((signal) =>
     client.watch(resource, { ...scope, resourceVersion: metadata.resourceVersion, signal }),
   ).pipe(
@@ -90,10 +132,10 @@ async function listObjects(client: Client, query: CollectionQuery, signal?: Abor
   return { columns: [], rows: items.map((object) => ({ object })), changes };
 }
 
-async function listTable(client: Client, query: CollectionQuery): Promise<Listing> {
+async function listTable(client: Client, query: CollectionQuery, reader: Reader): Promise<Listing> {
   const whole = { ...query, wholeObjects: true };
   try {
-    const { columns, rows, resourceVersion } = await fetchTable({ client }, whole);
+    const { columns, rows, resourceVersion } = await fetchTable({ client: reader }, whole);
     return {
       columns,
       rows,
@@ -101,7 +143,7 @@ async function listTable(client: Client, query: CollectionQuery): Promise<Listin
     };
   } catch (error) {
     // Aggregated APIs need not support tables.
-    if (hasReason(error, 'NotAcceptable')) return listObjects(client, query);
+    if (hasReason(error, 'NotAcceptable')) return listObjects(client, query, reader);
     throw error;
   }
 }

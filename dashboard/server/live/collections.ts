@@ -3,25 +3,24 @@
  *
  * Invariant: a viewer receives a collection only while the API server allows that viewer to list it.
  */
-import { catchError, exhaustMap, Observable, ReplaySubject, type Subscription } from 'rxjs';
+import { catchError, exhaustMap, Observable, ReplaySubject, Subscription } from 'rxjs';
 import { hasReason } from '../../../api/meta/api-error.ts';
 import type { Clock, Timer } from '../../../lib/clock.ts';
 import { typeOf } from '../../protocol/kinds.ts';
 import type { AuthenticatedViewer } from '../authenticator.ts';
 import { type Collection, type CollectionQuery, watchCollection } from './collection.ts';
+import { type Limits, mebibyte, Quota } from './limits.ts';
 import { ListPermissions } from './list-permissions.ts';
 
 /** These collections are large, and the same for everyone who may list them, so viewers share them. */
 const sharedTypes = ['tasks', 'nodes', 'jobs'];
 /** How long an unused watch stays open for the next page. With a selector, it only has to outlast a re-sort. */
 const idleMs = { whole: 5 * 60_000, selected: 2000 };
-/** Each watch holds a connection, and a viewer's client has at most 256. */
-const maxIdle = 128;
 
 interface Watch {
   key: string;
-  /** The viewer whose credentials the watch uses. */
-  viewerId: string;
+  /** The viewer whose credentials and quota the watch uses. */
+  viewer: AuthenticatedViewer;
   latest: ReplaySubject<Collection>;
   upstream: Subscription;
   subscribers: number;
@@ -33,10 +32,19 @@ export class Collections {
   readonly #watches = new Map<string, Watch>();
   /** The watches without subscribers, oldest first. */
   readonly #idle = new Map<Watch, Timer>();
+  readonly #count: Quota<Watch>;
+  readonly #size: Quota<Watch>;
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, limits: Limits) {
     this.#clock = clock;
-    this.#permissions = new ListPermissions(clock);
+    this.#permissions = new ListPermissions(clock, limits.rate);
+    const stopIdle = (isInScope: (watch: Watch) => boolean): boolean => {
+      const oldest = [...this.#idle.keys()].find(isInScope);
+      if (oldest) this.#stop(oldest);
+      return oldest !== undefined;
+    };
+    this.#count = new Quota(limits.watches, stopIdle);
+    this.#size = new Quota(limits.objects, stopIdle);
   }
 
   watch(viewer: AuthenticatedViewer, asked: CollectionQuery): Observable<Collection> {
@@ -65,18 +73,22 @@ export class Collections {
         this.#leave(watch, query.labelSelector || query.fieldSelector ? idleMs.selected : idleMs.whole),
       );
       const takeOver = (error: unknown): Observable<Collection> => {
-        if (watch.viewerId === viewer.id || !hasReason(error, 'Unauthorized', 'Forbidden')) throw error;
+        if (
+          watch.viewer.id === viewer.id ||
+          !hasReason(error, 'Unauthorized', 'Forbidden', 'TooManyRequests')
+        )
+          throw error;
         return this.#join(viewer, query);
       };
       return watch.latest.pipe(catchError(takeOver)).subscribe(subscriber);
     });
   }
 
-  #watchFor({ id, client }: AuthenticatedViewer, query: CollectionQuery): Watch {
+  #watchFor(viewer: AuthenticatedViewer, query: CollectionQuery): Watch {
     const { resource, namespace, labelSelector, fieldSelector, asTable = false } = query;
     const type = typeOf(resource);
     const key = JSON.stringify([
-      sharedTypes.includes(type) || id,
+      sharedTypes.includes(type) || viewer.id,
       type,
       resource.version,
       namespace,
@@ -88,15 +100,17 @@ export class Collections {
     const known = this.#watches.get(key);
     if (known) return known;
     const latest = new ReplaySubject<Collection>(1);
-    const upstream = watchCollection(client, query, this.#clock).subscribe({
+    const watch: Watch = { key, viewer, latest, upstream: Subscription.EMPTY, subscribers: 0 };
+    this.#count.hold(watch, 1);
+    this.#watches.set(key, watch);
+    const onSize = (bytes: number): void => this.#size.hold(watch, bytes / mebibyte);
+    watch.upstream = watchCollection(viewer.client, query, { clock: this.#clock, onSize }).subscribe({
       next: (collection) => latest.next(collection),
       error: (error: unknown) => {
         this.#stop(watch);
         latest.error(error);
       },
     });
-    const watch: Watch = { key, viewerId: id, latest, upstream, subscribers: 0 };
-    this.#watches.set(key, watch);
     return watch;
   }
 
@@ -106,8 +120,6 @@ export class Collections {
       watch,
       this.#clock.after(keepMs, () => this.#stop(watch)),
     );
-    const [oldest] = this.#idle.keys();
-    if (this.#idle.size > maxIdle) this.#stop(oldest!);
   }
 
   #stop(watch: Watch): void {
@@ -115,5 +127,7 @@ export class Collections {
     this.#idle.delete(watch);
     this.#watches.delete(watch.key);
     watch.upstream.unsubscribe();
+    this.#count.release(watch);
+    this.#size.release(watch);
   }
 }

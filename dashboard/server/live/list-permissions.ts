@@ -2,28 +2,32 @@
  * Checks that a viewer may still list a collection. The API server authorizes a watch only when it starts, so
  * this repeats a list request for one object, with the viewer's own credentials.
  */
-import { concat, defer, from, ignoreElements, type Observable, repeat } from 'rxjs';
+import { concat, defer, ignoreElements, type Observable, repeat, shareReplay } from 'rxjs';
 import type { Clock } from '../../../lib/clock.ts';
-import { after } from '../../../operations/watch/streams.ts';
+import { after, request } from '../../../operations/watch/streams.ts';
 import { typeOf } from '../../protocol/kinds.ts';
 import type { AuthenticatedViewer } from '../authenticator.ts';
 import type { CollectionQuery } from './collection.ts';
+import { type Limits, rateLimiter } from './limits.ts';
 
 /** How long a revoked permission can stay in effect. */
 export const recheckMs = 25_000;
 const maxChecks = 10_000;
 
 interface Check {
-  passed: Promise<void>;
+  /** Replays only a success. The request is aborted when no subscription waits for it. */
+  passed: Observable<void>;
   untilMs: number;
 }
 
 export class ListPermissions {
   readonly #clock: Clock;
-  /** The checks that have not failed or expired, oldest first. A viewer's subscriptions share them. */
+  /** The checks that have not expired, oldest first. A viewer's subscriptions share them. */
   readonly #checks = new Map<string, Check>();
+  readonly #admit: (viewer: AuthenticatedViewer) => void;
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, rate: Limits['rate']) {
+    this.#admit = rateLimiter(clock, rate);
     this.#clock = clock;
   }
 
@@ -32,12 +36,12 @@ export class ListPermissions {
     return defer(() => {
       const { passed, untilMs } = this.#current(viewer, query);
       const expiry = defer(() => after(this.#clock, Math.max(0, untilMs - this.#clock.monotonicMs())));
-      return concat(from(passed), expiry.pipe(ignoreElements()));
+      return concat(passed, expiry.pipe(ignoreElements()));
     }).pipe(repeat());
   }
 
   #current(
-    { id, client }: AuthenticatedViewer,
+    viewer: AuthenticatedViewer,
     { resource, namespace, labelSelector, fieldSelector }: CollectionQuery,
   ): Check {
     const nowMs = this.#clock.monotonicMs();
@@ -46,11 +50,13 @@ export class ListPermissions {
       this.#checks.delete(old);
     }
     const scope = { namespace, labelSelector, fieldSelector };
-    const key = JSON.stringify([id, typeOf(resource), scope]);
+    const key = JSON.stringify([viewer.id, typeOf(resource), scope]);
     const known = this.#checks.get(key);
     if (known) return known;
-    const passed = client.list(resource, { ...scope, limit: 1 }).then(() => undefined);
-    passed.catch(() => this.#checks.delete(key));
+    const passed = request(async (signal) => {
+      this.#admit(viewer);
+      await viewer.client.list(resource, { ...scope, limit: 1, signal });
+    }).pipe(shareReplay({ bufferSize: 1, refCount: true }));
     const check = { passed, untilMs: nowMs + recheckMs };
     this.#checks.set(key, check);
     return check;

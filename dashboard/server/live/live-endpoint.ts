@@ -4,12 +4,14 @@ import {
   concat,
   defer,
   distinctUntilChanged,
+  finalize,
   ignoreElements,
   map,
   type Observable,
   of,
   repeat,
   type Subscription,
+  tap,
 } from 'rxjs';
 import { type WebSocket, WebSocketServer } from 'ws';
 import { ApiError, asApiError } from '../../../api/meta/api-error.ts';
@@ -20,22 +22,28 @@ import type { AuthenticatedViewer } from '../authenticator.ts';
 import { fieldsIn, invalid, optionalCount } from '../request-fields.ts';
 import type { SocketEndpoint, Upgrade } from '../upgrade.ts';
 import { Collections } from './collections.ts';
+import { type Limits, mebibyte, Quota, rateLimiter, tenantOf } from './limits.ts';
 import { recheckMs } from './list-permissions.ts';
 import { Outbox } from './outbox.ts';
 import { readQuery } from './read-query.ts';
 import type { ViewContext } from './sources.ts';
 import { viewOf } from './views.ts';
 
-const maxSocketsPerViewer = 50;
+const maxSocketsPerTenant = 100;
 const maxMissedHeartbeats = 6;
-const retryMs = 1000;
+const retryMs = { unavailable: 1000, overLimit: 10_000 };
 const policyViolation = 1008;
+
+interface TabContext extends ViewContext {
+  admit: (viewer: AuthenticatedViewer) => void;
+  /** Counts the latest result of each subscription, which stays in memory. */
+  results: Quota<{ viewer: AuthenticatedViewer }>;
+}
 
 export class LiveEndpoint implements SocketEndpoint {
   readonly protocol = liveProtocol;
-  readonly #clock: Clock;
-  readonly #collections: Collections;
-  /** The ID of the viewer of each open socket. */
+  readonly #shared: Omit<TabContext, 'viewer'>;
+  /** The tenant of each open socket. */
   readonly #sockets = new Map<WebSocket, string>();
   // Browsers never send pings, and answers to them would bypass the outbox.
   readonly #server = new WebSocketServer({
@@ -46,30 +54,35 @@ export class LiveEndpoint implements SocketEndpoint {
     handleProtocols: () => liveProtocol,
   });
 
-  constructor(clock: Clock) {
-    this.#clock = clock;
-    this.#collections = new Collections(clock);
+  constructor(clock: Clock, limits: Limits) {
+    this.#shared = {
+      clock,
+      collections: new Collections(clock, limits),
+      admit: rateLimiter(clock, limits.rate),
+      results: new Quota(limits.results),
+    };
   }
 
   accept({ request, socket, head }: Upgrade, viewer: AuthenticatedViewer): void {
-    if ([...this.#sockets.values()].filter((id) => id === viewer.id).length >= maxSocketsPerViewer)
+    const tenant = tenantOf(viewer);
+    if ([...this.#sockets.values()].filter((other) => other === tenant).length >= maxSocketsPerTenant)
       throw new ApiError(
         'TooManyRequests',
-        `${maxSocketsPerViewer} dashboard tabs are open; close some of them`,
+        `${maxSocketsPerTenant} dashboard tabs are open; close some of them`,
       );
     this.#server.handleUpgrade(request, socket, head, (browser) => {
-      this.#sockets.set(browser, viewer.id);
+      this.#sockets.set(browser, tenant);
       browser.on('error', () => browser.terminate()).once('close', () => this.#sockets.delete(browser));
-      serveTab(browser, { viewer, clock: this.#clock, collections: this.#collections });
+      serveTab(browser, { ...this.#shared, viewer });
     });
   }
 
   close(): void {
-    this.#collections.close();
+    this.#shared.collections.close();
   }
 }
 
-function serveTab(browser: WebSocket, context: ViewContext): void {
+function serveTab(browser: WebSocket, context: TabContext): void {
   const outbox = new Outbox<number | 'heartbeat'>((text, onSent) => browser.send(text, onSent));
   const subscriptions = new Map<number, Subscription>();
   const receive = (text: string): void => {
@@ -111,17 +124,25 @@ function serveTab(browser: WebSocket, context: ViewContext): void {
 }
 
 /** Emits each new result or error of a query as JSON. Never ends, because any error may go away. */
-function messagesOf(id: number, query: unknown, context: ViewContext): Observable<string> {
-  return defer(() => viewOf(readQuery(query), context)).pipe(
-    map((result): ServerMessage => ({ id, result })),
+function messagesOf(id: number, query: unknown, context: TabContext): Observable<string> {
+  const { viewer, clock, admit, results } = context;
+  const holder = { viewer };
+  const textOf = (message: ServerMessage): string => JSON.stringify({ id, ...message });
+  return defer(() => {
+    admit(viewer);
+    return viewOf(readQuery(query), context);
+  }).pipe(
+    map((result) => textOf({ result })),
+    tap((text) => results.hold(holder, text.length / mebibyte)),
+    finalize(() => results.release(holder)),
     catchError((error: unknown) => {
       const { reason, message, status } = asApiError(error);
       const isTransient = status >= 500 || status === 429;
-      const pause = after(context.clock, isTransient ? retryMs : recheckMs).pipe(ignoreElements());
-      return concat(of<ServerMessage>({ id, error: { reason, message, isTransient } }), pause);
+      const transientMs = status === 429 ? retryMs.overLimit : retryMs.unavailable;
+      const pause = after(clock, isTransient ? transientMs : recheckMs).pipe(ignoreElements());
+      return concat(of(textOf({ error: { reason, message, isTransient } })), pause);
     }),
     repeat(),
-    map((message) => JSON.stringify(message)),
     distinctUntilChanged(),
   );
 }

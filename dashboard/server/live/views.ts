@@ -2,10 +2,12 @@
 import { combineLatest, type Observable } from 'rxjs';
 import { healthOf } from '../../../api/kinds/health/health.ts';
 import { zoneLabel } from '../../../api/kinds/nodes/node-labels.ts';
+import type { AnyObject } from '../../../api/meta/object-meta.ts';
 import { findProblems, problemKinds } from '../../../operations/why/problems.ts';
 import { typeOf } from '../../protocol/kinds.ts';
 import { type LiveQuery, nameSelector, type Views } from '../../protocol/live.ts';
 import { hasOwnColumns } from './columns.ts';
+import { mebibyte } from './limits.ts';
 import { listPage } from './list-page.ts';
 import {
   computed,
@@ -23,6 +25,7 @@ type View<Name extends keyof Views> = (
 ) => Observable<Views[Name]['result']>;
 
 const maxObjects = 500;
+const maxObjectsBytes = 4 * mebibyte;
 const maxProblems = 50;
 const maxAffected = 6;
 const rackLabel = 'topology.kubernetes.io/rack';
@@ -57,10 +60,21 @@ const object: View<'object'> = ({ type, namespace, name }, context) =>
 const objects: View<'objects'> = ({ type, ...selection }, context) =>
   watchType(context, type, selection).pipe(
     computed(context.clock, (collection) => ({
-      items: objectsOf([collection]).slice(0, maxObjects),
+      items: firstThatFit(objectsOf([collection])),
       total: collection.items.size,
     })),
   );
+
+function firstThatFit(all: readonly AnyObject[]): AnyObject[] {
+  const first: AnyObject[] = [];
+  let bytes = 0;
+  for (const item of all.slice(0, maxObjects)) {
+    bytes += JSON.stringify(item).length;
+    if (bytes > maxObjectsBytes) break;
+    first.push(item);
+  }
+  return first;
+}
 
 const nodes: View<'nodes'> = (selection, context) =>
   watchType(context, 'nodes', selection).pipe(

@@ -37,11 +37,14 @@ function Overview({ object: { metadata, spec, status } }: ViewProps<Node>) {
     <>
       <Card title="Resources">
         <Loaded of={tasks}>
-          {({ items }) => (
+          {({ items, total }) => (
             <div class="meters">
               {nodeUtilization(status, items as Task[], used).map((meter) => (
                 <Meter key={meter.label} {...meter} />
               ))}
+              {total > items.length && (
+                <p class="quiet">{`Requests include only ${items.length} of ${total} tasks.`}</p>
+              )}
             </div>
           )}
         </Loaded>

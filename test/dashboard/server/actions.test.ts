@@ -8,10 +8,10 @@ import { type IncomingMessage, request, type ServerResponse } from 'node:http';
 import { text } from 'node:stream/consumers';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { defaultScheduler, systemNamespace } from '../../../api/kinds/names.ts';
-import { Job, Lease, Namespace, Node, RoleBinding, Task } from '../../../api/kinds/resources.ts';
+import { Job, Lease, Namespace, Node, RoleBinding, Task, Workflow } from '../../../api/kinds/resources.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';
 import { type HttpServer, listenOn } from '../../../client/transport/http-server.ts';
-import { type TestCluster, testCluster } from '../../../cluster/testing/test-cluster.ts';
+import { adminUser, type TestCluster, testCluster } from '../../../cluster/testing/test-cluster.ts';
 import type { ActionRequest } from '../../../dashboard/protocol/http.ts';
 import { actionResponse } from '../../../dashboard/server/action-response.ts';
 import { actions, drainTimeoutMs } from '../../../dashboard/server/actions.ts';
@@ -151,6 +151,35 @@ test('actions change the cluster and report the same messages as the CLI', async
   expect(await isCordoned()).toBe(true);
   expect(await act({ action: 'uncordon', target: 'node/n1' })).toEqual([200, 'node/n1 uncordoned\n']);
   expect(await isCordoned()).toBe(false);
+});
+
+const workflowSpec = { steps: [{ name: 'review', approval: { message: 'Publish?' } }] };
+const jobTemplate = {
+  spec: { template: { spec: { restartPolicy: 'Never', containers: [{ name: 'main', image: 'web' }] } } },
+};
+
+test.each([
+  ['cronjob', 'gantry.dev/v1', 'CronJob', { jobTemplate }],
+  ['cronjob.batch', 'batch/v1', 'CronJob', { jobTemplate }],
+  ['cronworkflow', 'gantry.dev/v1', 'CronWorkflow', { workflowSpec }],
+])('a %s is suspended and resumed', async (type, apiVersion, kind, spec) => {
+  const path = `/apis/${apiVersion}/namespaces/default/${kind.toLowerCase()}s`;
+  const body = { apiVersion, kind, metadata: web, spec: { ...spec, schedule: '0 3 * * *' } };
+  await cluster.client.raw(path, { method: 'POST', body });
+  const target = `${type}/web`;
+  expect(await act({ action: 'suspend', target })).toEqual([200, `${target} suspended\n`]);
+  expect(await cluster.client.raw(`${path}/web`)).toMatchObject({ spec: { suspend: true } });
+  expect(await act({ action: 'resume', target })).toEqual([200, `${target} resumed\n`]);
+  expect(await cluster.client.raw(`${path}/web`)).toMatchObject({ spec: { suspend: false } });
+});
+
+test('stopping a workflow records the request and its user', async () => {
+  await cluster.client.create(Workflow, { metadata: web, spec: workflowSpec });
+  expect(await act({ action: 'stop', target: 'workflow/web' })).toEqual([200, 'workflow/web is stopping\n']);
+  expect((await cluster.client.get(Workflow, web)).status?.stop).toMatchObject({
+    reason: 'Stopped',
+    user: adminUser.name,
+  });
 });
 
 test('a failed action responds with the HTTP status of its error', async () => {

@@ -1,9 +1,11 @@
 /** Tests the subscriptions at `/live` against an in-process API server. */
 import { once } from 'node:events';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { ClusterRole, ConfigMap, Job, Namespace, RoleBinding } from '../../../api/kinds/resources.ts';
 import type { Kind } from '../../../dashboard/protocol/kinds.ts';
 import { maxSubscriptions } from '../../../dashboard/protocol/live.ts';
+import { KindCatalog } from '../../../dashboard/server/kind-catalog.ts';
+import { defaultLimits, type Limits } from '../../../dashboard/server/live/limits.ts';
 import { recheckMs } from '../../../dashboard/server/live/list-permissions.ts';
 import { Outbox } from '../../../dashboard/server/live/outbox.ts';
 import { ServedDashboard } from './served-dashboard.ts';
@@ -141,6 +143,87 @@ test('other origins, and tabs with too many subscriptions, are refused', async (
   const { socket } = await served.subscribe({});
   for (let id = 0; id <= maxSubscriptions; id++) socket.send(JSON.stringify({ id, query: {} }));
   expect(String((await once(socket, 'close'))[1])).toContain('at most 64 subscriptions');
+});
+
+const overLimit = (text: string) => ({
+  error: { reason: 'TooManyRequests', message: expect.stringContaining(text) },
+});
+const maps = (labelSelector?: string) => ({
+  view: 'objects',
+  type: 'configmaps',
+  namespace: 'default',
+  labelSelector,
+});
+const total = (count: number) => ({ result: { total: count } });
+const createLargeMap = (name: string): Promise<unknown> =>
+  served.cluster.client.create(ConfigMap, {
+    metadata: { namespace: 'default', name, labels: { large: 'yes' } },
+    data: { text: 'x'.repeat(900_000) },
+  });
+
+async function restartWith(limits: Partial<Limits>): Promise<void> {
+  await served.stop();
+  served = await ServedDashboard.start(limits);
+  await served.grant('anna', 'view');
+}
+
+test('watches are limited per login, per tenant and in total, and idle ones make room', async () => {
+  await restartWith({ watches: { ...defaultLimits.watches, login: 1, user: 2, server: 3 } });
+  const account = (name: string): string => `system:serviceaccount:default:${name}`;
+  for (const name of ['a', 'b', 'c']) await served.grant(account(name), 'view');
+  const first = await served.subscribe(maps(), account('a'));
+  await first.becomes({ result: {} });
+  await (await served.subscribe(maps('x'), account('a'))).becomes(overLimit('1 watches per login'));
+  await (await served.subscribe(maps('x'), account('b'))).becomes(total(0));
+  await (await served.subscribe(maps('x'), account('c'))).becomes(overLimit('2 watches per user'));
+  await (await served.subscribe(maps('x'), 'anna')).becomes(total(0));
+  await (await served.subscribe(maps('x'))).becomes(overLimit('3 watches per server'));
+  first.socket.send(JSON.stringify({ id: 1, query: { ...maps('y'), view: 'list', types: ['configmaps'] } }));
+  await first.becomes(rows());
+});
+
+test.each(['objects', 'results'] as const)('the size of %s is limited for each user', async (name) => {
+  await restartWith({ [name]: { ...defaultLimits[name], user: 1 } });
+  const refused = overLimit(`1 ${defaultLimits[name].unit} per user`);
+  await createLargeMap('a');
+  const anna = await served.subscribe(maps('large'), 'anna');
+  await anna.becomes(total(1));
+  const copy = await served.subscribe(maps('large=yes'), 'anna');
+  await copy.becomes(refused);
+  copy.socket.close();
+  await once(copy.socket, 'close');
+  await (await served.subscribe(maps('large'))).becomes(total(1));
+  await createLargeMap('b');
+  await anna.becomes(refused);
+  await served.cluster.client.delete(ConfigMap, { namespace: 'default', name: 'b' });
+  await served.cluster.clock.advance(recheckMs);
+  await anna.becomes(total(1));
+});
+
+test('the objects view ends at its size limit, and reports the total', async () => {
+  for (const name of 'abcde') await createLargeMap(name);
+  await (await served.subscribe(maps('large'))).becomes({ result: { items: [{}, {}, {}, {}], total: 5 } });
+});
+
+test('subscriptions and their permission checks are rate limited for each user', async () => {
+  await restartWith({ rate: { burst: 1, refillMs: 1e6 } });
+  const refused = overLimit('queries per second');
+  await (await served.subscribe({ view: 'problems', namespace: 'default' }, 'anna')).becomes(refused);
+  await (await served.subscribe({}, 'anna')).becomes(refused);
+  await (await served.subscribe(maps('x'))).becomes(total(0));
+});
+
+test('lookups of unknown types share one rediscovery per second', async () => {
+  const { client, clock } = served.cluster;
+  const kinds = new KindCatalog(client, clock);
+  await kinds.list();
+  const raw = vi.spyOn(client, 'raw');
+  for (const count of [1, 2]) {
+    for (const type of ['x', 'y', 'z'])
+      await expect(kinds.resourceOf(type)).rejects.toThrow('no resource type');
+    expect(raw.mock.calls.filter(([path]) => path === '/apis')).toHaveLength(count);
+    await clock.advance(1000);
+  }
 });
 
 test('only the latest message of each subscription waits for a browser that does not read', () => {

@@ -6,6 +6,7 @@ import { RoleBinding } from '../../../api/kinds/resources.ts';
 import { type HttpServer, listenOn } from '../../../client/transport/http-server.ts';
 import { adminUser, type TestCluster, testCluster } from '../../../cluster/testing/test-cluster.ts';
 import { liveProtocol, type ServerMessage } from '../../../dashboard/protocol/live.ts';
+import type { Limits } from '../../../dashboard/server/live/limits.ts';
 import { dashboardServer } from '../../../dashboard/server/routes.ts';
 import { createViewer } from '../../../dashboard/server/viewer.ts';
 import type { Clock } from '../../../lib/clock.ts';
@@ -16,8 +17,10 @@ export const origin = 'http://dashboard.test';
 export function dashboardOn(
   cluster: TestCluster,
   lifetime: { clock: Clock; signal: AbortSignal },
+  limits: Partial<Limits> = {},
 ): HttpServer {
-  const viewerOf = async (id: string) => {
+  const viewerOf = async (token: string) => {
+    const id = decodeURIComponent(token);
     const client = cluster.clientAs(
       id === 'admin' ? adminUser : { name: id, groups: ['system:authenticated'] },
     );
@@ -27,11 +30,12 @@ export function dashboardOn(
       withWarningHandler: client.withWarningHandler.bind(client),
       openStream: () => Promise.reject(new Error('no streams here')),
     };
-    return { ...createViewer(connection, lifetime), id };
+    return { ...createViewer(connection, lifetime), id, userName: id };
   };
   return dashboardServer({
     authenticator: { originOf: () => origin, requireKey: () => {}, viewerOf },
     files: '',
+    limits,
     ...lifetime,
   });
 }
@@ -48,13 +52,17 @@ export class ServedDashboard {
   readonly #server: HttpServer;
   #port = 0;
 
-  private constructor(cluster: TestCluster) {
+  private constructor(cluster: TestCluster, limits: Partial<Limits>) {
     this.cluster = cluster;
-    this.#server = dashboardOn(cluster, { clock: cluster.clock, signal: new AbortController().signal });
+    this.#server = dashboardOn(
+      cluster,
+      { clock: cluster.clock, signal: new AbortController().signal },
+      limits,
+    );
   }
 
-  static async start(): Promise<ServedDashboard> {
-    const served = new ServedDashboard(await testCluster());
+  static async start(limits: Partial<Limits> = {}): Promise<ServedDashboard> {
+    const served = new ServedDashboard(await testCluster(), limits);
     served.#port = await listenOn(served.#server, { host: '127.0.0.1', port: 0 });
     return served;
   }
@@ -87,7 +95,11 @@ export class ServedDashboard {
   }
 
   async subscribe(query: unknown, user = 'admin', from = origin): Promise<Subscribed> {
-    const socket = new WebSocket(`ws://127.0.0.1:${this.#port}/live`, [liveProtocol, user], { origin: from });
+    const socket = new WebSocket(
+      `ws://127.0.0.1:${this.#port}/live`,
+      [liveProtocol, encodeURIComponent(user)],
+      { origin: from },
+    );
     const messages: ServerMessage[] = [];
     socket.on('message', (data) => String(data) === '{}' || messages.push(JSON.parse(String(data))));
     await once(socket, 'open');
