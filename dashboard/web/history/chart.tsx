@@ -74,10 +74,10 @@ export function Chart(props: ChartProps) {
     made.setScale('x', { min: fromMs, max: toMs });
     const sizes = new ResizeObserver(() => made.setSize({ width: element.clientWidth, height }));
     sizes.observe(element);
-    const letGo = addTouchGestures(element, () => latest.current);
+    const removeGestures = addTouchGestures(element, () => latest.current);
     return () => {
       sizes.disconnect();
-      letGo();
+      removeGestures();
       made.destroy();
     };
   }, [times, lines, band, marks, theme]);
@@ -94,11 +94,11 @@ export function Chart(props: ChartProps) {
       <figcaption>
         <strong>{title}</strong>
         <div>
-          {lines.map(({ label, colour, values, isDashed }) => {
+          {lines.map(({ label, color, values, isDashed }) => {
             const value = values[at ?? values.length - 1];
             return (
               <span key={label}>
-                <i class={isDashed ? 'dashed' : ''} style={{ borderColor: `var(${colour})` }} />
+                <i class={isDashed ? 'dashed' : ''} style={{ borderColor: `var(${color})` }} />
                 {label} {typeof value === 'number' ? format(value) : '–'}
               </span>
             );

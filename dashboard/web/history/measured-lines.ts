@@ -7,7 +7,7 @@ import { bytesText, coresText } from '../ui/units.ts';
 export interface Line {
   label: string;
   /** The line's color, as the name of a CSS custom property in styles/theme.css. */
-  colour: string;
+  color: string;
   values: readonly (number | null)[];
   isDashed?: boolean;
 }
@@ -57,8 +57,8 @@ function resourceChart(
 ): ChartData {
   const scaled = (measure: Measure): Column | undefined =>
     columnOf(measure)?.map((value) => value && value / size);
-  const line = (label: string, colour: string, values: Column | undefined, isDashed = false): Line[] =>
-    values ? [{ label, colour, values, isDashed }] : [];
+  const line = (label: string, color: string, values: Column | undefined, isDashed = false): Line[] =>
+    values ? [{ label, color, values, isDashed }] : [];
   const [used, capacity] = [scaled(resource), scaled(`${resource}Room`)];
   const [least, most] = [scaled(`${resource}Least`), scaled(`${resource}Most`)];
   return {
@@ -90,28 +90,30 @@ const states = [
  * such counts and the chart is empty.
  */
 function taskChart(columnOf: (measure: Measure) => Column | undefined, length: number): ChartData {
-  const known = states.flatMap(([state, colour]): Line[] => {
+  const known = states.flatMap(([state, color]): Line[] => {
     const column = columnOf(state);
     return column
-      ? [{ label: state, colour, values: column.slice(0, length).map((value) => value ?? 0) }]
+      ? [{ label: state, color, values: column.slice(0, length).map((value) => value ?? 0) }]
       : [];
   });
   return { title: 'Tasks', lines: known, format: (value) => String(Math.round(value * 10) / 10) };
 }
 
-const mostMarks = 200;
+const maxMarks = 200;
 
 /**
  * Returns the markers to draw on a chart. Every chart marks the changes that users made and the warnings
- * about nodes. A chart of a single job, task or node also marks the warnings about that object.
+ * about nodes. A chart of a job, task, node or namespace also marks its other warnings.
  */
-export function marksOf(happened: readonly TimelineEntry[], of: MeasurementScope): Mark[] {
-  const isOfOne = of !== 'cluster' && of !== 'queue';
-  const isWorth = (each: TimelineEntry): boolean =>
-    isByPerson(each) ? !(each.kind === 'Node' && each.what === 'Created') : isWrong(each, isOfOne);
-  return happened
-    .filter(isWorth)
-    .slice(-mostMarks)
+export function marksOf(entries: readonly TimelineEntry[], of: MeasurementScope): Mark[] {
+  const showsAllWarnings = of !== 'cluster' && of !== 'queue';
+  const isMarked = (each: TimelineEntry): boolean =>
+    isByPerson(each)
+      ? !(each.kind === 'Node' && each.what === 'Created')
+      : isRelevantWarning(each, showsAllWarnings);
+  return entries
+    .filter(isMarked)
+    .slice(-maxMarks)
     .map((each) => ({
       timeMs: Date.parse(each.time),
       text: markText(each, of),
@@ -123,8 +125,8 @@ function isByPerson({ user }: TimelineEntry): boolean {
   return user !== undefined && !user.startsWith('system:');
 }
 
-function isWrong({ isWarning, kind }: TimelineEntry, isOfOne: boolean): boolean {
-  return isWarning === true && (isOfOne || kind === 'Node');
+function isRelevantWarning({ isWarning, kind }: TimelineEntry, showsAllWarnings: boolean): boolean {
+  return isWarning === true && (showsAllWarnings || kind === 'Node');
 }
 
 /**
@@ -135,11 +137,11 @@ function isWrong({ isWarning, kind }: TimelineEntry, isOfOne: boolean): boolean 
 function markText({ kind, name, what, details, user }: TimelineEntry, of: MeasurementScope): string {
   const [, field, change] =
     /^(?:\S*\.)?([\w-]+)(?:\[\d+\])?: ([^,]+? → [^,]+?)(?:,| {2}by |$)/.exec(details) ?? [];
-  const spoken = what
+  const eventText = what
     .replace(kind, '')
     .replace(/\B[A-Z]/g, ' $&')
     .trim()
     .toLowerCase();
-  const words = user !== undefined && field ? `${field} ${change}` : spoken;
+  const words = user !== undefined && field ? `${field} ${change}` : eventText;
   return kind.toLowerCase() === of ? words : `${name} ${words}`;
 }

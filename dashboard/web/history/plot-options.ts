@@ -28,9 +28,9 @@ export function plotOptions({
   element,
 }: Drawn): Omit<uPlot.Options, 'width' | 'height'> {
   const style = getComputedStyle(element);
-  const colourOf = (name: string): string => style.getPropertyValue(name).trim();
-  const quiet = colourOf('--quiet');
-  const grid = { stroke: colourOf('--line'), width: 1 };
+  const colorOf = (name: string): string => style.getPropertyValue(name).trim();
+  const quiet = colorOf('--quiet');
+  const grid = { stroke: colorOf('--line'), width: 1 };
   const axis = { stroke: quiet, grid, ticks: { show: false }, font: `12px ${style.fontFamily}` };
   // Hide fractional axis labels if all values are integers, such as task counts.
   const isWhole = lines.every(({ values }) =>
@@ -50,9 +50,9 @@ export function plotOptions({
     ],
     series: [
       {},
-      ...lines.map(({ label, colour, isDashed }) => ({
+      ...lines.map(({ label, color, isDashed }) => ({
         label,
-        stroke: colourOf(colour),
+        stroke: colorOf(color),
         width: isDashed ? 1 : 2,
         points: { show: false },
         ...(isDashed ? { dash: [5, 4] } : {}),
@@ -60,9 +60,9 @@ export function plotOptions({
       ...(hasBand ? [bandSeries, bandSeries] : []),
     ],
     ...(hasBand
-      ? { bands: [{ series: [lines.length + 2, lines.length + 1], fill: `${colourOf(lines[0]!.colour)}40` }] }
+      ? { bands: [{ series: [lines.length + 2, lines.length + 1], fill: `${colorOf(lines[0]!.color)}40` }] }
       : {}),
-    hooks: { draw: [(self) => drawMarks(self, marks, colourOf('--marker'))] },
+    hooks: { draw: [(self) => drawMarks(self, marks, colorOf('--marker'))] },
   };
 }
 
@@ -76,13 +76,13 @@ function tickText(epochMs: number): string {
 }
 
 /** Draws a triangle for each warning and a dot for each change. Where they overlap, warnings take precedence. */
-function drawMarks(self: uPlot, marks: readonly Mark[], colour: string): void {
+function drawMarks(self: uPlot, marks: readonly Mark[], color: string): void {
   const { ctx, bbox } = self;
   const radius = 4 * devicePixelRatio;
   const y = bbox.top - (stripHeight / 2 + 2) * devicePixelRatio;
   const drawn: number[] = [];
   ctx.save();
-  ctx.fillStyle = colour;
+  ctx.fillStyle = color;
   for (const { timeMs, isWarning } of marks.toSorted(
     (left, right) => Number(right.isWarning) - Number(left.isWarning),
   )) {

@@ -6,7 +6,7 @@ export interface Range {
   toMs: number;
 }
 
-const leastMs = 5 * 60_000;
+const minRangeMs = 5 * 60_000;
 
 /**
  * Returns the range after a key press: arrow keys pan, + and - zoom, and 0 resets. Returns undefined for any
@@ -37,7 +37,7 @@ export function zoomed(
   factor: number,
   { aroundMs, whole }: { aroundMs: number; whole: Range },
 ): Range {
-  const scale = Math.max(factor, leastMs / (toMs - fromMs));
+  const scale = Math.max(factor, minRangeMs / (toMs - fromMs));
   return {
     fromMs: Math.max(whole.fromMs, aroundMs - (aroundMs - fromMs) * scale),
     toMs: Math.min(whole.toMs, aroundMs + (toMs - aroundMs) * scale),
