@@ -22,7 +22,6 @@ import { readFile } from 'node:fs/promises';
 import type { IncomingMessage } from 'node:http';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
-import { buffer } from 'node:stream/consumers';
 import { Job, Task } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import type { Client } from '../../client/client.ts';
@@ -93,6 +92,8 @@ const readable = [
  * access to only the new one cannot.
  */
 const pastParameters = ['at', 'versions', 'resourceVersion', 'continue'];
+/** A forwarded response is held in memory, and that of a watch would otherwise grow without end. */
+const maxResponseMebibytes = 256;
 const logPath = `${own}/namespaces/:namespace/tasks/:name/log`;
 const policy =
   "default-src 'self'; img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
@@ -241,7 +242,18 @@ async function read(client: Client, url: string, signal: AbortSignal): Promise<B
   const { pathname, searchParams } = new URL(url, 'http://dashboard');
   const shown = searchParams.get('properties');
   searchParams.delete('properties');
-  const answer = await buffer(client.stream(`${pathname}?${searchParams}`, signal));
+  const chunks: Uint8Array[] = [];
+  let bytes = 0;
+  for await (const chunk of client.stream(`${pathname}?${searchParams}`, signal)) {
+    bytes += chunk.length;
+    if (bytes > maxResponseMebibytes * 2 ** 20)
+      throw new ApiError(
+        'BadRequest',
+        `the response exceeds ${maxResponseMebibytes} MiB; read it in pages with the parameter limit`,
+      );
+    chunks.push(chunk);
+  }
+  const answer = Buffer.concat(chunks);
   return shown === null ? answer : JSON.stringify(JSON.parse(answer.toString()), shown.split(','));
 }
 

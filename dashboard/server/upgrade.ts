@@ -2,9 +2,11 @@
  * Authenticates requests for a WebSocket.
  *
  * Browsers let any page open a WebSocket to any server, so this server checks the Origin header. A page
- * cannot add headers to a WebSocket request, so it sends its bearer token as the second subprotocol.
+ * cannot add headers to a WebSocket request, so it sends its bearer token as the second subprotocol. The token is
+ * percent-encoded, because a subprotocol cannot contain characters such as `=` and `/`.
  */
 import type { IncomingMessage } from 'node:http';
+import querystring from 'node:querystring';
 import type { Duplex } from 'node:stream';
 import { ApiError, asApiError } from '../../api/meta/api-error.ts';
 import type { AuthenticatedViewer, Authenticator } from './authenticator.ts';
@@ -33,7 +35,7 @@ export async function acceptUpgrade(
     if (request.headers.origin !== origin)
       throw new ApiError('Forbidden', `WebSockets can be opened only from the dashboard at ${origin}`);
     const [protocol, given = ''] = (request.headers['sec-websocket-protocol'] ?? '').split(/, */);
-    const key = protocol === endpoint.protocol ? given : '';
+    const key = protocol === endpoint.protocol ? querystring.unescape(given) : '';
     authenticator.requireKey(key);
     endpoint.accept(upgrade, await authenticator.viewerOf(key));
   } catch (error) {

@@ -11,7 +11,10 @@ import { currentKey } from './login/key.ts';
 const [, namespace = '', task = '', container = ''] = location.hash.split('/');
 const terminal = new Terminal({ screenReaderMode: true, fontSize: 14 });
 const fit = new FitAddon();
-const socket = new WebSocket(`shell/${namespace}/${task}/${container}`, ['gantry.shell', currentKey()]);
+const socket = new WebSocket(`shell/${namespace}/${task}/${container}`, [
+  'gantry.shell',
+  encodeURIComponent(currentKey()),
+]);
 socket.binaryType = 'arraybuffer';
 
 function send(number: number, text: string): void {

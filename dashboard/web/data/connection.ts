@@ -56,7 +56,7 @@ function connect(key: string): Observable<Connection> {
   return new Observable((subscriber) => {
     const socket = new WebSocket(new URL('live', location.href).href.replace(/^http/, 'ws'), [
       liveProtocol,
-      key,
+      encodeURIComponent(key),
     ]);
     const messages = fromEvent<MessageEvent<string>>(socket, 'message').pipe(
       map(({ data }): ServerMessage => JSON.parse(data)),

@@ -19,8 +19,7 @@ export function dashboardOn(
   lifetime: { clock: Clock; signal: AbortSignal },
   limits: Partial<Limits> = {},
 ): HttpServer {
-  const viewerOf = async (token: string) => {
-    const id = decodeURIComponent(token);
+  const viewerOf = async (id: string) => {
     const client = cluster.clientAs(
       id === 'admin' ? adminUser : { name: id, groups: ['system:authenticated'] },
     );
