@@ -266,6 +266,9 @@ describe('an unmodified Kubernetes manifest', () => {
     expect(await kubectl.run('exec', 'greeter', '--', 'ping', '-c1', '127.0.0.1')).toContain(
       '1 packets received',
     );
+    // This is the agent's last write to the status, which would otherwise change the version below.
+    const ports = ['get', 'gt', 'greeter', '-o', 'jsonpath={.status.listeningPorts}'];
+    await eventually('the agent has reported the ports', async () => (await kubectl.run(...ports)) !== '');
     const version = () => kubectl.run('get', 'pod', 'greeter', '-o', 'jsonpath={.metadata.resourceVersion}');
     const before = await version();
     await kubectl.run('apply', '-f', manifest);
