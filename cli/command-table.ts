@@ -16,8 +16,8 @@ import {
   selector,
   validate,
 } from './command-flags.ts';
-import { imageRows } from './images/image-rows.ts';
 import { composeFlags, convertRow } from './compose/compose-rows.ts';
+import { imageRows } from './images/image-rows.ts';
 import { jobRows } from './jobs/job-rows.ts';
 import { localClusterRows, machineRows } from './local-cluster-rows.ts';
 import { nodeRows } from './nodes/node-rows.ts';
