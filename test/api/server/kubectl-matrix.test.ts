@@ -18,7 +18,8 @@ test('every verb works with every version of kubectl', { timeout: 1_500_000 }, a
     server,
     binaries: kubectls(),
     rows: kubectlRows,
-    inFlight: 6,
+    // The server shares the CPU with these processes, and kubectl allows only 10 s for a TLS handshake.
+    inFlight: 4,
   });
   process.stdout.write(`${formatMatrix(matrix)}\n`);
   expect(failedCells(matrix)).toEqual([]);
