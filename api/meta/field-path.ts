@@ -36,6 +36,11 @@ export function valueAt(object: unknown, path: string): unknown {
  */
 const maxWordLength = 64;
 
+/** Formats a result of `didYouMean` for the end of a message. Returns an empty string if there is none. */
+export function suggestionText(guess: string | undefined): string {
+  return guess === undefined ? '' : ` (did you mean ${JSON.stringify(guess)}?)`;
+}
+
 /**
  * Returns the candidate most similar to `word`, for "did you mean" hints. Returns undefined if no candidate
  * is within an edit distance of a third of the word's length.

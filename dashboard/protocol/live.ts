@@ -108,7 +108,7 @@ export interface LiveError {
   isTransient: boolean;
 }
 
-/** A message without an `id` is a heartbeat. After an error, the server retries by itself. */
+/** A message without an `id` is a heartbeat. After an error, the server retries the query. */
 export interface ServerMessage {
   id?: number;
   result?: unknown;

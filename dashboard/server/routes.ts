@@ -34,6 +34,7 @@ import {
   queryOf,
 } from '../../client/transport/http-server.ts';
 import type { Clock } from '../../lib/clock.ts';
+import { readAll } from '../../lib/read-all.ts';
 import { diagnose } from '../../operations/why/diagnose.ts';
 import { diagnosisJson } from '../../operations/why/diagnosis.ts';
 import { actionResponse } from './action-response.ts';
@@ -242,18 +243,15 @@ async function read(client: Client, url: string, signal: AbortSignal): Promise<B
   const { pathname, searchParams } = new URL(url, 'http://dashboard');
   const shown = searchParams.get('properties');
   searchParams.delete('properties');
-  const chunks: Uint8Array[] = [];
   let bytes = 0;
-  for await (const chunk of client.stream(`${pathname}?${searchParams}`, signal)) {
-    bytes += chunk.length;
+  const answer = await readAll(client.stream(`${pathname}?${searchParams}`, signal), (length) => {
+    bytes += length;
     if (bytes > maxResponseMebibytes * 2 ** 20)
       throw new ApiError(
         'BadRequest',
         `the response exceeds ${maxResponseMebibytes} MiB; read it in pages with the parameter limit`,
       );
-    chunks.push(chunk);
-  }
-  const answer = Buffer.concat(chunks);
+  });
   return shown === null ? answer : JSON.stringify(JSON.parse(answer.toString()), shown.split(','));
 }
 

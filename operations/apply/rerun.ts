@@ -5,9 +5,11 @@
  * Invariant: the old job is deleted only after the new one has been validated, and not while it runs. No step
  * depends on an earlier command, so an interrupted apply can be repeated.
  */
+
 import { jobNameLabel, rerunAnnotation, rerunOnChange } from '../../api/kinds/jobs/job-labels.ts';
 import { isFinished } from '../../api/kinds/jobs/job-state.ts';
 import { Job, Task } from '../../api/kinds/resources.ts';
+import { containerStatusesOf } from '../../api/kinds/tasks/container-health.ts';
 import { isTerminal, whyNotRunning } from '../../api/kinds/tasks/task-phase.ts';
 import { ApiError, asApiError, hasReason, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';
@@ -174,6 +176,6 @@ async function isRunning(client: Client, job: Job): Promise<boolean> {
 
 function isRunningOrStarting({ status }: Task): boolean {
   if (status.phase !== 'Pending') return !isTerminal(status.phase);
-  const containers = [...(status.initContainerStatuses ?? []), ...(status.containerStatuses ?? [])];
+  const containers = containerStatusesOf({ status });
   return containers.some(({ state }) => state.running) || whyNotRunning(status) === undefined;
 }

@@ -1,8 +1,10 @@
 /** Builds the images of a Compose project, and copies the others into a cluster that cannot pull them. */
+
 import { posix, resolve } from 'node:path';
 import { Job } from '../../api/kinds/resources.ts';
 import { pinToDigest } from '../../api/kinds/tasks/image-reference.ts';
 import { messageOf } from '../../lib/errors.ts';
+import { groupBy } from '../../lib/group-by.ts';
 import { KeyedQueue } from '../../lib/keyed-queue.ts';
 import { buildImage } from '../build/build-image.ts';
 import type { BuildTools } from '../build/build-tools.ts';
@@ -77,9 +79,10 @@ export async function provideImages(project: Project, request: ImageRequest): Pr
     ),
   ]);
   failure.signal.throwIfAborted();
-  for (const service of [...groups.flatMap(({ users }) => users), ...pulled]) {
-    const name = requireReference(images.get(service.name) ?? service.image ?? '');
-    warnOfImageSettings(service, await storedImageSettings(common(service.name), name), project.warn);
+  const provided = [...groups.flatMap(({ users }) => users), ...pulled];
+  for (const [image, users] of groupBy(provided, ({ name, image = '' }) => images.get(name) ?? image)) {
+    const settings = await storedImageSettings(common(users[0]!.name), requireReference(image));
+    for (const service of users) warnOfImageSettings(service, settings, project.warn);
   }
   return images;
 }

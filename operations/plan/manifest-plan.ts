@@ -10,6 +10,7 @@
  * task counts.
  */
 
+import { isKind } from '../../api/kinds/health/related.ts';
 import { cronJobDraft } from '../../api/kinds/jobs/cron-job-draft.ts';
 import { nextTime, runNameAt } from '../../api/kinds/jobs/cron-schedule.ts';
 import { names } from '../../api/kinds/names.ts';
@@ -131,7 +132,7 @@ const workloadKinds: readonly Resource<KubeObject>[] = [
 ];
 
 export function affectsPlan(object: KubeObject): boolean {
-  return [...plannedKinds, ...workloadKinds].some(isKindOf(object));
+  return [...plannedKinds, ...workloadKinds].some((resource) => isKind<KubeObject>(object, resource));
 }
 
 export async function planManifest(options: PlanOptions): Promise<ManifestPlan> {
@@ -194,10 +195,6 @@ function withoutPlacement(changes: readonly TaskChange[]): PlanWithoutPlacement 
   };
 }
 
-function isKindOf({ kind, apiVersion }: KubeObject): (resource: Resource<KubeObject>) => boolean {
-  return (resource) => resource.kind === kind && resource.apiVersion === apiVersion;
-}
-
 /** The manifest's objects, as the API server would store them. */
 class Planned {
   readonly #applied: Applied[] = [];
@@ -209,14 +206,14 @@ class Planned {
   of<T extends KubeObject>(resource: Resource<T>): T[] {
     return this.#applied
       .map(({ object }) => object as KubeObject as T)
-      .filter((object) => isKindOf(object)(resource));
+      .filter((object) => isKind(object, resource));
   }
 
   /** Returns the changes for standalone tasks and Pods, which belong to no job. */
   singleTasks(): TaskChange[] {
     return this.#applied.flatMap(({ before, object }) => {
-      const isPod = isKindOf(object)(Pod);
-      if (!isPod && !isKindOf(object)(Task)) return [];
+      const isPod = isKind(object, Pod);
+      if (!isPod && !isKind(object, Task)) return [];
       const task = (isPod ? podView.store(object) : object) as Task;
       const isNew = before === undefined;
       const kept = isNew || isTerminal(task.status.phase) ? 0 : 1;

@@ -1,8 +1,10 @@
 /** Explains why a followed job cannot proceed: a failed dependency, an exit code, and the last log lines. */
+
 import { readDependencies, unmetDependencies } from '../../api/kinds/jobs/dependencies.ts';
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { dependencyWait, desiredTaskCount } from '../../api/kinds/jobs/job-state.ts';
 import { Job, Task } from '../../api/kinds/resources.ts';
+import { containerStatusesOf } from '../../api/kinds/tasks/container-health.ts';
 import { undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import { controllerOf } from '../../api/meta/object-meta.ts';
 import { messageOf } from '../../lib/errors.ts';
@@ -88,10 +90,9 @@ function exitText({ task, container, exitCode, reason }: Exit): string {
 }
 
 function failedContainers(task: Task): Exit[] {
-  const { initContainerStatuses = [], containerStatuses = [] } = task.status;
   // Sidecars are killed after the container that failed, so their exit codes explain nothing.
   const sidecars = task.spec.initContainers?.filter(({ restartPolicy }) => restartPolicy === 'Always') ?? [];
-  return [...initContainerStatuses, ...containerStatuses].flatMap(({ name, state, lastState }): Exit[] => {
+  return containerStatusesOf(task).flatMap(({ name, state, lastState }): Exit[] => {
     const {
       exitCode = 0,
       reason = 'Error',

@@ -1,10 +1,12 @@
 /** Summarizes a job's rollout progress, and the reasons why its tasks are not running. Pure functions. */
+
 import { dependencyWait, desiredTaskCount, waitingForDependency } from '../../api/kinds/jobs/job-state.ts';
 import type { Job, Task } from '../../api/kinds/resources.ts';
 import { taskHealth } from '../../api/kinds/tasks/task-health.ts';
 import { whyNotRunning } from '../../api/kinds/tasks/task-phase.ts';
 import { conditionOf, isConditionTrue } from '../../api/meta/conditions.ts';
 import { isProblem } from '../../api/meta/health.ts';
+import { groupBy } from '../../lib/group-by.ts';
 import { NextDeadline } from '../../lib/next-deadline.ts';
 import { newSettings } from '../jobs/job-settings.ts';
 import { replicaFailureOf } from '../jobs/replica-failure.ts';
@@ -99,17 +101,13 @@ function batchText(job: Job): string {
  * example task.
  */
 export function notRunningReasons(tasks: readonly Task[], nowMs: number): string[] {
-  const byReason = new Map<string, string[]>();
-  for (const task of tasks) {
-    const reason = obstacleOf(task, nowMs);
-    if (reason === undefined) continue;
-    byReason.set(reason, [...(byReason.get(reason) ?? []), task.metadata.name]);
-  }
+  const byReason = groupBy(tasks, (task) => obstacleOf(task, nowMs));
+  byReason.delete(undefined);
   return [...byReason]
     .sort(([, left], [, right]) => right.length - left.length)
     .map(([reason, [first, ...more]]) => {
       const others = more.length === 0 ? '' : ` and ${more.length} more`;
-      return `task/${first}${others}: ${reason}`;
+      return `task/${first!.metadata.name}${others}: ${reason}`;
     });
 }
 

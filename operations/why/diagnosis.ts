@@ -16,7 +16,7 @@ export interface ChainLink {
 }
 
 export interface Evidence {
-  type: 'Log' | 'Change' | 'Events' | 'Details';
+  type: 'Log' | 'Change' | 'Events';
   title: string;
   /** Plain text, without control characters or Secret values. */
   lines: string[];

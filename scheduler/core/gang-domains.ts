@@ -5,7 +5,7 @@
  */
 
 import { hostnameLabel } from '../../api/kinds/names.ts';
-import { zoneLabel } from '../../api/kinds/nodes/node-labels.ts';
+import { rackLabel, zoneLabel } from '../../api/kinds/nodes/node-labels.ts';
 import { victimLimit } from '../../api/kinds/scheduling/priority-bands.ts';
 import { admitsByAffinity } from './plugins/node-affinity.ts';
 import { admitsByTaints } from './plugins/taint-toleration.ts';
@@ -13,7 +13,6 @@ import { clearable, type PreemptionState } from './preemption.ts';
 import type { SchedulingTask } from './snapshot/scheduling-task.ts';
 import type { Snapshot } from './snapshot/snapshot.ts';
 import { selectsItself } from './snapshot/task-identity.ts';
-import { rackLabel } from './snapshot/topology.ts';
 
 /** A topology domain: the set of nodes whose label `key` has the value `value`. */
 export interface Domain {

@@ -12,7 +12,7 @@ interface Header {
 }
 
 const delimiters = [',', ';', '\t', '|'];
-/** The first line by which Excel is told the delimiter. */
+/** An optional first line that declares the delimiter for Excel. */
 const delimiterLine = /^"?sep=(.)/i;
 const maxTitleLines = 50;
 const maxSkipWarnings = 5;

@@ -3,7 +3,7 @@
  * Every error is an ApiError BadRequest that names the line, the column and the value.
  */
 import { ApiError } from '../../api/meta/api-error.ts';
-import { didYouMean } from '../../api/meta/field-path.ts';
+import { didYouMean, suggestionText } from '../../api/meta/field-path.ts';
 import { isQuantity } from '../../api/meta/quantity.ts';
 import { unitWarning } from '../../api/meta/quantity-units.ts';
 import { type DecimalMark, decimalMarkOf, plainNumber } from '../../lib/localized-number.ts';
@@ -92,7 +92,7 @@ export class Table {
       if (used.includes(column) || !this.rows.some(({ cells }) => cells[index])) return [];
       if (column === '') return `${index + 1} (it has no name)`;
       const meant = didYouMean(column.toLowerCase(), absent);
-      return `${quoted(column)}${meant === undefined ? '' : ` (did you mean "${meant}"?)`}`;
+      return `${quoted(column)}${suggestionText(meant)}`;
     });
     if (ignored.length > 0)
       this.#warn(`ignoring column${ignored.length > 1 ? 's' : ''} ${ignored.join(', ')}`);

@@ -92,7 +92,7 @@ test('a suggested command addresses the same cluster and namespace', async () =>
   );
 });
 
-test('a user who may not read Secrets gets the cause without the log, and is told so', async () => {
+test('a user who may not read Secrets gets the cause without the log, and a warning', async () => {
   const { out, err } = await line.gantry('why job/db', as('member'));
   expect(out).toContain('exited with code 1');
   expect(out).not.toContain('sesame');

@@ -1,10 +1,9 @@
 /** Tests spreading a job's tasks over racks and zones, so that the loss of one domain affects few of them. */
 import { describe, expect, it } from 'vitest';
-import { zoneLabel } from '../../api/kinds/nodes/node-labels.ts';
+import { rackLabel, zoneLabel } from '../../api/kinds/nodes/node-labels.ts';
 import { ClassIndex } from '../../scheduler/core/class-index.ts';
 import { rankNodes } from '../../scheduler/core/schedule.ts';
 import { schedulingTask } from '../../scheduler/core/snapshot/scheduling-task.ts';
-import { rackLabel } from '../../scheduler/core/snapshot/topology.ts';
 import { CoreCluster, nodeOf, type TestNodeOptions, type TestTaskOptions, taskOf } from './core-cluster.ts';
 
 const at = (zone: string, rack: string): TestNodeOptions => ({

@@ -7,7 +7,7 @@
 import { RE2JS } from '@bufbuild/re2';
 import { isJsonObject } from '../../../lib/json.ts';
 import type { Cause } from '../../meta/api-error.ts';
-import { didYouMean } from '../../meta/field-path.ts';
+import { didYouMean, suggestionText } from '../../meta/field-path.ts';
 
 export interface CustomSchema {
   type?: string;
@@ -214,7 +214,7 @@ function unknownKeyword(keyword: string, known: ReadonlySet<string>): string {
   if (structureKeywords.has(keyword))
     return 'must not be used inside allOf, anyOf, oneOf or not in a structural schema';
   const meant = didYouMean(keyword, known);
-  return `unknown or unsupported keyword${meant === undefined ? '' : ` (did you mean ${JSON.stringify(meant)}?)`}`;
+  return `unknown or unsupported keyword${suggestionText(meant)}`;
 }
 
 function checkShape(schema: CustomSchema, { path, report }: Place): void {

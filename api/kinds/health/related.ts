@@ -89,7 +89,8 @@ function termsOf(object: KubeObject): string[] {
   ];
 }
 
-function taskLabels(object: KubeObject): Record<string, string> {
+/** Returns the labels of a task, or those that a job gives its tasks. */
+export function taskLabels(object: KubeObject): Record<string, string> {
   const { name, labels = {} } = object.metadata;
   return isKind(object, Job) ? { ...object.spec.template.metadata?.labels, [jobNameLabel]: name } : labels;
 }

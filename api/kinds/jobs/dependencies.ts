@@ -3,7 +3,7 @@
  * share this code, so that they agree. Statuses that describe an older spec never meet a dependency.
  */
 import { conditionOf, isConditionTrue } from '../../meta/conditions.ts';
-import { didYouMean } from '../../meta/field-path.ts';
+import { didYouMean, suggestionText } from '../../meta/field-path.ts';
 import type { Job } from './job.ts';
 import {
   dependenciesCondition,
@@ -109,7 +109,7 @@ export function notFoundText(name: string, candidates: readonly string[]): strin
     name,
     candidates.filter((one) => one !== name),
   );
-  return `job/${name} does not exist${guess === undefined ? '' : ` (did you mean "${guess}"?)`}`;
+  return `job/${name} does not exist${suggestionText(guess)}`;
 }
 
 function needsAction({ reason }: UnmetDependency): boolean {

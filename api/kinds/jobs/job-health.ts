@@ -5,7 +5,7 @@
 import { type Condition, conditionOf } from '../../meta/conditions.ts';
 import { fromCondition, type Health, type HealthState, health, isProblem } from '../../meta/health.ts';
 import type { ObjectMeta } from '../../meta/object-meta.ts';
-import { dependencyWait, desiredTaskCount } from './job-state.ts';
+import { dependencyWait, desiredTaskCount, waitingForDependency } from './job-state.ts';
 
 type JobState = Parameters<typeof desiredTaskCount>[0] & {
   metadata: ObjectMeta;
@@ -60,7 +60,7 @@ function problemOf({ spec, status }: JobState): Health | undefined {
 /** Returns the condition that says why a job in `spec.after` will not let this job proceed. */
 export function dependencyProblem(job: Parameters<typeof dependencyWait>[0]): Condition | undefined {
   const wait = dependencyWait(job);
-  return wait?.reason === 'WaitingForDependency' ? undefined : wait;
+  return wait?.reason === waitingForDependency ? undefined : wait;
 }
 
 function progressOf(job: JobState): Health {

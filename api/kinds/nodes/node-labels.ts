@@ -30,3 +30,6 @@ export const renamedLabels: Readonly<Record<string, string>> = {
   'failure-domain.beta.kubernetes.io/zone': zoneLabel,
   'failure-domain.beta.kubernetes.io/region': regionLabel,
 };
+
+/** The node label that identifies a rack, whose nodes tend to fail together. */
+export const rackLabel = 'topology.kubernetes.io/rack';

@@ -29,7 +29,7 @@ const transientReasons = [
 /** The reasons of terminations that the container did not cause. */
 const interruptions = ['StoppedWithCluster', 'StoppedWithMachine', 'SandboxChanged', 'ContainerNotStarted'];
 
-export function containerStatusesOf({ status }: Task): ContainerStatus[] {
+export function containerStatusesOf({ status }: Pick<Task, 'status'>): ContainerStatus[] {
   return [...(status.initContainerStatuses ?? []), ...(status.containerStatuses ?? [])];
 }
 

@@ -7,7 +7,7 @@ import type { Queue } from '../../kinds/resources.ts';
 import { excessOfChildren } from '../../kinds/scheduling/queue-guarantees.ts';
 import { QueueTree } from '../../kinds/scheduling/queue-tree.ts';
 import { ApiError } from '../../meta/api-error.ts';
-import { didYouMean } from '../../meta/field-path.ts';
+import { didYouMean, suggestionText } from '../../meta/field-path.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { formatAmount, resourceAmounts } from '../../meta/quantity.ts';
 import type { Call } from '../call.ts';
@@ -96,6 +96,6 @@ function warnOfProblem({ warnings }: Call, tree: QueueTree, queue: Queue): void 
   const { parent = '' } = queue.spec;
   const others = tree.queues.filter((other) => other !== queue).map(({ metadata }) => metadata.name);
   const meant = tree.get(parent) ? undefined : didYouMean(parent, others);
-  const hint = meant === undefined ? '' : ` (did you mean ${JSON.stringify(meant)}?)`;
+  const hint = suggestionText(meant);
   warnings.push(`spec.parent: ${problem.message}${hint}; the queue admits no tasks until its parents exist`);
 }

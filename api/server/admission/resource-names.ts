@@ -9,7 +9,7 @@ import { countNames } from '../../kinds/quotas/quota-usage.ts';
 import type { Node, NodePool } from '../../kinds/resources.ts';
 import { allocatableOf } from '../../kinds/tasks/devices.ts';
 import { resourceNameError } from '../../kinds/tasks/task-container.ts';
-import { didYouMean, valueAt } from '../../meta/field-path.ts';
+import { didYouMean, suggestionText, valueAt } from '../../meta/field-path.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import type { Call } from '../call.ts';
 import { kindId } from '../objects/keys.ts';
@@ -104,5 +104,5 @@ function quotaNameProblem(name: string, { backend }: Call): string | undefined {
 
 function hint(name: string, candidates: Iterable<string>): string {
   const suggestion = didYouMean(name, candidates);
-  return suggestion === undefined ? '' : ` (did you mean ${JSON.stringify(suggestion)}?)`;
+  return suggestionText(suggestion);
 }

@@ -1,9 +1,11 @@
 /** Reads and writes the StoredImage of a repository, and passes a pushed image to the tasks that wait for it. */
+
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import { imagePinsOf } from '../../kinds/images/image-pins.ts';
 import { storedImageName } from '../../kinds/images/image-versions.ts';
 import { type ImageVersion, maxVersions, type StoredImage } from '../../kinds/images/stored-image.ts';
 import { apiVersionOf, names } from '../../kinds/names.ts';
+import { containerStatusesOf } from '../../kinds/tasks/container-health.ts';
 import type { Task } from '../../kinds/tasks/task.ts';
 import { ApiError, hasReason } from '../../meta/api-error.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
@@ -132,7 +134,7 @@ export async function pinWaitingTasks(
 /** Returns whether one of the task's containers already runs or ran the image. */
 function hasStarted({ spec, status }: Task, image: string): boolean {
   const users = [...(spec.initContainers ?? []), ...spec.containers].filter((each) => each.image === image);
-  return [...(status.initContainerStatuses ?? []), ...(status.containerStatuses ?? [])].some(
+  return containerStatusesOf({ status }).some(
     ({ name, state }) =>
       users.some((each) => each.name === name) &&
       (state?.running || state?.terminated || state?.waiting?.reason === 'CrashLoopBackOff'),

@@ -44,7 +44,7 @@ interface RegistryCall extends RegistryRequest, RegistryPath {
 }
 
 /**
- * How long a request waits for a registry that is starting, moving or collecting garbage. A node retries by itself,
+ * How long a request waits for a registry that is starting, moving or collecting garbage. An agent retries the pull,
  * and its other pulls queue behind this one.
  */
 const waitMs = { user: 45_000, node: 3000 };

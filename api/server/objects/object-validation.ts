@@ -7,6 +7,7 @@ import { isJsonObject } from '../../../lib/json.ts';
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import { apiVersionOf } from '../../kinds/names.ts';
 import { ApiError, type Cause } from '../../meta/api-error.ts';
+import { suggestionText } from '../../meta/field-path.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { completeCause, invalidError, maxCauses } from '../schema/field-errors.ts';
 import type { UnknownField } from '../schema/unknown-fields.ts';
@@ -55,7 +56,7 @@ export function checkFields(served: ServedKind, object: AnyObject, level: FieldV
 }
 
 function unknownFieldText({ path, suggestion }: UnknownField): string {
-  return `unknown field ${JSON.stringify(path)}${suggestion === undefined ? '' : ` (did you mean ${JSON.stringify(suggestion)}?)`}`;
+  return `unknown field ${JSON.stringify(path)}${suggestionText(suggestion)}`;
 }
 
 /**

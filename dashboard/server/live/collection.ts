@@ -1,10 +1,12 @@
 /** Keeps a copy of one API collection up to date, by list and watch. */
+
 import { catchError, concat, EMPTY, filter, map, type Observable, of, repeat, switchMap } from 'rxjs';
 import { hasReason } from '../../../api/meta/api-error.ts';
 import { type AnyObject, keyOf } from '../../../api/meta/object-meta.ts';
 import type { Client } from '../../../client/client.ts';
 import { collectionPath, withQuery } from '../../../client/resource-path.ts';
 import type { Clock } from '../../../lib/clock.ts';
+import { readAll } from '../../../lib/read-all.ts';
 import type { ApiResource } from '../../../operations/objects/discovery.ts';
 import { fetchTable, type TableColumn, watchTable } from '../../../operations/objects/table-source.ts';
 import { after, request } from '../../../operations/watch/streams.ts';
@@ -104,13 +106,14 @@ function sizeOf(item: Item | undefined): number {
 function meteredReader(client: Client, signal: AbortSignal, onChunk: (length: number) => void): Reader {
   return {
     async raw(path, options) {
-      const chunks: Uint8Array[] = [];
-      for await (const chunk of client.stream(path, signal, options?.accept ?? 'application/json')) {
-        signal.throwIfAborted();
-        onChunk(chunk.length);
-        chunks.push(chunk);
-      }
-      return JSON.parse(Buffer.concat(chunks).toString());
+      const body = await readAll(
+        client.stream(path, signal, options?.accept ?? 'application/json'),
+        (length) => {
+          signal.throwIfAborted();
+          onChunk(length);
+        },
+      );
+      return JSON.parse(body.toString());
     },
   };
 }

@@ -20,6 +20,7 @@ import {
   usedBytesAnnotation,
   volumeNodeAnnotation,
 } from '../../../api/kinds/storage/volume-size.ts';
+import { containerStatusesOf } from '../../../api/kinds/tasks/container-health.ts';
 import { phaseCounts } from '../../../api/kinds/workflows/step-summaries.ts';
 import type { Health } from '../../../api/meta/health.ts';
 import type { AnyObject } from '../../../api/meta/object-meta.ts';
@@ -60,8 +61,7 @@ const workloads: Columns<AnyObject> = {
 const tasks: Columns<Task> = {
   Ready: ({ spec, status }) =>
     `${status.containerStatuses?.filter(({ ready }) => ready).length ?? 0}/${spec.containers.length}`,
-  Restarts: ({ status: { containerStatuses = [], initContainerStatuses = [] } }) =>
-    [...initContainerStatuses, ...containerStatuses].reduce((sum, { restartCount }) => sum + restartCount, 0),
+  Restarts: (task) => containerStatusesOf(task).reduce((sum, { restartCount }) => sum + restartCount, 0),
   Node: ({ spec }) => linkCell('Node', spec.nodeName),
 };
 

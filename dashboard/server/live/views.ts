@@ -1,7 +1,7 @@
 /** The result of each type of query (protocol/live.ts), as a stream that follows the cluster. */
 import { combineLatest, type Observable } from 'rxjs';
 import { healthOf } from '../../../api/kinds/health/health.ts';
-import { zoneLabel } from '../../../api/kinds/nodes/node-labels.ts';
+import { rackLabel, zoneLabel } from '../../../api/kinds/nodes/node-labels.ts';
 import type { AnyObject } from '../../../api/meta/object-meta.ts';
 import { findProblems, problemKinds } from '../../../operations/why/problems.ts';
 import { typeOf } from '../../protocol/kinds.ts';
@@ -28,7 +28,6 @@ const maxObjects = 500;
 const maxObjectsBytes = 4 * mebibyte;
 const maxProblems = 50;
 const maxAffected = 6;
-const rackLabel = 'topology.kubernetes.io/rack';
 
 const list: View<'list'> = (query, context) => {
   const { types, namespace, labelSelector, fieldSelector } = query;

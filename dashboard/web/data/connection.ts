@@ -1,4 +1,4 @@
-/** The tab's one WebSocket to the dashboard's server. It reconnects by itself, and when the login changes. */
+/** The tab's one WebSocket to the dashboard's server. It reconnects after a failure, and when the login changes. */
 import {
   BehaviorSubject,
   catchError,

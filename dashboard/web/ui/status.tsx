@@ -1,5 +1,7 @@
 /** Shows a health state as an icon and a word. Each state has its own shape, so color is never the only sign. */
+
 import type { Health, HealthState } from '../../../api/meta/health.ts';
+import { isWorking } from '../../../api/meta/health.ts';
 
 const circle = 'M8 1.5a6.5 6.5 0 1 0 0 13a6.5 6.5 0 0 0 0-13';
 const looks: Record<HealthState, { tone: string; icon: string }> = {
@@ -38,5 +40,5 @@ export function Status({ state, text }: { state: HealthState | undefined; text?:
 
 /** Returns whether the health has a cause that a user wants to read. */
 export function needsExplanation(health: Health | undefined): health is Health {
-  return health !== undefined && health.state !== 'Healthy' && health.state !== 'Complete';
+  return health !== undefined && !isWorking(health);
 }

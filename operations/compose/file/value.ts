@@ -7,7 +7,7 @@
 import { homedir } from 'node:os';
 import { resolve } from 'node:path';
 import type { ApiError } from '../../../api/meta/api-error.ts';
-import { didYouMean } from '../../../api/meta/field-path.ts';
+import { didYouMean, suggestionText } from '../../../api/meta/field-path.ts';
 import { goDurationMs } from '../../../lib/duration.ts';
 import { errorAt, type Place } from '../../apply/source-text.ts';
 
@@ -154,5 +154,5 @@ export type Fields<Key extends string> = Partial<Record<Key, Value>>;
 
 export function suggestion(word: string, candidates: Iterable<string>): string {
   const similar = didYouMean(word, candidates);
-  return similar === undefined ? '' : ` (did you mean "${similar}"?)`;
+  return suggestionText(similar);
 }

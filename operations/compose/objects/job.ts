@@ -1,6 +1,6 @@
 /** Turns a service into a Gantry Job, with the ConfigMap and Secrets that it uses. */
 import { scryptSync } from 'node:crypto';
-import { rerunAnnotation } from '../../../api/kinds/jobs/job-labels.ts';
+import { rerunAnnotation, rerunOnChange } from '../../../api/kinds/jobs/job-labels.ts';
 import {
   populateAnnotation,
   unhealthyAfterAnnotation,
@@ -69,7 +69,7 @@ export function convertJob(service: ComposeService, inputs: JobInputs): Converte
       volumes: storage.volumes,
     }),
   });
-  const annotations = runsOnce(service, project) ? { [rerunAnnotation]: 'on-change' } : {};
+  const annotations = runsOnce(service, project) ? { [rerunAnnotation]: rerunOnChange } : {};
   const job = composeObject(at, {
     apiVersion: 'gantry.dev/v1',
     kind: 'Job',

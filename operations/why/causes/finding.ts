@@ -6,7 +6,7 @@ import type { ObjectGraph } from '../object-graph.ts';
 
 export interface Cause {
   reason: string;
-  /** A sentence that makes sense by itself, wherever the chain started. */
+  /** A self-contained sentence, wherever the chain started. */
   message: string;
   /** A command that removes the cause. */
   fix?: Remedy | undefined;
@@ -20,10 +20,6 @@ export interface Finding {
   next?: KubeObject | undefined;
   /** Introduces a cause further along the chain, such as `job api depends on job db`. */
   context?: string | undefined;
-}
-
-export function suggestion(guess: string | undefined): string {
-  return guess === undefined ? '' : ` (did you mean "${guess}"?)`;
 }
 
 export function labelsText(labels: Readonly<Record<string, string | undefined>>): string {

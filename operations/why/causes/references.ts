@@ -1,11 +1,11 @@
 /** Finds references to objects and keys that do not exist, and the names that were probably meant. Pure functions. */
 import { ConfigMap, Job, PriorityClass, Secret, ServiceAccount, Task } from '../../../api/kinds/resources.ts';
 import { taskReferences } from '../../../api/kinds/tasks/task-references.ts';
-import { didYouMean } from '../../../api/meta/field-path.ts';
+import { didYouMean, suggestionText } from '../../../api/meta/field-path.ts';
 import type { KubeObject } from '../../../api/meta/object-meta.ts';
 import { idOf, referenceTo } from '../diagnosis.ts';
 import type { Kind, ObjectGraph } from '../object-graph.ts';
-import { type Cause, suggestion } from './finding.ts';
+import type { Cause } from './finding.ts';
 import { Remedies, templateRemedies, workloadOf } from './remedies.ts';
 
 interface Reference {
@@ -26,7 +26,7 @@ export function missingObject(
   const editable = [Task.kind, Job.kind].includes(from.kind) ? templateRemedies(from, graph) : own;
   return {
     reason: `${kind.kind}NotFound`,
-    message: `${referenceTo(idOf(workloadOf(from, graph)))} refers to ${kind.kind} "${name}", which does not exist${suggestion(guess)}`,
+    message: `${referenceTo(idOf(workloadOf(from, graph)))} refers to ${kind.kind} "${name}", which does not exist${suggestionText(guess)}`,
     fix: editable?.replace(field, name, guess),
     inspect: own.list(kind),
   };
@@ -64,7 +64,7 @@ export function brokenReference(from: Task | Job, error: string, graph: ObjectGr
   const guess = didYouMean(key, keys);
   return {
     reason: 'KeyNotFound',
-    message: `${source.kind} "${named.name}" has no key "${key}"${suggestion(guess)}`,
+    message: `${source.kind} "${named.name}" has no key "${key}"${suggestionText(guess)}`,
     fix: templateRemedies(from, graph)?.replace(/KeyRef\/key$/, key, guess),
     inspect: new Remedies(source, graph).run('List its keys', 'describe'),
   };

@@ -1,16 +1,17 @@
 /** Finds why a Service reaches no task: its selector, its target port, or the workload behind it. Pure functions. */
+import { taskLabels } from '../../../api/kinds/health/related.ts';
 import { jobNameLabel } from '../../../api/kinds/jobs/job-labels.ts';
 import { isFinished } from '../../../api/kinds/jobs/job-state.ts';
 import { Job, type Service, Task } from '../../../api/kinds/resources.ts';
 import { closedPortReason } from '../../../api/kinds/tasks/listening-ports.ts';
 import { targetPortNumber } from '../../../api/kinds/tasks/target-port.ts';
 import { isServing, isTerminal } from '../../../api/kinds/tasks/task-phase.ts';
-import { didYouMean } from '../../../api/meta/field-path.ts';
+import { didYouMean, suggestionText } from '../../../api/meta/field-path.ts';
 import { isProblem } from '../../../api/meta/health.ts';
 import type { Labels } from '../../../api/meta/label-selector.ts';
 import { idOf, referenceTo } from '../diagnosis.ts';
 import { maxCandidates, type ObjectGraph } from '../object-graph.ts';
-import { type Cause, type Finding, labelsText, leastHealthy, suggestion } from './finding.ts';
+import { type Cause, type Finding, labelsText, leastHealthy } from './finding.ts';
 import { Remedies, workloadOf } from './remedies.ts';
 import { onlyOpenPort } from './tasks.ts';
 
@@ -48,7 +49,7 @@ function portCause(
       .flatMap(({ ports = [] }) => ports)
       .flatMap((each) => (each.protocol === protocol && each.name) || []);
     const guess = names.length === 1 ? names[0] : didYouMean(`${targetPort}`, names);
-    const message = `${start} has no ${protocol} port with that name${suggestion(guess)}`;
+    const message = `${start} has no ${protocol} port with that name${suggestionText(guess)}`;
     return { reason: 'PortNotFound', message, fix: remedies.replace(field, targetPort, guess ?? open) };
   }
   const closed = protocol === 'TCP' ? closedPortReason(task, number) : undefined;
@@ -94,10 +95,7 @@ function selectorCause(service: Service, graph: ObjectGraph): Cause {
 /** Returns the candidate's labels that resemble the selector, and a score for the resemblance. */
 function nearMiss({ metadata, spec }: Service, candidate: Job | Task): { labels: Labels; score: number } {
   const { name } = candidate.metadata;
-  const own: Labels =
-    'template' in candidate.spec
-      ? { ...candidate.spec.template.metadata?.labels, [jobNameLabel]: name }
-      : (candidate.metadata.labels ?? {});
+  const own = taskLabels(candidate);
   const isNamesake = name === metadata.name;
   const similar = new Map<string, string>();
   const different = new Map<string, string>();

@@ -4,7 +4,7 @@ import { missReason } from '../../../api/kinds/health/workloads.ts';
 import { unmetDependencies } from '../../../api/kinds/jobs/dependencies.ts';
 import { notQueuedReason } from '../../../api/kinds/jobs/job-health.ts';
 import { frameworkLabel, templateHashLabel } from '../../../api/kinds/jobs/job-labels.ts';
-import { dependencyWait } from '../../../api/kinds/jobs/job-state.ts';
+import { dependencyWait, waitingForDependency } from '../../../api/kinds/jobs/job-state.ts';
 import {
   BatchCronJob,
   BatchJob,
@@ -95,7 +95,7 @@ function examineWait(job: Job, graph: ObjectGraph): Finding | undefined {
     ({ job: name }) => missingObject(job, { kind: Job, name, field: /^\/spec\/after\// }, graph) ?? [],
   );
   if (missing) return { cause: missing };
-  const { reason = 'WaitingForDependency', message = '' } = wait;
+  const { reason = waitingForDependency, message = '' } = wait;
   const cause = { reason, message: `job ${job.metadata.name}: ${message}` };
   if (reason === 'DependencyCycle' || reason === 'DependencyInvalid') return { cause };
   const [unmet] = unmetDependencies(job, (name) => graph.get(Job, job, name));

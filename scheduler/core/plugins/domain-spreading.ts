@@ -7,12 +7,12 @@
  * skipped, because their tasks should run close together.
  */
 
-import { zoneLabel } from '../../../api/kinds/nodes/node-labels.ts';
+import { rackLabel, zoneLabel } from '../../../api/kinds/nodes/node-labels.ts';
 import type { Plugin } from '../plugin.ts';
 import type { SchedulingTask } from '../snapshot/scheduling-task.ts';
 import type { Snapshot } from '../snapshot/snapshot.ts';
 import type { Tally } from '../snapshot/tally.ts';
-import { rackLabel, type Topology } from '../snapshot/topology.ts';
+import type { Topology } from '../snapshot/topology.ts';
 
 interface Level {
   topology: Topology;

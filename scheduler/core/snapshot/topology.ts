@@ -4,9 +4,6 @@
  */
 import type { Labels } from '../../../api/meta/label-selector.ts';
 
-/** The node label that identifies a rack, whose nodes tend to fail together. */
-export const rackLabel = 'topology.kubernetes.io/rack';
-
 export class Topology {
   readonly key: string;
   /**
