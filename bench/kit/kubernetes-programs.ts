@@ -32,6 +32,9 @@ export async function startKubernetes(
     `--client-ca-file=${pki('ca.crt')}`,
     `--tls-cert-file=${pki('apiserver.crt')}`,
     `--tls-private-key-file=${pki('apiserver.key')}`,
+    // Without these, kube-apiserver requires a default route.
+    '--advertise-address=127.0.0.1',
+    '--endpoint-reconciler-type=none',
     '--authorization-mode=RBAC',
     '--service-account-issuer=https://kubernetes.default.svc',
     `--service-account-key-file=${pki('sa.pub')}`,
