@@ -78,6 +78,22 @@ const sharedRxjs = {
 };
 
 /**
+ * Rewrites `{ ...a, b }` as `{ ...null, ...a, b }`, which has the same value. In Node.js 20, each object that
+ * starts with a spread and then gains a field gets a hidden class of its own. That takes 20 times as long, and
+ * slows down all code that reads the object (design 0092). esbuild's `minifySyntax` would undo the rewrite.
+ * test/structure/fast-spread.test.ts checks that the pattern matches no string.
+ */
+const fastSpread = {
+  name: 'fast-spread',
+  setup(build) {
+    build.onLoad({ filter: /\.ts$/ }, ({ path }) => ({
+      contents: readFileSync(path, 'utf8').replace(/\{(?=\s+\.\.\.[\w(])/g, '{ ...null,'),
+      loader: 'ts',
+    }));
+  },
+};
+
+/**
  * The maximum number of chunks from earlier builds to retain in dist/chunks, which covers about ten builds.
  */
 const maximumOldChunks = 1000;
@@ -213,7 +229,7 @@ async function buildAll(digest) {
       define: { GANTRY_BUILD: JSON.stringify(digest) },
       // The ES modules of rxjs, of which the bundle keeps only the operators in use. Its CommonJS build takes 100 ms to load.
       alias: { rxjs: './node_modules/rxjs/dist/esm/index.js' },
-      plugins: [sharedRxjs],
+      plugins: [sharedRxjs, fastSpread],
       external: [...runtimePackages, 'esbuild', 'fast-check', 'vitest'],
       // Bundled CommonJS dependencies expect `require`.
       banner: {
