@@ -20,6 +20,7 @@ const kitsThatStartPrograms = [
 
 /** These start programs without a kit, or spend many seconds on random inputs, simulations, long scenarios or cryptography. */
 const slow = [
+  'test/structure/fast-spread.test.ts',
   'test/api/fuzz/fuzz.test.ts',
   'test/api/kinds/empty-objects.test.ts',
   'test/api/server/access/issuers/token-issuers.test.ts',

@@ -10,7 +10,7 @@
  * The same rules apply to a Pod and to the pod template of a workload. Every Pod field that a task does not
  * have needs a rule here, except for volume types (see pod-spec.ts).
  */
-import { isJsonObject } from '../../../lib/json.ts';
+import { copyJson, isJsonObject } from '../../../lib/json.ts';
 import type { Cause } from '../../meta/api-error.ts';
 import { forbidden } from '../causes.ts';
 import { serviceSigner } from '../tasks/service-identity.ts';
@@ -120,19 +120,19 @@ const certificateRules: readonly Rule[] = [
 ];
 
 const inContainers = (path: string): string[] =>
-  ['containers', 'initContainers', 'ephemeralContainers'].map((list) => `${list}[]${path}`);
+  ['containers', 'initContainers', 'ephemeralContainers'].map((list) => `${list}${path}`);
 
-/** The objects within a pod spec to which each list of rules applies. `[]` stands for each item of a list. */
+/** The objects within a pod spec to which each list of rules applies. A list stands for each of its items. */
 const rulesByPlace: readonly [places: string[], rules: readonly Rule[]][] = [
   [[''], podRules],
   [['securityContext', ...inContainers('.securityContext')], securityRules],
-  [['volumes[].projected.sources[]'], projectedRules],
-  [['volumes[].projected.sources[].clusterTrustBundle'], trustBundleRules],
-  [['volumes[].projected.sources[].podCertificate'], certificateRules],
-  [['containers[]', 'ephemeralContainers[]'], mainContainerRules],
+  [['volumes.projected.sources'], projectedRules],
+  [['volumes.projected.sources.clusterTrustBundle'], trustBundleRules],
+  [['volumes.projected.sources.podCertificate'], certificateRules],
+  [['containers', 'ephemeralContainers'], mainContainerRules],
   [inContainers(''), containerRules],
   [inContainers('.resources'), resourceRules],
-  [inContainers('.env[].valueFrom'), variableRules],
+  [inContainers('.env.valueFrom'), variableRules],
 ];
 
 /** An unsupported field that a spec uses, with its field path. */
@@ -181,11 +181,13 @@ export function withUnsupportedFieldGates<T extends { schedulingGates?: { name: 
 
 /** Returns a copy of the pod spec without the fields that tasks do not have, whatever their values. */
 export function withoutUnsupportedFields(spec: Json): Json {
-  const copy = structuredClone(spec);
-  // Keep a variable whose only source is unsupported, but without a source, so that it remains valid.
-  for (const { owner } of inContainers('.env[]').flatMap((place) => ownersAt(copy, place, 'spec')))
-    if (Object.keys(owner['valueFrom'] ?? {}).join() === 'fileKeyRef') delete owner['valueFrom'];
-  for (const { owner, rule } of applicableRules(copy, 'spec')) if (!rule.inTasks) delete owner[rule.field];
+  const copy = copyJson(spec);
+  const rules = applicableRules(copy, 'spec');
+  for (const { owner, parent, rule } of rules) {
+    if (!rule.inTasks) delete owner[rule.field];
+    // Keep a variable whose only source is unsupported, but without a source, so that it remains valid.
+    if (variableRules.includes(rule) && isEmpty(owner)) delete parent['valueFrom'];
+  }
   return copy;
 }
 
@@ -197,30 +199,54 @@ function unsupportedFields(spec: Json, specPath: string): UnsupportedField[] {
   });
 }
 
-/** An object within a pod spec, with its field path. */
-interface Owner {
+/** `rulesByPlace` as a tree, so that one walk over a spec finds all rules. */
+interface Place {
+  rules: Rule[];
+  inner: Map<string, Place>;
+}
+
+const specPlace: Place = { rules: [], inner: new Map() };
+for (const [paths, rules] of rulesByPlace)
+  for (const path of paths)
+    path
+      .split('.')
+      .filter(Boolean)
+      .reduce(innerPlace, specPlace)
+      .rules.push(...rules);
+
+function innerPlace({ inner }: Place, field: string): Place {
+  if (!inner.has(field)) inner.set(field, { rules: [], inner: new Map() });
+  return inner.get(field)!;
+}
+
+/** A rule whose field is set in `owner`, which is an object within `parent` and has the field path `path`. */
+interface Match {
   owner: Json;
+  parent: Json;
   path: string;
+  rule: Rule;
 }
 
-function applicableRules(spec: Json, specPath: string): (Owner & { rule: Rule })[] {
-  return rulesByPlace.flatMap(([places, rules]) =>
-    places
-      .flatMap((place) => ownersAt(spec, place, specPath))
-      .flatMap((found) => rules.map((rule) => ({ ...found, rule }))),
-  );
-}
-
-/** Returns the objects at a place such as `containers[].resources`. `path` is the field path of `value`. */
-function ownersAt(value: unknown, place: string, path: string): Owner[] {
-  if (!isJsonObject(value)) return [];
-  if (place === '') return [{ owner: value, path }];
-  const [step = '', ...rest] = place.split('.');
-  const field = step.replace('[]', '');
-  const member = value[field];
-  return Array.isArray(member)
-    ? member.flatMap((item, index) => ownersAt(item, rest.join('.'), `${path}.${field}[${index}]`))
-    : ownersAt(member, rest.join('.'), `${path}.${field}`);
+function applicableRules(spec: Json, specPath: string): Match[] {
+  const matches: Match[] = [];
+  const visit = (
+    { rules, inner }: Place,
+    owner: unknown,
+    { parent, path }: Pick<Match, 'parent' | 'path'>,
+  ): void => {
+    if (!isJsonObject(owner)) return;
+    for (const rule of rules)
+      if (Object.hasOwn(owner, rule.field)) matches.push({ owner, parent, path, rule });
+    inner.forEach((place, field) => {
+      const member = owner[field];
+      if (Array.isArray(member))
+        for (let at = 0; at < member.length; at++)
+          visit(place, member[at], { parent: owner, path: `${path}.${field}[${at}]` });
+      else if (member !== undefined) visit(place, member, { parent: owner, path: `${path}.${field}` });
+    });
+  };
+  visit(specPlace, spec, { parent: {}, path: specPath });
+  return matches;
 }
 
 function isEmpty(value: unknown): boolean {

@@ -6,7 +6,9 @@
  * Invariant: the annotation of a stored task never changes a field that tasks have. A later write of the Pod
  * would otherwise move that change into the task, past admission.
  */
+
 import { isDeepStrictEqual } from 'node:util';
+import { copyJson } from '../../../lib/json.ts';
 import { apiVersionOf, names, podAnnotation } from '../../kinds/names.ts';
 import { defaultPodSpec } from '../../kinds/pods/pod-defaults.ts';
 import type { Pod } from '../../kinds/pods/pod-schema.ts';
@@ -24,7 +26,7 @@ export function admittedPodOnlyFields(call: Call, draft: AnyObject): string | un
   const { served } = call;
   const written = draft.metadata.annotations?.[podAnnotation];
   if (typeof written !== 'string' || served.kind.view) return undefined;
-  const task = structuredClone(draft);
+  const task = copyJson(draft);
   fillDefaults(served, task);
   const podSpec = validPodSpec(call, task, written);
   if (!podSpec) return undefined;

@@ -16,6 +16,7 @@
  *   task events.
  * - `/measurements/<step>/<thing>/<time>/<part>`: a block of the metrics history.
  */
+import { Memo } from '../../../lib/memo.ts';
 import type { KindNames } from '../../kinds/names.ts';
 
 export const registryPrefix = '/registry/';
@@ -47,9 +48,18 @@ type StoredNames = Pick<KindNames, 'group' | 'plural' | 'viewOf'>;
  * share the ID, as do kinds that expose the same objects (Pod and Task).
  */
 export function kindId(kind: StoredNames): string {
-  const { group, plural } = kind.viewOf ?? kind;
-  return `${group === '' ? 'core' : group}/${plural}`;
+  let id = idsByKind.get(kind);
+  if (id === undefined) {
+    const { group, plural } = kind.viewOf ?? kind;
+    id = distinctIds.get(`${group === '' ? 'core' : group}/${plural}`, String);
+    idsByKind.set(kind, id);
+  }
+  return id;
 }
+
+// A write compares and looks up IDs about a hundred times, which is fast if equal IDs are the same string.
+const idsByKind = new WeakMap<StoredNames, string>();
+const distinctIds = new Memo<string, string>(10_000);
 
 export function kindPrefix(kind: StoredNames): string {
   return `${registryPrefix}${kindId(kind)}/`;

@@ -3,7 +3,7 @@
  * patches. The result is then decoded, defaulted and validated like any other object.
  */
 
-import { isJsonObject, type JsonObject } from '../../../lib/json.ts';
+import { copyJson, isJsonObject, type JsonObject } from '../../../lib/json.ts';
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import { apiVersionOf } from '../../kinds/names.ts';
 import { ApiError, type Cause } from '../../meta/api-error.ts';
@@ -73,7 +73,7 @@ export function mergePatch(target: unknown, patch: unknown): unknown {
 
 function applyJsonPatch(patch: unknown, object: AnyObject, kind: AnyKind): AnyObject {
   const operations = requireOperations(patch);
-  const draft = structuredClone(object);
+  const draft = copyJson(object);
   try {
     applyOperations(draft, operations);
   } catch (error) {

@@ -21,15 +21,6 @@ export interface JsonSchema {
   [keyword: string]: unknown;
 }
 
-/** Deep-copies a JSON value. Several times faster than structuredClone for small objects. */
-export function copyOf(value: unknown): unknown {
-  if (Array.isArray(value)) return value.map(copyOf);
-  if (typeof value !== 'object' || value === null) return value;
-  const copy: Record<string, unknown> = {};
-  for (const [name, member] of Object.entries(value)) copy[name] = copyOf(member);
-  return copy;
-}
-
 /**
  * Returns whether the schema describes a resource quantity, which may be a string or a number and is stored
  * as a string.

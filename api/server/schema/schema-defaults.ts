@@ -4,12 +4,11 @@
  * validation to report.
  */
 
-import { isJsonObject, type JsonObject } from '../../../lib/json.ts';
+import { copyJson, isJsonObject, type JsonObject } from '../../../lib/json.ts';
 import { canonicalForm } from '../../meta/quantity.ts';
 import { isAbsentWhenEmpty } from './empty-fields.ts';
 import {
   acceptsNull,
-  copyOf,
   isPlainScalar,
   isQuantitySchema,
   type JsonSchema,
@@ -43,7 +42,7 @@ function fillItems({ items, maxItems }: JsonSchema, array: unknown[], reading: E
   // list anyway.
   if (!items || (typeof maxItems === 'number' && array.length > maxItems)) return;
   if (reading === 'typed' && items.type && array.includes(null))
-    for (let at = 0; at < array.length; at++) array[at] ??= copyOf(emptyByType[items.type]) ?? null;
+    for (let at = 0; at < array.length; at++) array[at] ??= copyJson(emptyByType[items.type]) ?? null;
   if (isPlainScalar(items)) return;
   for (let at = 0; at < array.length; at++) array[at] = withDefaults(items, array[at], reading);
 }
@@ -59,13 +58,13 @@ function fillMembers(schema: JsonSchema, object: JsonObject, reading: EmptyValue
     if (!member) continue;
     const value = object[name];
     if (value === null && !member.acceptsNull) {
-      if (member === others && others.initial !== undefined) object[name] = copyOf(others.initial);
+      if (member === others && others.initial !== undefined) object[name] = copyJson(others.initial);
       else delete object[name];
     } else if (member.inner) object[name] = withDefaults(member.inner, value, reading);
     else if (reading === 'typed' && value === member.absentAs) delete object[name];
   }
   for (const [name, member] of defaults)
-    if (object[name] === undefined) object[name] = withDefaults(member, copyOf(member.default), reading);
+    if (object[name] === undefined) object[name] = withDefaults(member, copyJson(member.default), reading);
 }
 
 interface Member {

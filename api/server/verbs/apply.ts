@@ -3,7 +3,7 @@
  * defaulting, validation, admission and storage are the same as for other writes.
  */
 
-import { isJsonObject } from '../../../lib/json.ts';
+import { copyJson, isJsonObject } from '../../../lib/json.ts';
 import { ApiError, hasReason } from '../../meta/api-error.ts';
 import { type AnyObject, timestamp } from '../../meta/object-meta.ts';
 import { requireAuthorized } from '../access/authorize.ts';
@@ -23,7 +23,6 @@ import { checkFields, objectOf } from '../objects/object-validation.ts';
 import { patchTypes } from '../patch/patch.ts';
 import { objectResponse } from '../responses/object-response.ts';
 import { invalidError } from '../schema/field-errors.ts';
-import { copyOf } from '../schema/json-schema.ts';
 import type { Changed } from '../writes/object-store.ts';
 import { applyBody } from './body.ts';
 import { createDraft } from './create.ts';
@@ -80,7 +79,7 @@ function applyTo(call: Call, configuration: AnyObject): Promise<Changed> {
   const { kind, schema } = call.served;
   return changeApplied(call, (live) => {
     checkPreconditions(kind, live, configuration.metadata);
-    const view = appliedView(kind, copyOf(configuration) as AnyObject, call.path.subresource);
+    const view = appliedView(kind, copyJson(configuration) as AnyObject, call.path.subresource);
     const merged = mergeInto(schema.json, live, view);
     // Nothing records what the manager applied to these fields before, so a merge would keep what it removed.
     const applied = view['spec'] as AnyObject['spec'];

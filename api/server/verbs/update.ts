@@ -3,6 +3,7 @@
  * from the stored object. They then process the proposed object in the same way, and retry if a concurrent
  * write causes a conflict.
  */
+import { copyJson } from '../../../lib/json.ts';
 import { names } from '../../kinds/names.ts';
 import { type EphemeralContainer, ephemeralChangeCauses } from '../../kinds/tasks/task-ephemeral.ts';
 import { ApiError } from '../../meta/api-error.ts';
@@ -39,7 +40,6 @@ import { applyPatch } from '../patch/patch.ts';
 import { objectResponse } from '../responses/object-response.ts';
 import { keepEmptyFields } from '../schema/empty-fields.ts';
 import { invalidError } from '../schema/field-errors.ts';
-import { copyOf } from '../schema/json-schema.ts';
 import type { Changed } from '../writes/object-store.ts';
 import type { Change } from '../writes/proposal.ts';
 import { jsonBody } from './body.ts';
@@ -64,7 +64,7 @@ export async function updateObject(call: Call): Promise<ApiResponse> {
     // This callback runs again if the update conflicts with another write. Each run modifies the request
     // body, for example by filling in empty fields from the stored object. Work on a copy, so that a retry
     // does not inherit values from an outdated stored object.
-    const proposed = copyOf(body) as AnyObject;
+    const proposed = copyJson(body);
     if (!isCustom) keepEmptyFields(schema.json, proposed, stored);
     return proposed;
   });
@@ -190,7 +190,7 @@ async function decideReviewed(
 function draftOf(stored: AnyObject): AnyObject {
   const { metadata, ...rest } = stored;
   const { managedFields, ...ownMetadata } = metadata;
-  const draft = copyOf({ ...rest, metadata: ownMetadata }) as AnyObject;
+  const draft = copyJson({ ...rest, metadata: ownMetadata }) as AnyObject;
   if (managedFields) draft.metadata.managedFields = managedFields;
   return draft;
 }

@@ -5,6 +5,7 @@
  */
 
 import { messageOf } from '../../../../lib/errors.ts';
+import { copyJson } from '../../../../lib/json.ts';
 import type {
   MutatingWebhook,
   MutatingWebhookConfiguration,
@@ -17,7 +18,6 @@ import { forbidden } from '../../access/authorize.ts';
 import type { CachedObject } from '../../objects/cached-object.ts';
 import { sameJson } from '../../objects/object-bytes.ts';
 import { applyOperations } from '../../patch/json-patch.ts';
-import { copyOf } from '../../schema/json-schema.ts';
 import { type AdmissionRequest, admissionRequest } from './admission-request.ts';
 import { variablesOf } from './cel-variables.ts';
 import { type Condition, compiled, conditionsHold, matchingForm } from './request-match.ts';
@@ -106,7 +106,7 @@ async function runMutatingWebhook(
     throw internal(
       `admission webhook ${JSON.stringify(hook.webhook.name)} attempted to modify the object, which is not supported for this operation`,
     );
-  const changed = copyOf(request.object) as AnyObject;
+  const changed = copyJson(request.object) as AnyObject;
   try {
     applyOperations(changed, response.patch);
   } catch (error) {
