@@ -1,6 +1,6 @@
 /**
- * Runs kube-apiserver and kube-scheduler from the PATH next to Gantry, with the same etcd, certificates and
- * clients.
+ * Runs kube-apiserver, kube-scheduler and kube-controller-manager from the PATH next to Gantry, with the same
+ * etcd, certificates and clients.
  */
 import { createPublicKey } from 'node:crypto';
 import { readFile, writeFile } from 'node:fs/promises';
@@ -13,6 +13,11 @@ import { type BenchCluster, ready } from './control-plane.ts';
 
 export const kubernetesApiServer = 'kube-apiserver';
 export const kubernetesScheduler = 'kube-scheduler';
+export const kubernetesControllers = 'kube-controller-manager';
+
+const kubeconfigName = 'kubernetes.kubeconfig';
+/** Raises the client-side rate limits, which would otherwise set the pace. */
+const rateLimitFlags = ['--kube-api-qps=5000', '--kube-api-burst=5000'];
 
 /** Starts Kubernetes and returns a client and configuration for its API server once that is ready. */
 export async function startKubernetes(
@@ -47,7 +52,7 @@ export async function startKubernetes(
   const config = { ...(await cell.clusterConfig()), server: `https://127.0.0.1:${apiPort}` };
   const client = connect(config);
   await ready(client);
-  const kubeconfig = pki('kubernetes.kubeconfig');
+  const kubeconfig = pki(kubeconfigName);
   await writeKubeconfig(kubeconfig, kubeconfigOf('kubernetes', config));
   cell.startProgram(kubernetesScheduler, kubernetesScheduler, [
     `--kubeconfig=${kubeconfig}`,
@@ -56,8 +61,21 @@ export async function startKubernetes(
     `--secure-port=${schedulerPort}`,
     '--bind-address=127.0.0.1',
     '--leader-elect=false',
-    '--kube-api-qps=5000',
-    '--kube-api-burst=5000',
+    ...rateLimitFlags,
   ]);
   return { client, config };
+}
+
+/** Starts kube-controller-manager with its default controllers. Call it after `startKubernetes`. */
+export function startKubernetesControllers(cell: BenchCluster): void {
+  cell.startProgram(kubernetesControllers, kubernetesControllers, [
+    `--kubeconfig=${join(cell.pkiDirectory, kubeconfigName)}`,
+    '--secure-port=0',
+    '--leader-elect=false',
+    // The default directory is outside the benchmark's own, and the program creates it.
+    '--flex-volume-plugin-dir=volume-plugins',
+    // Simulated nodes send no heartbeats.
+    '--node-monitor-grace-period=24h',
+    ...rateLimitFlags,
+  ]);
 }
